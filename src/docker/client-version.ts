@@ -34,10 +34,30 @@ function drop(table: AnyTable, value: Model, version: ApiVersion): Model {
  * so an old client that only adds a label also removes settings of the service.
  */
 export function keepService(asked: ServiceSpec, stored: ServiceSpec, version: ApiVersion): ServiceSpec {
-  const kept = keep(serviceSpec, asked, stored, version);
+  const kept = withoutCleared(keep(serviceSpec, asked, stored, version));
   // The mode never changes, and an older client cannot express a job.
   const isJob = stored.mode?.$case === "replicatedJob" || stored.mode?.$case === "globalJob";
   return isJob && isBelow(version, "1.41") ? { ...kept, mode: stored.mode } : kept;
+}
+
+/** Removes Skep's own fields where they are empty. A cleared field then equals a field that was never set. */
+export function withoutCleared(spec: ServiceSpec): ServiceSpec {
+  return clear(serviceSpec, spec as unknown as Model) as unknown as ServiceSpec;
+}
+
+function clear(table: AnyTable, value: Model): Model {
+  const kept = { ...value };
+  for (const { at, isOurs, table: inner } of Object.values(table.fields)) {
+    const had = kept[at];
+    if (had === undefined) continue;
+    if (isOurs && isCleared(had)) kept[at] = undefined;
+    else if (inner) kept[at] = each(had, (part) => clear(inner, part));
+  }
+  return kept;
+}
+
+function isCleared(value: unknown): boolean {
+  return typeof value === "object" && value !== null ? Object.values(value).every(isZero) : isZero(value);
 }
 
 export function keepCluster(asked: ClusterSpec, stored: ClusterSpec, version: ApiVersion): ClusterSpec {
@@ -72,11 +92,16 @@ function keepPart(
   return deepEqual(kept, empty) ? undefined : kept;
 }
 
-/** Each item keeps values from the stored item that names the same thing. */
+/** Each item keeps values from the stored item that names the same thing. Items of one name pair up in their order. */
 function keepItems(table: AnyTable, sent: readonly Model[], had: readonly Model[], version: ApiVersion): unknown {
-  const known = new Map(had.map((item) => [identityOf(item), item]));
+  const known = new Map<string, Model[]>();
+  for (const item of had.toReversed()) {
+    const same = known.get(identityOf(item)) ?? [];
+    known.set(identityOf(item), same);
+    same.push(item);
+  }
   return sent.map((item) => {
-    const before = known.get(identityOf(item));
+    const before = known.get(identityOf(item))?.pop();
     return before === undefined ? item : keep(table, item, before, version);
   });
 }

@@ -21,6 +21,7 @@ import {
   unshownCount,
   word,
 } from "./fields.js";
+import { hostAccess } from "./host-access.js";
 import { decodeBase64, encodeBase64 } from "./json/base64.js";
 import type { Reader } from "./json/reader.js";
 import { mount } from "./mount.js";
@@ -146,6 +147,7 @@ export const containerSpec = table(
       ignoredBefore("1.46"),
     ),
     ShmSize: unshownCount("shmSize", ours),
+    HostAccess: object("hostAccess", hostAccess, ours),
   },
   // Credentials come in a header of their own, and are never shown.
   { registryAuth: "" },

@@ -98,6 +98,12 @@ export const unshownCount = pointer(
   (from, name) => from.optionalCount(name),
   (value) => value || undefined,
 );
+/** The model distinguishes "" from a missing value; the JSON shows neither. */
+export const unshownText = pointer(
+  "string",
+  (from, name) => (from.has(name) ? from.text(name) : undefined),
+  (value) => value || undefined,
+);
 export const optionalDuration = pointer(
   "*duration",
   (from, name) => from.optionalDuration(name),

@@ -11,11 +11,12 @@
  */
 
 export * from "./api-version.js";
-export { forClient, keepCluster, keepService } from "./client-version.js";
+export { forClient, keepCluster, keepService, withoutCleared } from "./client-version.js";
 export * from "./cluster.js";
 export type * from "./common.js";
 export type * from "./container.js";
 export type { Labels } from "./fields.js";
+export type * from "./host-access.js";
 export type * from "./insight.js";
 export { decodeLooseBase64, encodeUrlBase64 } from "./json/base64.js";
 export { type Json, JsonNumber, JsonObject, parseJson } from "./json/parse.js";

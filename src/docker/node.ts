@@ -3,7 +3,8 @@
 import { SwarmError } from "../base/index.js";
 import type { Duration } from "../gen/google/protobuf/duration.js";
 import type { NodeDescription as DescriptionModel, Node as NodeRow } from "../gen/skep/v1/objects.js";
-import type { NodeSpec as NodeSpecModel } from "../gen/skep/v1/specs.js";
+import type { Allowances, NodeSpec as NodeSpecModel } from "../gen/skep/v1/specs.js";
+import { allowances } from "../model/index.js";
 import { nodeAnnotations } from "./annotations.js";
 import { made, map, objects, special, struct, text, word } from "./fields.js";
 import type { Reader } from "./json/reader.js";
@@ -30,6 +31,8 @@ export const nodeSpec = table("swarm.NodeSpec", {
     decodeDrainTimeout,
     (timeout): Nanoseconds | undefined => timeout && nanoseconds(timeout),
   ),
+  /** Only Skep has this field: the kinds of host access that tasks may have. An update without it keeps the value. */
+  Allow: special("allow", "[]string", decodeAllow, (allow) => allow?.kinds),
 });
 export type NodeSpec = JsonOf<typeof nodeSpec>;
 export type NodeRole = NodeSpec["Role"];
@@ -47,6 +50,16 @@ function decodeDrainTimeout(from: Reader, name: string): Duration | undefined {
   const timeout = from.optionalDuration(name);
   if (timeout === undefined || (timeout.seconds >= 0 && timeout.nanos >= 0)) return timeout;
   throw new SwarmError("InvalidArgument", "DrainTimeout: cannot be negative");
+}
+
+export { allowances };
+
+function decodeAllow(from: Reader, name: string): Allowances | undefined {
+  if (!from.has(name)) return undefined;
+  const asked = from.texts(name);
+  const unknown = asked.find((kind) => !allowances.some((allowance) => allowance === kind));
+  if (unknown === undefined) return { kinds: allowances.filter((allowance) => asked.includes(allowance)) };
+  throw new SwarmError("InvalidArgument", `invalid Allow: "${unknown}" is none of ${allowances.join(", ")}`);
 }
 
 const plugin = table("swarm.PluginDescription", { Type: text("type"), Name: text("name") });

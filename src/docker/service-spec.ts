@@ -3,7 +3,19 @@
 import { SwarmError } from "../base/index.js";
 import type { ServiceSpec as ServiceModel, TaskSpec as TaskModel } from "../gen/skep/v1/specs.js";
 import { annotations } from "./annotations.js";
-import { count, duration, object, objects, smallCount, special, text, unused, word } from "./fields.js";
+import {
+  count,
+  duration,
+  object,
+  objects,
+  ours,
+  smallCount,
+  special,
+  text,
+  unshownText,
+  unused,
+  word,
+} from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { decode, encode, type JsonOf, table } from "./table.js";
 import {
@@ -67,6 +79,7 @@ export const portConfig = table("swarm.PortConfig", {
     isAnyCase: true,
     since: "1.25",
   }),
+  HostIP: unshownText("hostIp", ours),
 });
 export type PortConfig = JsonOf<typeof portConfig>;
 export type PortProtocol = keyof typeof protocolWords;

@@ -19,7 +19,7 @@ export interface Field<At extends string, Value, Json, Taken = Value> {
    * it.
    */
   readonly isWhole?: boolean;
-  /** Whether Docker lacks the field. Then an update without it keeps the value, and only 0 clears it. */
+  /** Whether Docker lacks the field. Then an update without it keeps the value, and an empty value clears it. */
   readonly isOurs?: boolean;
   /** The table of the value, or of each item of a list. */
   readonly table?: AnyTable;

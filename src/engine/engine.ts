@@ -79,6 +79,15 @@ export interface HostConfig {
   readonly Sysctls?: Readonly<Record<string, string>>;
   readonly Ulimits?: readonly { readonly Name: string; readonly Soft: number; readonly Hard: number }[];
   readonly SecurityOpt?: readonly string[];
+  readonly Privileged?: boolean;
+  readonly Devices?: readonly EngineDevice[];
+  readonly DeviceCgroupRules?: readonly string[];
+  readonly DeviceRequests?: readonly EngineDeviceRequest[];
+  /** Absent: the engine's own lists of protected paths. */
+  readonly MaskedPaths?: readonly string[];
+  readonly ReadonlyPaths?: readonly string[];
+  readonly PidMode?: string;
+  readonly IpcMode?: string;
   readonly PidsLimit?: number;
   readonly OomScoreAdj?: number;
   /** Bytes. */
@@ -91,6 +100,21 @@ export interface HostConfig {
   readonly NanoCpus?: number;
   readonly Isolation?: string;
   readonly LogConfig?: { readonly Type: string; readonly Config: Readonly<Record<string, string>> };
+}
+
+export interface EngineDevice {
+  readonly PathOnHost: string;
+  readonly PathInContainer: string;
+  readonly CgroupPermissions: string;
+}
+
+export interface EngineDeviceRequest {
+  readonly Driver: string;
+  /** -1: all devices. */
+  readonly Count: number;
+  readonly DeviceIDs: readonly string[];
+  readonly Capabilities: readonly (readonly string[])[];
+  readonly Options: Readonly<Record<string, string>>;
 }
 
 export interface EngineMount {
@@ -147,6 +171,8 @@ export interface PublishedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
   readonly targetPort: number;
   readonly publishedPort: number;
+  /** Absent: the port is open on all addresses. */
+  readonly hostIp?: string;
 }
 
 /** A container in a list. This is enough to take it over, so no inspection is needed for each. */

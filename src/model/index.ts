@@ -4,6 +4,7 @@
  * task.ts.
  */
 
+export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
 export * from "./cluster-defaults.js";
 export {
   type Constraint,
@@ -22,6 +23,7 @@ export { type DirtyInput, deepEqual, isDirty } from "./equal.js";
 export { crashesEngine, validateHealthTest } from "./health.js";
 export { type Held, heldBy, heldByPredecessor, nodeName, type Predecessor, stopWaitOf } from "./held.js";
 export * from "./image.js";
+export { type LevelNeed, levelNeedOf } from "./level-needs.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
@@ -41,6 +43,7 @@ export { expandContainer, type TemplateFacts } from "./templates.js";
 export { addressesWithin, overlayMissing, overlayMtuOf } from "./underlay.js";
 export { clusterName, heartbeatMaxMs, heartbeatMinMs, validateCluster } from "./validation/cluster.js";
 export { attemptsMax, refuseExcess, replicasMax, tasksMax } from "./validation/excess.js";
+export { splitSecurityOption } from "./validation/host-access.js";
 export {
   ingressVxlanId,
   mtuAsked,

@@ -17,8 +17,14 @@ export const newestLevel = 2;
  * `test/store/format.test.ts` compares this with proto/.
  */
 export const additions = {
+  "node.spec.allow": 2,
   "node.description.overlay": 2,
+  "service.endpoint.spec.ports.hostIp": 2,
+  "service.endpoint.ports.hostIp": 2,
   "revision.spec.task.container.shmSize": 2,
+  "revision.spec.task.container.hostAccess": 2,
+  "revision.spec.endpoint.ports.hostIp": 2,
+  "task.status.ports.hostIp": 2,
   "network.spec": 2,
   "network.allocation": 2,
   "network.removedAt": 2,

@@ -9,6 +9,7 @@ import {
   type Plan,
   Reader,
   toJson,
+  withoutCleared,
 } from "../../docker/index.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findService, type ServiceWish, specOf } from "../../manager/control/index.js";
@@ -46,7 +47,7 @@ function wishOf({ control, request, version }: LeaderCall, nowMs: number): Servi
   return {
     service: service === "" ? undefined : service,
     version: body.optionalCount("Version"),
-    spec: stored === undefined ? asked() : rollback ? stored : keepService(asked(), stored, version),
+    spec: stored === undefined ? withoutCleared(asked()) : rollback ? stored : keepService(asked(), stored, version),
     options: { rollback, registryAuthFrom: "spec", nowMs },
   };
 }

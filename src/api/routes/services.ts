@@ -1,7 +1,7 @@
 // /services
 
 import { SwarmError } from "../../base/index.js";
-import { decodeService, forClient, isBelow, keepService } from "../../docker/index.js";
+import { decodeService, forClient, isBelow, keepService, withoutCleared } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
@@ -39,7 +39,7 @@ function list({ control, query, shared, version }: LeaderCall): ApiResponse {
 }
 
 async function create({ control, request, version }: LeaderCall): Promise<ApiResponse> {
-  const id = await control.services.create(request.id, specOfRequest(request, version));
+  const id = await control.services.create(request.id, withoutCleared(specOfRequest(request, version)));
   return jsonText(JSON.stringify({ ID: id, Warnings: null }), 201);
 }
 

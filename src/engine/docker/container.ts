@@ -81,18 +81,21 @@ function portsOf(value: unknown): PublishedPort[] {
   return Object.entries(object(value)).flatMap(([target, bindings]) => {
     const match = /^(\d+)\/(tcp|udp|sctp)$/.exec(target);
     if (!match) return [];
-    const all = items(bindings).map(object);
-    const overIpv4 = all.filter((binding) => !text(binding["HostIp"]).includes(":"));
-    const published = (overIpv4.length > 0 ? overIpv4 : all).map((binding) => Number(text(binding["HostPort"])));
-    return [...new Set(published)]
-      .filter((port) => port > 0)
-      .map((publishedPort) => ({
-        protocol: match[2] as PublishedPort["protocol"],
-        targetPort: Number(match[1]),
-        publishedPort,
-      }));
+    const all = items(bindings)
+      .map(object)
+      .map((binding) => ({ ip: text(binding["HostIp"]), port: Number(text(binding["HostPort"])) }));
+    const isOverIpv4 = all.some(({ ip }) => anyIpv4.includes(ip));
+    const counted = all.filter(({ ip, port }) => port > 0 && !(isOverIpv4 && ip === "::"));
+    return [...new Map(counted.map(({ ip, port }) => [port, ip]))].map(([publishedPort, ip]) => ({
+      protocol: match[2] as PublishedPort["protocol"],
+      targetPort: Number(match[1]),
+      publishedPort,
+      ...(ip !== "::" && !anyIpv4.includes(ip) && { hostIp: ip }),
+    }));
   });
 }
+
+const anyIpv4 = ["", "0.0.0.0"];
 
 /** Includes a requested address even while the container does not run. */
 function endpointOf(value: unknown): ContainerEndpoint[] {

@@ -25,13 +25,13 @@ export function grantPorts(
   let next = nextFree;
   for (const [target, bindings] of Object.entries(config.HostConfig.PortBindings ?? {})) {
     const { protocol, targetPort } = parseTarget(target);
-    for (const { HostPort } of bindings) {
+    for (const { HostIp, HostPort } of bindings) {
       const isFree = (port: number): boolean =>
         !isTaken(portKey({ protocol, publishedPort: port })) && !ports.some((each) => each.publishedPort === port);
       if (HostPort === "" || HostPort === "0") next = firstFree(next, isFree);
       const publishedPort = Number(HostPort) || next;
       if (!isFree(publishedPort)) throw allocated(name, publishedPort);
-      ports.push({ protocol, targetPort, publishedPort });
+      ports.push({ protocol, targetPort, publishedPort, ...(HostIp && { hostIp: HostIp }) });
     }
   }
   return { ports, nextFree: next };

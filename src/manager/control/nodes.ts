@@ -4,7 +4,7 @@ import { type Clock, rpcError, SwarmError, wallTime } from "../../base/index.js"
 import { type Node, NodeState, TaskState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole, type NodeSpec } from "../../gen/skep/v1/specs.js";
 import { isOnNode, withRemovedNode } from "../../model/index.js";
-import { levelIn, levelRefusal, type Store, type Transaction } from "../../store/index.js";
+import { levelIn, levelRefusal, requireWritable, type Store, type Transaction } from "../../store/index.js";
 import { demotionRefusal } from "./demotion.js";
 import { findNode } from "./find.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
@@ -46,6 +46,7 @@ export class Nodes {
       if (node === undefined) throw new SwarmError("NotFound", `node ${id} not found`);
       this.#refuseRoleChange(tx, node, spec.desiredRole);
       refuseStale(node, version);
+      if (spec.allow?.kinds.length) requireWritable(tx, "node.spec.allow", "--allow");
       tx.put("node", this.#changed(node, spec, tx.version + 1));
       return "";
     });
@@ -73,10 +74,11 @@ export class Nodes {
     });
   }
 
-  /** Docker's clients send no drain timeout. Then the stored one is kept. */
+  /** Docker's clients send no drain timeout and no allowances. Then the stored values are kept. */
   #changed(node: Node, asked: NodeSpec, specVersion: number): Node {
     const drainTimeout = asked.drainTimeout ?? node.spec?.drainTimeout;
-    const spec = drainTimeout === undefined ? asked : { ...asked, drainTimeout };
+    const allow = asked.allow ?? node.spec?.allow;
+    const spec = { ...asked, drainTimeout, allow: allow?.kinds.length ? allow : undefined };
     const { drainingSince: before, ...rest } = node;
     const changed = { ...rest, spec, specVersion };
     if (spec.availability !== NodeAvailability.DRAIN) return changed;

@@ -13,6 +13,7 @@ const parts: readonly Part[] = [
   ["healthcheck", ({ task }) => task?.container?.healthcheck],
   ["container labels", ({ task }) => task?.container?.labels],
   ["registry credentials", ({ task }) => task?.container?.registryAuth],
+  ["host access", ({ task }) => task?.container?.hostAccess],
   ["container settings", otherContainerFields],
   ["resources", ({ task }) => task?.resources],
   ["restart policy", ({ task }) => task?.restart],
@@ -36,7 +37,7 @@ export function specChanges(before: ServiceSpec, after: ServiceSpec): readonly s
 
 /** Fields that are listed as parts of their own. */
 const namedFields: ReadonlySet<string> = new Set([
-  ...["image", "command", "args", "env", "mounts", "healthcheck", "labels", "registryAuth"],
+  ...["image", "command", "args", "env", "mounts", "healthcheck", "labels", "registryAuth", "hostAccess"],
 ]);
 
 function otherContainerFields({ task }: ServiceSpec): unknown {

@@ -3,7 +3,7 @@
 
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
-import { nodeName, satisfiesAll } from "../../model/index.js";
+import { nodeName, notAllowed, satisfiesAll } from "../../model/index.js";
 import type { Asked, Check, FilterName } from "../../scheduler/index.js";
 import type { View } from "../../store/index.js";
 import { serviceOfTask } from "./names.js";
@@ -68,6 +68,11 @@ const remedies: Readonly<Record<FilterName, (each: Case, check: Check) => Hint>>
   engine: ({ node, asked }) => ({
     rank: 6,
     text: `upgrade the engine of ${nodeName(node.info.node)} to ${asked.needs.engine?.major} or newer`,
+  }),
+  version: ({ node }) => ({ rank: 6, text: `upgrade Skep on ${nodeName(node.info.node)}` }),
+  allowance: ({ node: { info }, asked }) => ({
+    rank: 2,
+    text: `'skep node update --allow ${notAllowed(info.node, asked.needs.allowances).join(",")} ${nodeName(info.node)}'`,
   }),
   network: ({ node }, { refusal }) => ({
     rank: 6,

@@ -84,6 +84,8 @@ const filterWords: Readonly<Record<FilterName, string>> = {
   "host port": "port",
   "max replicas": "max-replicas-per-node",
   engine: "engine",
+  version: "version",
+  allowance: "host-access",
   network: "network",
 };
 

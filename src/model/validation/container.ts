@@ -5,6 +5,7 @@ import type { Duration } from "../../gen/google/protobuf/duration.js";
 import type { ContainerSpec, HealthConfig, Mount } from "../../gen/skep/v1/specs.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
 import { parseImage } from "../image.js";
+import { validateHostAccess } from "./host-access.js";
 
 /** The shortest time in a healthcheck, in ns: 1 ms. */
 const healthTimeMin = 1_000_000n;
@@ -15,6 +16,7 @@ export function validateContainer(container: ContainerSpec | undefined): void {
   if (parseImage(container.image) === undefined) throw invalid(`"${container.image}" is not a valid repository/tag`);
   validateMounts(container.mounts);
   if (container.healthcheck) validateHealth(container.healthcheck);
+  if (container.hostAccess) validateHostAccess(container.hostAccess);
   if (isNegative(container.stopGracePeriod)) throw invalid("StopGracePeriod cannot be negative");
 }
 

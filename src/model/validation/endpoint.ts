@@ -2,6 +2,7 @@
 
 import { rpcError } from "../../base/index.js";
 import { EndpointMode, type EndpointSpec, type PortConfig, PublishMode } from "../../gen/skep/v1/specs.js";
+import { isAddress } from "../address.js";
 
 const portMax = 65_535;
 
@@ -21,6 +22,18 @@ function validatePort(port: PortConfig, mode: EndpointMode): void {
   }
   if (port.publishedPort > portMax) {
     throw invalid(`published port ${port.publishedPort} is not between 0 and ${portMax}`);
+  }
+  if (port.hostIp) validateHostIp(port.hostIp, port.publishMode);
+}
+
+/** An engine cannot read a zone or a leading zero. Older engines then open the port on all addresses. */
+function validateHostIp(ip: string, mode: PublishMode): void {
+  const isV6 = ip.includes(":");
+  if (!isAddress(ip) || (isV6 ? ip.includes("%") : /\b0\d/.test(ip))) {
+    throw invalid(`HostIP "${ip}" is not an IP address like 127.0.0.1`);
+  }
+  if (isV6 && mode === PublishMode.INGRESS) {
+    throw invalid(`HostIP "${ip}": the routing mesh serves only IPv4 addresses, publish this port in host mode`);
   }
 }
 

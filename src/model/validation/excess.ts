@@ -46,6 +46,10 @@ const amounts: readonly Amount[] = [
     "TaskTemplate.Networks": ({ task }) => task?.networks,
     "TaskTemplate.ContainerSpec.Mounts": ({ task }) => task?.container?.mounts,
     "TaskTemplate.ContainerSpec.Ulimits": ({ task }) => task?.container?.ulimits,
+    "TaskTemplate.ContainerSpec.HostAccess.Devices": ({ task }) => task?.container?.hostAccess?.devices,
+    "TaskTemplate.ContainerSpec.HostAccess.DeviceCgroupRules": ({ task }) => task?.container?.hostAccess?.deviceRules,
+    "TaskTemplate.ContainerSpec.HostAccess.DeviceRequests": ({ task }) => task?.container?.hostAccess?.deviceRequests,
+    "TaskTemplate.ContainerSpec.HostAccess.SecurityOpt": ({ task }) => task?.container?.hostAccess?.securityOptions,
   }),
 ];
 

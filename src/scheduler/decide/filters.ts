@@ -1,7 +1,8 @@
 // The filters that a node must pass, in Docker's order and with its texts (R-501, R-502).
 
 import type { Node } from "../../gen/skep/v1/objects.js";
-import { coversGeneric, isEngineTooOld, overlayMissing, overlayMtuOf, runsAny } from "../../model/index.js";
+import { coversGeneric, isEngineTooOld, notAllowed, overlayMissing, overlayMtuOf, runsAny } from "../../model/index.js";
+import { levelIn } from "../../store/index.js";
 import type { Asked, Needs, Plugin } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
 
@@ -14,6 +15,8 @@ export type FilterName =
   | "host port"
   | "max replicas"
   | "engine"
+  | "version"
+  | "allowance"
   | "network";
 
 export interface Filter {
@@ -79,6 +82,18 @@ export const filters: readonly Filter[] = [
     passes: ({ node }, { needs }) =>
       needs.engine === undefined || !isEngineTooOld(node.description?.engine?.version ?? "", needs.engine),
     explain: (count) => `unsupported mount option on ${nodes(count)}`,
+  },
+  {
+    name: "version",
+    isActive: (needs) => needs.agent !== undefined,
+    passes: ({ node }, { needs }) => levelIn(node) >= (needs.agent?.level ?? 0),
+    explain: (count) => `Skep is too old on ${nodes(count)}`,
+  },
+  {
+    name: "allowance",
+    isActive: (needs) => needs.allowances.length > 0,
+    passes: ({ node }, { needs }) => notAllowed(node, needs.allowances).length === 0,
+    explain: (count) => `host access not allowed on ${nodes(count)}`,
   },
   {
     // Docker's plugin filter looks for the overlay driver instead, which every engine has.

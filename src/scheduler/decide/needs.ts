@@ -9,9 +9,13 @@ import {
   type ServiceSpec,
 } from "../../gen/skep/v1/specs.js";
 import {
+  type Allowance,
+  allowancesOf,
   type Constraint,
   type EngineNeed,
   engineNeedOf,
+  type LevelNeed,
+  levelNeedOf,
   matcherOf,
   parseConstraints,
   spreadOf,
@@ -32,6 +36,10 @@ export interface Needs {
   readonly maxReplicas: number;
   /** An option that only newer engines know. */
   readonly engine: EngineNeed | undefined;
+  /** A part of the spec that only newer agents know. */
+  readonly agent: LevelNeed | undefined;
+  /** The kinds of host access that a node must allow. */
+  readonly allowances: readonly Allowance[];
   /** The largest packet of the overlay networks that the tasks join; 0: they join none. */
   readonly overlayMtu: number;
   /** Label descriptors to spread over, outermost first. */
@@ -69,6 +77,8 @@ export function needsOf(spec: ServiceSpec, networkDrivers: readonly string[] = [
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
     engine: engineNeedOf(spec.task?.container),
+    agent: levelNeedOf(spec),
+    allowances: allowancesOf(spec),
     overlayMtu,
     spread: spreadOf(spec),
     equalities: constraints.filter(({ key, equal }) => equal && key.toLowerCase() !== "node.ip"),
@@ -86,6 +96,8 @@ function classKeyOf(needs: Omit<Needs, "classKey">): string {
     hostPorts,
     spread,
     engine ? [engine.option] : [],
+    needs.agent ? [needs.agent.part] : [],
+    needs.allowances,
     overlayMtu ? [overlayMtu] : [],
   ];
   const listed = lists.some((list) => list.length > 0) ? JSON.stringify(lists) : "";

@@ -2,7 +2,15 @@
 
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
-import { amountOf, architectureOf, overlayMissing, overlayMtuOf, readerOf, satisfies } from "../../model/index.js";
+import {
+  amountOf,
+  architectureOf,
+  notAllowed,
+  overlayMissing,
+  overlayMtuOf,
+  readerOf,
+  satisfies,
+} from "../../model/index.js";
 import { type FilterName, filters, hasPlugin } from "./filters.js";
 import type { Asked, Needs } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
@@ -58,6 +66,10 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, asked: Asked) => Det
   }),
   engine: ({ node }, { needs }) => ({
     detail: `${needs.engine?.option} needs Docker Engine ${needs.engine?.major}, it has ${node.description?.engine?.version}`,
+  }),
+  version: (_info, { needs }) => ({ detail: `its Skep is too old for ${needs.agent?.part}` }),
+  allowance: ({ node }, { needs }) => ({
+    detail: `it does not allow ${notAllowed(node, needs.allowances).join(", ")}`,
   }),
   network: ({ node }, { needs }) => ({
     detail:

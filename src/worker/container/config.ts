@@ -8,6 +8,7 @@ import { crashesEngine, expandContainer } from "../../model/index.js";
 import { macOf } from "../network/address.js";
 import { type Joining, notJoining, type Place } from "../network/networks.js";
 import type { NodeFacts } from "./facts.js";
+import { hostAccessConfig, ownSecurityOptions } from "./host-access.js";
 import { containerMounts } from "./mounts.js";
 import { containerLabels } from "./names.js";
 import { exposedPorts, portBindings } from "./ports.js";
@@ -102,7 +103,8 @@ function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, nameser
       "Ulimits",
       spec.ulimits.map(({ name, soft, hard }) => ({ Name: name, Soft: soft, Hard: hard })),
     ),
-    ...optional("SecurityOpt", securityOptions(spec.privileges)),
+    ...optional("SecurityOpt", [...securityOptions(spec.privileges), ...ownSecurityOptions(spec.hostAccess)]),
+    ...hostAccessConfig(spec.hostAccess),
     ...(spec.oomScoreAdj !== undefined && { OomScoreAdj: spec.oomScoreAdj }),
     ...(spec.shmSize && { ShmSize: spec.shmSize }),
     ...resourceLimits(task.spec?.resources),

@@ -3,7 +3,7 @@
 import type { PublishedPort } from "../../engine/index.js";
 import { type PortConfig, PortProtocol, PublishMode } from "../../gen/skep/v1/specs.js";
 
-type Bindings = Record<string, { readonly HostPort: string }[]>;
+type Bindings = Record<string, { readonly HostIp?: string; readonly HostPort: string }[]>;
 
 export function exposedPorts(ports: readonly PortConfig[]): Readonly<Record<string, Record<string, never>>> {
   return Object.fromEntries(ports.map((port) => [portKey(port), {}]));
@@ -15,7 +15,10 @@ export function portBindings(ports: readonly PortConfig[]): Bindings {
   for (const port of ports) {
     if (port.publishMode !== PublishMode.HOST) continue;
     const list = bindings[portKey(port)] ?? [];
-    list.push({ HostPort: port.publishedPort > 0 ? String(port.publishedPort) : "" });
+    list.push({
+      ...(port.hostIp && { HostIp: port.hostIp }),
+      HostPort: port.publishedPort > 0 ? String(port.publishedPort) : "",
+    });
     bindings[portKey(port)] = list;
   }
   return bindings;
@@ -23,12 +26,13 @@ export function portBindings(ports: readonly PortConfig[]): Bindings {
 
 /** The ports for a task's status, as the engine really published them. */
 export function portStatus(published: readonly PublishedPort[]): readonly PortConfig[] {
-  return published.map(({ protocol, targetPort, publishedPort }) => ({
+  return published.map(({ protocol, targetPort, publishedPort, hostIp }) => ({
     name: "",
     protocol: protocolOf[protocol],
     targetPort,
     publishedPort,
     publishMode: PublishMode.HOST,
+    hostIp,
   }));
 }
 

@@ -445,7 +445,17 @@ export interface NodeSpec {
   readonly desiredRole: NodeRole;
   readonly availability: NodeAvailability;
   /** How long a drain waits until the replacements of start-first tasks run; absent: the default. */
-  readonly drainTimeout?: Duration | undefined;
+  readonly drainTimeout?:
+    | Duration
+    | undefined;
+  /** Absent: the node allows no host access. */
+  readonly allow?: Allowances | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The kinds of HostAccess that tasks may have on a node. */
+export interface Allowances {
+  readonly kinds: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -507,6 +517,8 @@ export interface PortConfig {
   /** 0 asks for any free port. */
   readonly publishedPort: number;
   readonly publishMode: PublishMode;
+  /** The only address of a node on which the port is open. Absent: all addresses. */
+  readonly hostIp?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -686,6 +698,7 @@ export interface ContainerSpec {
   readonly isolation: string;
   /** Bytes of /dev/shm. Absent or 0: the engine's default. */
   readonly shmSize?: number | undefined;
+  readonly hostAccess?: HostAccess | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -698,6 +711,51 @@ export interface ContainerSpec_LabelsEntry {
 export interface ContainerSpec_SysctlsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Options of `docker run` that open the host to a container. Docker's services do not have them. */
+export interface HostAccess {
+  readonly privileged: boolean;
+  readonly devices: readonly Device[];
+  /** Rules for the cgroup of devices, such as "c 188:* rwm". */
+  readonly deviceRules: readonly string[];
+  readonly deviceRequests: readonly DeviceRequest[];
+  readonly securityOptions: readonly string[];
+  readonly pidMode: string;
+  readonly ipcMode: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface Device {
+  readonly hostPath: string;
+  /** Empty: the same path as on the host. */
+  readonly containerPath: string;
+  /** Empty: "rwm". */
+  readonly permissions: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Devices that a driver of the engine provides, usually GPUs. */
+export interface DeviceRequest {
+  readonly driver: string;
+  /** -1: all devices. */
+  readonly count: number;
+  readonly deviceIds: readonly string[];
+  /** The driver must have one of these sets. */
+  readonly capabilities: readonly DeviceCapabilities[];
+  readonly options: { [key: string]: string };
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DeviceRequest_OptionsEntry {
+  readonly key: string;
+  readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DeviceCapabilities {
+  readonly all: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1060,7 +1118,13 @@ export const Annotations_LabelsEntry = {
 };
 
 function createBaseNodeSpec(): NodeSpec {
-  return { annotations: undefined, desiredRole: 0, availability: 0, drainTimeout: undefined };
+  return {
+    annotations: undefined,
+    desiredRole: 0,
+    availability: 0,
+    drainTimeout: undefined,
+    allow: undefined,
+  };
 }
 
 export const NodeSpec = {
@@ -1076,6 +1140,9 @@ export const NodeSpec = {
     }
     if (message.drainTimeout !== undefined) {
       Duration.encode(message.drainTimeout, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.allow !== undefined) {
+      Allowances.encode(message.allow, writer.uint32(42).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1116,6 +1183,13 @@ export const NodeSpec = {
 
           message.drainTimeout = Duration.decode(reader, reader.uint32());
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.allow = Allowances.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1131,6 +1205,7 @@ export const NodeSpec = {
       desiredRole: isSet(object.desiredRole) ? nodeRoleFromJSON(object.desiredRole) : 0,
       availability: isSet(object.availability) ? nodeAvailabilityFromJSON(object.availability) : 0,
       drainTimeout: isSet(object.drainTimeout) ? Duration.fromJSON(object.drainTimeout) : undefined,
+      allow: isSet(object.allow) ? Allowances.fromJSON(object.allow) : undefined,
     };
   },
 
@@ -1147,6 +1222,9 @@ export const NodeSpec = {
     }
     if (message.drainTimeout !== undefined) {
       obj.drainTimeout = Duration.toJSON(message.drainTimeout);
+    }
+    if (message.allow !== undefined) {
+      obj.allow = Allowances.toJSON(message.allow);
     }
     return obj;
   },
@@ -1165,6 +1243,68 @@ export const NodeSpec = {
     message.drainTimeout = (object.drainTimeout !== undefined && object.drainTimeout !== null)
       ? Duration.fromPartial(object.drainTimeout)
       : undefined;
+    message.allow = (object.allow !== undefined && object.allow !== null)
+      ? Allowances.fromPartial(object.allow)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseAllowances(): Allowances {
+  return { kinds: [] };
+}
+
+export const Allowances = {
+  encode(message: Allowances, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.kinds) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Allowances {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAllowances() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.kinds.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): Allowances {
+    return { kinds: globalThis.Array.isArray(object?.kinds) ? object.kinds.map((e: any) => globalThis.String(e)) : [] };
+  },
+
+  toJSON(message: Allowances): unknown {
+    const obj: any = {};
+    if (message.kinds?.length) {
+      obj.kinds = message.kinds;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<Allowances>, I>>(base?: I): Allowances {
+    return Allowances.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Allowances>, I>>(object: I): Allowances {
+    const message = createBaseAllowances() as any;
+    copyUnknown(object, message);
+    message.kinds = object.kinds?.map((e) => e) || [];
     return message;
   },
 };
@@ -1829,7 +1969,14 @@ export const EndpointSpec = {
 };
 
 function createBasePortConfig(): PortConfig {
-  return { name: "", protocol: 0, targetPort: 0, publishedPort: 0, publishMode: 0 };
+  return {
+    name: "",
+    protocol: 0,
+    targetPort: 0,
+    publishedPort: 0,
+    publishMode: 0,
+    hostIp: undefined,
+  };
 }
 
 export const PortConfig = {
@@ -1848,6 +1995,9 @@ export const PortConfig = {
     }
     if (message.publishMode !== 0) {
       writer.uint32(40).int32(message.publishMode);
+    }
+    if (message.hostIp !== undefined) {
+      writer.uint32(50).string(message.hostIp);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1895,6 +2045,13 @@ export const PortConfig = {
 
           message.publishMode = reader.int32() as any;
           continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.hostIp = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1911,6 +2068,7 @@ export const PortConfig = {
       targetPort: isSet(object.targetPort) ? globalThis.Number(object.targetPort) : 0,
       publishedPort: isSet(object.publishedPort) ? globalThis.Number(object.publishedPort) : 0,
       publishMode: isSet(object.publishMode) ? publishModeFromJSON(object.publishMode) : 0,
+      hostIp: isSet(object.hostIp) ? globalThis.String(object.hostIp) : undefined,
     };
   },
 
@@ -1931,6 +2089,9 @@ export const PortConfig = {
     if (message.publishMode !== 0) {
       obj.publishMode = publishModeToJSON(message.publishMode);
     }
+    if (message.hostIp !== undefined) {
+      obj.hostIp = message.hostIp;
+    }
     return obj;
   },
 
@@ -1945,6 +2106,7 @@ export const PortConfig = {
     message.targetPort = object.targetPort ?? 0;
     message.publishedPort = object.publishedPort ?? 0;
     message.publishMode = object.publishMode ?? 0;
+    message.hostIp = object.hostIp ?? undefined;
     return message;
   },
 };
@@ -3851,6 +4013,7 @@ function createBaseContainerSpec(): ContainerSpec {
     registryAuth: "",
     isolation: "",
     shmSize: undefined,
+    hostAccess: undefined,
   };
 }
 
@@ -3939,6 +4102,9 @@ export const ContainerSpec = {
     }
     if (message.shmSize !== undefined) {
       writer.uint32(224).int64(message.shmSize);
+    }
+    if (message.hostAccess !== undefined) {
+      HostAccess.encode(message.hostAccess, writer.uint32(282).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4153,6 +4319,13 @@ export const ContainerSpec = {
 
           message.shmSize = longToNumber(reader.int64() as Long);
           continue;
+        case 35:
+          if (tag !== 282) {
+            break;
+          }
+
+          message.hostAccess = HostAccess.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4206,6 +4379,7 @@ export const ContainerSpec = {
       registryAuth: isSet(object.registryAuth) ? globalThis.String(object.registryAuth) : "",
       isolation: isSet(object.isolation) ? globalThis.String(object.isolation) : "",
       shmSize: isSet(object.shmSize) ? globalThis.Number(object.shmSize) : undefined,
+      hostAccess: isSet(object.hostAccess) ? HostAccess.fromJSON(object.hostAccess) : undefined,
     };
   },
 
@@ -4307,6 +4481,9 @@ export const ContainerSpec = {
     if (message.shmSize !== undefined) {
       obj.shmSize = Math.round(message.shmSize);
     }
+    if (message.hostAccess !== undefined) {
+      obj.hostAccess = HostAccess.toJSON(message.hostAccess);
+    }
     return obj;
   },
 
@@ -4360,6 +4537,9 @@ export const ContainerSpec = {
     message.registryAuth = object.registryAuth ?? "";
     message.isolation = object.isolation ?? "";
     message.shmSize = object.shmSize ?? undefined;
+    message.hostAccess = (object.hostAccess !== undefined && object.hostAccess !== null)
+      ? HostAccess.fromPartial(object.hostAccess)
+      : undefined;
     return message;
   },
 };
@@ -4512,6 +4692,541 @@ export const ContainerSpec_SysctlsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseHostAccess(): HostAccess {
+  return {
+    privileged: false,
+    devices: [],
+    deviceRules: [],
+    deviceRequests: [],
+    securityOptions: [],
+    pidMode: "",
+    ipcMode: "",
+  };
+}
+
+export const HostAccess = {
+  encode(message: HostAccess, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.privileged !== false) {
+      writer.uint32(8).bool(message.privileged);
+    }
+    for (const v of message.devices) {
+      Device.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    for (const v of message.deviceRules) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.deviceRequests) {
+      DeviceRequest.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    for (const v of message.securityOptions) {
+      writer.uint32(42).string(v!);
+    }
+    if (message.pidMode !== "") {
+      writer.uint32(50).string(message.pidMode);
+    }
+    if (message.ipcMode !== "") {
+      writer.uint32(58).string(message.ipcMode);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): HostAccess {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseHostAccess() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.privileged = reader.bool();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.devices.push(Device.decode(reader, reader.uint32()));
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.deviceRules.push(reader.string());
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.deviceRequests.push(DeviceRequest.decode(reader, reader.uint32()));
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.securityOptions.push(reader.string());
+          continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.pidMode = reader.string();
+          continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.ipcMode = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): HostAccess {
+    return {
+      privileged: isSet(object.privileged) ? globalThis.Boolean(object.privileged) : false,
+      devices: globalThis.Array.isArray(object?.devices) ? object.devices.map((e: any) => Device.fromJSON(e)) : [],
+      deviceRules: globalThis.Array.isArray(object?.deviceRules)
+        ? object.deviceRules.map((e: any) => globalThis.String(e))
+        : [],
+      deviceRequests: globalThis.Array.isArray(object?.deviceRequests)
+        ? object.deviceRequests.map((e: any) => DeviceRequest.fromJSON(e))
+        : [],
+      securityOptions: globalThis.Array.isArray(object?.securityOptions)
+        ? object.securityOptions.map((e: any) => globalThis.String(e))
+        : [],
+      pidMode: isSet(object.pidMode) ? globalThis.String(object.pidMode) : "",
+      ipcMode: isSet(object.ipcMode) ? globalThis.String(object.ipcMode) : "",
+    };
+  },
+
+  toJSON(message: HostAccess): unknown {
+    const obj: any = {};
+    if (message.privileged !== false) {
+      obj.privileged = message.privileged;
+    }
+    if (message.devices?.length) {
+      obj.devices = message.devices.map((e) => Device.toJSON(e));
+    }
+    if (message.deviceRules?.length) {
+      obj.deviceRules = message.deviceRules;
+    }
+    if (message.deviceRequests?.length) {
+      obj.deviceRequests = message.deviceRequests.map((e) => DeviceRequest.toJSON(e));
+    }
+    if (message.securityOptions?.length) {
+      obj.securityOptions = message.securityOptions;
+    }
+    if (message.pidMode !== "") {
+      obj.pidMode = message.pidMode;
+    }
+    if (message.ipcMode !== "") {
+      obj.ipcMode = message.ipcMode;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<HostAccess>, I>>(base?: I): HostAccess {
+    return HostAccess.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<HostAccess>, I>>(object: I): HostAccess {
+    const message = createBaseHostAccess() as any;
+    copyUnknown(object, message);
+    message.privileged = object.privileged ?? false;
+    message.devices = object.devices?.map((e) => Device.fromPartial(e)) || [];
+    message.deviceRules = object.deviceRules?.map((e) => e) || [];
+    message.deviceRequests = object.deviceRequests?.map((e) => DeviceRequest.fromPartial(e)) || [];
+    message.securityOptions = object.securityOptions?.map((e) => e) || [];
+    message.pidMode = object.pidMode ?? "";
+    message.ipcMode = object.ipcMode ?? "";
+    return message;
+  },
+};
+
+function createBaseDevice(): Device {
+  return { hostPath: "", containerPath: "", permissions: "" };
+}
+
+export const Device = {
+  encode(message: Device, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.hostPath !== "") {
+      writer.uint32(10).string(message.hostPath);
+    }
+    if (message.containerPath !== "") {
+      writer.uint32(18).string(message.containerPath);
+    }
+    if (message.permissions !== "") {
+      writer.uint32(26).string(message.permissions);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Device {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDevice() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.hostPath = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.containerPath = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.permissions = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): Device {
+    return {
+      hostPath: isSet(object.hostPath) ? globalThis.String(object.hostPath) : "",
+      containerPath: isSet(object.containerPath) ? globalThis.String(object.containerPath) : "",
+      permissions: isSet(object.permissions) ? globalThis.String(object.permissions) : "",
+    };
+  },
+
+  toJSON(message: Device): unknown {
+    const obj: any = {};
+    if (message.hostPath !== "") {
+      obj.hostPath = message.hostPath;
+    }
+    if (message.containerPath !== "") {
+      obj.containerPath = message.containerPath;
+    }
+    if (message.permissions !== "") {
+      obj.permissions = message.permissions;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<Device>, I>>(base?: I): Device {
+    return Device.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Device>, I>>(object: I): Device {
+    const message = createBaseDevice() as any;
+    copyUnknown(object, message);
+    message.hostPath = object.hostPath ?? "";
+    message.containerPath = object.containerPath ?? "";
+    message.permissions = object.permissions ?? "";
+    return message;
+  },
+};
+
+function createBaseDeviceRequest(): DeviceRequest {
+  return { driver: "", count: 0, deviceIds: [], capabilities: [], options: {} };
+}
+
+export const DeviceRequest = {
+  encode(message: DeviceRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.driver !== "") {
+      writer.uint32(10).string(message.driver);
+    }
+    if (message.count !== 0) {
+      writer.uint32(16).int64(message.count);
+    }
+    for (const v of message.deviceIds) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.capabilities) {
+      DeviceCapabilities.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    Object.entries(message.options).forEach(([key, value]) => {
+      DeviceRequest_OptionsEntry.encode({ key: key as any, value }, writer.uint32(42).fork()).ldelim();
+    });
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DeviceRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDeviceRequest() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.driver = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.count = longToNumber(reader.int64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.deviceIds.push(reader.string());
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.capabilities.push(DeviceCapabilities.decode(reader, reader.uint32()));
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          const entry5 = DeviceRequest_OptionsEntry.decode(reader, reader.uint32());
+          if (entry5.value !== undefined) {
+            message.options[entry5.key] = entry5.value;
+          }
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): DeviceRequest {
+    return {
+      driver: isSet(object.driver) ? globalThis.String(object.driver) : "",
+      count: isSet(object.count) ? globalThis.Number(object.count) : 0,
+      deviceIds: globalThis.Array.isArray(object?.deviceIds)
+        ? object.deviceIds.map((e: any) => globalThis.String(e))
+        : [],
+      capabilities: globalThis.Array.isArray(object?.capabilities)
+        ? object.capabilities.map((e: any) => DeviceCapabilities.fromJSON(e))
+        : [],
+      options: isObject(object.options)
+        ? Object.entries(object.options).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+          acc[key] = String(value);
+          return acc;
+        }, {})
+        : {},
+    };
+  },
+
+  toJSON(message: DeviceRequest): unknown {
+    const obj: any = {};
+    if (message.driver !== "") {
+      obj.driver = message.driver;
+    }
+    if (message.count !== 0) {
+      obj.count = Math.round(message.count);
+    }
+    if (message.deviceIds?.length) {
+      obj.deviceIds = message.deviceIds;
+    }
+    if (message.capabilities?.length) {
+      obj.capabilities = message.capabilities.map((e) => DeviceCapabilities.toJSON(e));
+    }
+    if (message.options) {
+      const entries = Object.entries(message.options);
+      if (entries.length > 0) {
+        obj.options = {};
+        entries.forEach(([k, v]) => {
+          obj.options[k] = v;
+        });
+      }
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<DeviceRequest>, I>>(base?: I): DeviceRequest {
+    return DeviceRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DeviceRequest>, I>>(object: I): DeviceRequest {
+    const message = createBaseDeviceRequest() as any;
+    copyUnknown(object, message);
+    message.driver = object.driver ?? "";
+    message.count = object.count ?? 0;
+    message.deviceIds = object.deviceIds?.map((e) => e) || [];
+    message.capabilities = object.capabilities?.map((e) => DeviceCapabilities.fromPartial(e)) || [];
+    message.options = Object.entries(object.options ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
+    return message;
+  },
+};
+
+function createBaseDeviceRequest_OptionsEntry(): DeviceRequest_OptionsEntry {
+  return { key: "", value: "" };
+}
+
+export const DeviceRequest_OptionsEntry = {
+  encode(message: DeviceRequest_OptionsEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DeviceRequest_OptionsEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDeviceRequest_OptionsEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): DeviceRequest_OptionsEntry {
+    return {
+      key: isSet(object.key) ? globalThis.String(object.key) : "",
+      value: isSet(object.value) ? globalThis.String(object.value) : "",
+    };
+  },
+
+  toJSON(message: DeviceRequest_OptionsEntry): unknown {
+    const obj: any = {};
+    if (message.key !== "") {
+      obj.key = message.key;
+    }
+    if (message.value !== "") {
+      obj.value = message.value;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<DeviceRequest_OptionsEntry>, I>>(base?: I): DeviceRequest_OptionsEntry {
+    return DeviceRequest_OptionsEntry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DeviceRequest_OptionsEntry>, I>>(object: I): DeviceRequest_OptionsEntry {
+    const message = createBaseDeviceRequest_OptionsEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseDeviceCapabilities(): DeviceCapabilities {
+  return { all: [] };
+}
+
+export const DeviceCapabilities = {
+  encode(message: DeviceCapabilities, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.all) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DeviceCapabilities {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDeviceCapabilities() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.all.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): DeviceCapabilities {
+    return { all: globalThis.Array.isArray(object?.all) ? object.all.map((e: any) => globalThis.String(e)) : [] };
+  },
+
+  toJSON(message: DeviceCapabilities): unknown {
+    const obj: any = {};
+    if (message.all?.length) {
+      obj.all = message.all;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<DeviceCapabilities>, I>>(base?: I): DeviceCapabilities {
+    return DeviceCapabilities.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DeviceCapabilities>, I>>(object: I): DeviceCapabilities {
+    const message = createBaseDeviceCapabilities() as any;
+    copyUnknown(object, message);
+    message.all = object.all?.map((e) => e) || [];
     return message;
   },
 };

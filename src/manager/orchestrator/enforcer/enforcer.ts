@@ -1,8 +1,9 @@
-// The loop that rejects tasks whose node no longer meets their constraints or reservations.
+// The loop that rejects tasks whose node no longer meets their constraints or reservations, or no longer allows
+// their host access.
 
 import { type Clock, Wake, type WallTime, wallTime } from "../../../base/index.js";
 import { type Node, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   type ControlLoop,
   type RowChange,
@@ -15,7 +16,7 @@ import {
 } from "../../../store/index.js";
 import { hasUpdate } from "../service-context.js";
 import { take } from "../take.js";
-import { violations } from "./violations.js";
+import { type Rejection, rejections } from "./violations.js";
 
 /** The most nodes and rows checked in one transaction. The next one takes the others. */
 const nodesMax = 100;
@@ -79,18 +80,15 @@ function enforceSome(tx: Transaction, nodeIds: readonly string[], now: WallTime)
   return [];
 }
 
-/**
- * Rejects the tasks that the node may no longer hold, and returns how many rows were read. Drained and paused nodes are
- * skipped: the orchestrator empties the first, and the second keep their tasks.
- */
+/** Rejects the tasks that the node may no longer hold, and returns how many rows were read. */
 function enforce(tx: Transaction, nodeId: string, now: WallTime): number {
   const node = tx.table("node").get(nodeId);
-  if (node === undefined || (node.spec?.availability ?? NodeAvailability.ACTIVE) !== NodeAvailability.ACTIVE) return 1;
+  if (node === undefined) return 1;
   const placed = [...tx.table("task").by("node", nodeId)].flatMap((task) => {
     if (task.serviceId === "") return [];
     return [{ task, made: taskSpecOf(tx, task), current: askedNow(tx, task) }];
   });
-  for (const task of violations(node, placed).slice(0, rejectionsMax)) tx.setStatus(task.id, rejected(task, now));
+  for (const each of rejections(node, placed).slice(0, rejectionsMax)) tx.setStatus(each.task.id, rejected(each, now));
   return 1 + placed.length;
 }
 
@@ -104,7 +102,7 @@ function askedNow(tx: Transaction, task: Task): ServiceSpec | undefined {
 /** The most rejections in one transaction. The rest is found at the node's next change. */
 const rejectionsMax = 1_000;
 
-function rejected(task: Task, now: WallTime): NonNullable<Task["status"]> {
+function rejected({ task, reason }: Rejection, now: WallTime): NonNullable<Task["status"]> {
   return {
     container: undefined,
     ports: [],
@@ -113,7 +111,7 @@ function rejected(task: Task, now: WallTime): NonNullable<Task["status"]> {
     appliedAt: now,
     state: TaskState.REJECTED,
     message: "task rejected by constraint enforcer",
-    err: "assigned node no longer meets constraints",
+    err: reason,
   };
 }
 

@@ -1,8 +1,17 @@
-// Finds the tasks that a node may no longer hold after its labels, role, address or resources changed (R-606).
+// Finds the tasks that a node may no longer hold after its labels, role, address, resources or allowances changed
+// (R-606).
 
 import { type Node, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { placementConstraints, satisfiesAll, stateOf, stillHasGeneric, withoutGeneric } from "../../../model/index.js";
+import { NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  allowancesOf,
+  notAllowed,
+  placementConstraints,
+  satisfiesAll,
+  stateOf,
+  stillHasGeneric,
+  withoutGeneric,
+} from "../../../model/index.js";
 
 /** A task on the node, with the spec it was made from and its service's present spec. */
 export interface Placed {
@@ -14,7 +23,27 @@ export interface Placed {
   readonly current: ServiceSpec | undefined;
 }
 
-/** The tasks that must leave. If resources do not suffice, the newest tasks go. */
+export interface Rejection {
+  readonly task: Task;
+  readonly reason: string;
+}
+
+/**
+ * The tasks that must leave. A withdrawn allowance ends tasks on every node. Constraints and reservations count only on
+ * active nodes: the orchestrator empties a drained node, and a paused node keeps its tasks.
+ */
+export function rejections(node: Node, placed: readonly Placed[]): readonly Rejection[] {
+  const lacking = ({ made }: Placed) => notAllowed(node, allowancesOf(made));
+  const forbidden = placed
+    .filter((each) => isJudged(each.task) && lacking(each).length > 0)
+    .map((each) => ({ task: each.task, reason: `assigned node no longer allows ${lacking(each).join(", ")}` }));
+  if ((node.spec?.availability ?? NodeAvailability.ACTIVE) !== NodeAvailability.ACTIVE) return forbidden;
+  const allowed = placed.filter((each) => lacking(each).length === 0);
+  const reason = "assigned node no longer meets constraints";
+  return [...forbidden, ...violations(node, allowed).map((task) => ({ task, reason }))];
+}
+
+/** The tasks that break constraints or reservations. If resources do not suffice, the newest tasks go. */
 export function violations(node: Node, placed: readonly Placed[]): readonly Task[] {
   const judged = placed
     .filter(({ task }) => isJudged(task))

@@ -1,0 +1,27 @@
+// Parts of a spec that the agents of older releases silently ignore. Such an agent gets no task with these parts.
+
+import { PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
+
+export interface LevelNeed {
+  /** The lowest level of the stored format that a node must announce. */
+  readonly level: number;
+  /** The part's name for users. */
+  readonly part: string;
+}
+
+/** Sorted by level. */
+const needs: readonly (LevelNeed & { readonly isAsked: (spec: ServiceSpec) => boolean })[] = [
+  { level: 2, part: "--shm-size", isAsked: ({ task }) => Boolean(task?.container?.shmSize) },
+  { level: 2, part: "host access", isAsked: ({ task }) => task?.container?.hostAccess !== undefined },
+  {
+    level: 2,
+    part: "a port on one address",
+    isAsked: ({ endpoint }) =>
+      endpoint?.ports.some((port) => port.publishMode === PublishMode.HOST && port.hostIp) ?? false,
+  },
+];
+
+/** The part that needs the newest agent; undefined: any agent will do. */
+export function levelNeedOf(spec: ServiceSpec): LevelNeed | undefined {
+  return needs.findLast(({ isAsked }) => isAsked(spec));
+}
