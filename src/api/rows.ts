@@ -12,6 +12,7 @@ import {
   toJson,
 } from "../docker/index.js";
 import type { Node, Revision, Service, Task } from "../gen/skep/v1/objects.js";
+import { PublishMode } from "../gen/skep/v1/specs.js";
 import type { ManagerStatus, ServiceCounts } from "../manager/control/index.js";
 import { networkWithoutNode, predecessorOf, revisionId, specOf, type View } from "../manager/control/index.js";
 import { withDefaults } from "../model/index.js";
@@ -130,7 +131,8 @@ function withVirtualIps(view: View, service: Service): Service {
   const virtualIps = virtualIpsOf(view, service);
   if (virtualIps.length === 0) return service;
   const spec = specOf(view, service).endpoint;
-  return { ...service, endpoint: { ports: [], ...service.endpoint, spec, virtualIps } };
+  const onHosts = spec?.ports.filter(({ publishMode }) => publishMode === PublishMode.HOST) ?? [];
+  return { ...service, endpoint: { spec, ports: [...(service.endpoint?.ports ?? []), ...onHosts], virtualIps } };
 }
 
 /** The JSON of a service without its closing brace, so that its counts can be added. */

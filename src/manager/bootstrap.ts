@@ -5,7 +5,7 @@ import { Cluster, type ManagerMember, Node, NodeState } from "../gen/skep/v1/obj
 import { type ClusterSpec, type NodeAvailability, NodeRole } from "../gen/skep/v1/specs.js";
 import { newestLevel, type Writer } from "../store/index.js";
 import type { NewCluster } from "./ca/index.js";
-import { predefinedNetworks } from "./control/index.js";
+import { defaultIngress, predefinedNetworks } from "./control/index.js";
 
 /** The facts that `swarm init` decided. */
 export interface NewSwarm {
@@ -54,5 +54,6 @@ export async function bootstrapSwarm(
       }),
     );
     for (const network of predefinedNetworks(() => newId(random))) tx.put("network", network);
+    tx.put("network", defaultIngress(newId(random)));
   });
 }

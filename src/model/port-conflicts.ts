@@ -1,7 +1,10 @@
 // Checks published ports. They are shared by the whole cluster, so two services cannot have the same one.
 
 import { SwarmError } from "../base/index.js";
-import { type PortConfig, PublishMode } from "../gen/skep/v1/specs.js";
+import { type PortConfig, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
+
+/** An ingress port without a published number gets one from this range, as in Docker. */
+export const dynamicPorts = { first: 30_000, last: 32_767 } as const;
 
 /** A service with the ports in its spec, and the ports it got. */
 export interface PortHolder {
@@ -17,18 +20,25 @@ export interface PortHolder {
 export function refusePortConflicts(wanted: readonly PortConfig[], others: Iterable<PortHolder>): void {
   const published = new Map<string, PublishMode[]>();
   for (const port of wanted) {
-    if (port.publishedPort !== 0) published.set(keyOf(port), [...(published.get(keyOf(port)) ?? []), port.publishMode]);
+    if (port.publishedPort !== 0)
+      published.set(portKey(port), [...(published.get(portKey(port)) ?? []), port.publishMode]);
   }
   if (published.size === 0) return;
   for (const other of others) {
     for (const held of other.ports) {
-      const modes = published.get(keyOf(held)) ?? [];
+      const modes = published.get(portKey(held)) ?? [];
       if (modes.some((mode) => [mode, held.publishMode].includes(PublishMode.INGRESS))) throw inUse(held, other);
     }
   }
 }
 
-function keyOf({ publishedPort, protocol }: PortConfig): string {
+/** The ports that the spec publishes on every node. */
+export function ingressPortsOf({ endpoint }: ServiceSpec): readonly PortConfig[] {
+  return endpoint?.ports.filter(({ publishMode }) => publishMode === PublishMode.INGRESS) ?? [];
+}
+
+/** Two ports with the same key cannot both be open on a node. */
+export function portKey({ publishedPort, protocol }: PortConfig): string {
   return `${publishedPort}/${protocol}`;
 }
 

@@ -27,3 +27,8 @@ export function overlayMtuOf({ description }: Node): number {
   const { mtu = 0, dataPathAddr = "" } = description?.overlay ?? {};
   return mtu === 0 ? 0 : mtu - (dataPathAddr.includes(":") ? overheadIpv6 : overheadIpv4);
 }
+
+/** Whether the node can take part in an overlay network with packets of this size. */
+export function carriesOverlay(node: Node, mtu: number): boolean {
+  return overlayMissing(node) === "" && (overlayMtuOf(node) || mtu) >= mtu;
+}

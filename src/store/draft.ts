@@ -5,7 +5,7 @@ import type { WallTime } from "../base/index.js";
 import { invariant } from "../base/index.js";
 import type { Cluster, Task, TaskStatus } from "../gen/skep/v1/objects.js";
 import { type Change, withStatus } from "./change.js";
-import { levelOf, withoutNewer } from "./format.js";
+import { levelOf, newestLevel, withoutNewer } from "./format.js";
 import { type Indexes, type Rows, type TableName, tableNames } from "./schema.js";
 import { type ReadTable, Table } from "./table.js";
 import type { View } from "./view.js";
@@ -36,8 +36,7 @@ export class Draft implements Transaction {
   readonly #tables: Partial<Record<TableName, DraftTable<TableName>>> = {};
   readonly #baseVersion: number;
   readonly #now: WallTime;
-  /** The swarm's format level. Newer fields are left out: not every manager could read or keep them. */
-  readonly #level: number;
+  readonly #baseLevel: number;
   readonly tasksWritten: Task[] = [];
   #committed = 0;
   #changes: Change[] = [];
@@ -47,7 +46,7 @@ export class Draft implements Transaction {
     this.#base = tables;
     this.#baseVersion = version;
     this.#now = now;
-    this.#level = levelOf(tables.cluster.oldest());
+    this.#baseLevel = levelOf(tables.cluster.oldest());
   }
 
   /** The version of the transaction being written. */
@@ -115,6 +114,11 @@ export class Draft implements Transaction {
     for (const { target, id, before } of this.#undo.reverse()) target.restore(id, before);
     this.#changes = [];
     this.#undo = [];
+  }
+
+  /** The format level that the entry will have. Newer fields are left out: not every manager could read or keep them. */
+  get #level(): number {
+    return this.#baseLevel >= newestLevel ? this.#baseLevel : levelOf(this.cluster);
   }
 
   #table<T extends TableName>(name: T): DraftTable<T> {

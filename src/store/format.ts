@@ -40,7 +40,7 @@ export function levelOf(cluster: Cluster | undefined): number {
 }
 
 /** Whether every manager can read and keep this field. If not, the store leaves it out of its writes. */
-function mayWrite(view: View, addition: Addition): boolean {
+export function mayWrite(view: View, addition: Addition): boolean {
   return levelOf(view.cluster) >= sinceOf(addition);
 }
 

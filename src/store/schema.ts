@@ -24,11 +24,11 @@ export interface Indexes {
   cluster: never;
   node: "hostname" | "manager" | "raft";
   /** Names are unique without regard to case: look them up through `nameKey`. */
-  service: "name";
+  service: "name" | "mesh";
   revision: "service";
   task: "service" | "node" | "slot" | "revision";
   /** As with services; networks that were removed are not in it. */
-  network: "name";
+  network: "name" | "mesh";
   request: never;
   /** `owner`: the id of the task, service or node that has the address. */
   address: "network" | "owner";
@@ -51,7 +51,10 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
     manager: byField((node) => (isOrBecomesManager(node) ? anyManager : "")),
     raft: byField((node) => (node.manager ? String(node.manager.raftId) : "")),
   },
-  service: { name: { key: (service) => nameKey(service.name), same: (a, b) => a.name === b.name } },
+  service: {
+    name: { key: (service) => nameKey(service.name), same: (a, b) => a.name === b.name },
+    mesh: byField((service) => (service.endpoint?.ports.length ? inMesh : "")),
+  },
   revision: { service: byField((revision) => revision.serviceId) },
   task: {
     service: byField((task) => task.serviceId),
@@ -70,6 +73,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
       key: (network) => (network.removedAt ? "" : nameKey(network.name)),
       same: (a, b) => a.name === b.name && (a.removedAt === undefined) === (b.removedAt === undefined),
     },
+    mesh: byField((network) => (network.spec?.ingress && !network.removedAt ? inMesh : "")),
   },
   request: {},
   address: {
@@ -89,6 +93,9 @@ export const tableNames = Object.keys(indexRules) as readonly TableName[];
  * yet.
  */
 export const anyManager = "manager";
+
+/** The only key of the `mesh` indexes. It finds the ingress network, and the services that have got ingress ports. */
+export const inMesh = "mesh";
 
 function isOrBecomesManager({ spec, role, manager }: Node): boolean {
   return spec?.desiredRole === NodeRole.MANAGER || role === NodeRole.MANAGER || manager !== undefined;

@@ -19,7 +19,7 @@ import { systemClock, systemRandom } from "../../src/base/host/index.js";
 import { type Clock, newId, SwarmError, silentLog, silentMetrics } from "../../src/base/index.js";
 import { Cluster, Node as NodeRow, NodeState as NodeStateValue } from "../../src/gen/skep/v1/objects.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
-import { Control, predefinedNetworks } from "../../src/manager/control/index.js";
+import { Control, defaultIngress, predefinedNetworks } from "../../src/manager/control/index.js";
 import { explain, plan } from "../../src/manager/insight/index.js";
 import { initialClusterSpec, type Quorum } from "../../src/model/index.js";
 import { type ReplicatedLog, Store, type Writer } from "../../src/store/index.js";
@@ -176,6 +176,7 @@ export async function swarmOfTwo(signal: AbortSignal) {
     tx.put("node", managerRow());
     tx.put("node", aNode({ id: workerId, hostname: "h2" }));
     for (const network of predefinedNetworks(() => newId(systemRandom))) tx.put("network", network);
+    tx.put("network", defaultIngress(newId(systemRandom)));
   });
   const control = new Control(
     { signal },

@@ -51,7 +51,8 @@ function isListed({ spec, removedAt }: Network): boolean {
 }
 
 /** Whether services or tasks have addresses in the network, or will get some. */
-function isUsed(view: View, { id }: Network): boolean {
+function isUsed(view: View, { id, spec }: Network): boolean {
+  if (spec?.ingress) return true;
   for (const { owner, endedAt } of view.table("address").by("network", id)) {
     if (owner?.$case !== "nodeId" && endedAt === undefined) return true;
   }

@@ -48,6 +48,9 @@ export class Agenda {
   }
 }
 
+/** Rows that wait for an ingress port use this in place of a network's id. */
+export const freePort = "free port";
+
 /**
  * Rows that wait for a network: for an address in it, or for its subnet. Under the id "" they wait for a network that
  * does not exist yet.

@@ -11,9 +11,11 @@ import {
   type Task,
   TaskState,
 } from "../../gen/skep/v1/objects.js";
-import { deepEqual, isOnNode, isTerminal, stateOf } from "../../model/index.js";
+import { deepEqual, ingressPortsOf, isOnNode, isTerminal, stateOf } from "../../model/index.js";
 import {
   type ControlLoop,
+  ingressOf,
+  isMeshUsed,
   type RowChange,
   runControlLoop,
   type Store,
@@ -21,7 +23,7 @@ import {
   type Transaction,
   type Writer,
 } from "../../store/index.js";
-import { Agenda, type Item, Waiting } from "./agenda.js";
+import { Agenda, freePort, type Item, Waiting } from "./agenda.js";
 import { Giving } from "./giving.js";
 import { lookAt } from "./look.js";
 import { AddressPools } from "./pools.js";
@@ -57,6 +59,10 @@ export class Allocator implements ControlLoop {
   readonly #pools: AddressPools;
   /** Networks without a subnet, and the reason. */
   readonly #bare = new Map<string, string>();
+  /** Services that lack an ingress port, and the reason. */
+  readonly #portless = new Map<string, string>();
+  /** The id of the ingress network while every node takes part in it. */
+  #meshId: string | undefined;
   /** The last nodes of tasks that are gone, kept until the tasks' addresses have ended. */
   readonly #nodeOf = new Map<string, string>();
   /** Ended addresses with the monotonic time at which they are free, in that order. */
@@ -81,6 +87,8 @@ export class Allocator implements ControlLoop {
     const { store } = this.#modules;
     this.#waiting.clear();
     this.#pools.clear();
+    this.#meshId = undefined;
+    this.#noteMesh();
     for (const { id, spec } of store.table("network").all()) {
       if (spec) this.#agenda.add("network", id);
       yield;
@@ -109,6 +117,7 @@ export class Allocator implements ControlLoop {
       else if (change.table === "address") this.#noteAddress(change.row, change.previous);
       else if (change.table === "node") this.#noteNode(change.id, change.row, change.previous);
     }
+    this.#noteMesh();
     if (!this.#agenda.isEmpty) this.bell.ring();
   }
 
@@ -127,7 +136,7 @@ export class Allocator implements ControlLoop {
 
   #lookAtAll(tx: Transaction, items: readonly Item[], giving: Giving, now: ReturnType<typeof wallTime>): Done {
     const waits: { networkId: string; item: Item }[] = [];
-    const look = { tx, giving, now, bare: this.#bare, nodeOf: this.#nodeOf };
+    const look = { tx, giving, now, bare: this.#bare, portless: this.#portless, nodeOf: this.#nodeOf };
     for (const [at, item] of items.entries()) {
       if (giving.changes >= changesMax) return { given: giving.given, waits, left: items.slice(at) };
       for (const networkId of lookAt(look, item)) waits.push({ networkId, item });
@@ -174,14 +183,27 @@ export class Allocator implements ControlLoop {
   }
 
   #noteService(id: string, row: Service | undefined, previous: Service | undefined): void {
-    if (row !== undefined && row.revision === previous?.revision) return;
+    const isSameSpec = row !== undefined && row.revision === previous?.revision;
+    if (!isSameSpec || !deepEqual(row.endpoint, previous?.endpoint)) this.#wake(freePort);
+    if (isSameSpec) return;
     const service = this.#modules.store.table("service").get(id);
     if ((service && this.#joinsNetworks(service)) || this.#hasAddress(id)) this.#agenda.add("service", id);
+  }
+
+  /** All nodes join the ingress network with the swarm's first ingress port, and leave it with the last. */
+  #noteMesh(): void {
+    const { store } = this.#modules;
+    const ingress = isMeshUsed(store) ? ingressOf(store) : undefined;
+    const meshId = ingress?.allocation && ingress.id;
+    if (meshId === this.#meshId) return;
+    this.#meshId = meshId;
+    for (const { id } of store.table("node").all()) this.#agenda.add("node", id);
   }
 
   #noteNode(id: string, row: Node | undefined, previous: Node | undefined): void {
     if (row === undefined && this.#hasAddress(id)) this.#agenda.add("node", id);
     if (deepEqual(row?.description?.overlay, previous?.description?.overlay)) return;
+    if (this.#meshId !== undefined) this.#agenda.add("node", id);
     this.#lookAtBare();
     // A node that takes part in no overlay network needs no address, so the one kept for it is free.
     for (const networkId of this.#waiting.networks()) this.#wake(networkId);
@@ -252,7 +274,8 @@ export class Allocator implements ControlLoop {
   }
 
   #joinsNetworks(service: Service): boolean {
-    return (specOf(this.#modules.store, service).task?.networks.length ?? 0) > 0;
+    const spec = specOf(this.#modules.store, service);
+    return (spec.task?.networks.length ?? 0) > 0 || ingressPortsOf(spec).length > 0 || service.endpoint !== undefined;
   }
 
   #isInOverlay({ networkIds }: Task): boolean {

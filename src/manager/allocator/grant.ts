@@ -3,6 +3,8 @@
 import type { WallTime } from "../../base/index.js";
 import { type Network, type Task, TaskState, type TaskWait, WaitStage } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { ingressPortsOf } from "../../model/index.js";
+import { freePort } from "./agenda.js";
 
 export interface GrantedAddress {
   readonly network: Network;
@@ -18,6 +20,9 @@ export type Grant =
   | { readonly kind: "waiting"; readonly networkId: string; readonly reason: string };
 
 export interface Offer {
+  ingress(): Network | undefined;
+  /** Why the task's service lacks an ingress port; undefined: it has all its ports. */
+  readonly portLack: string | undefined;
   /** Finds a network of a spec, by id or by name. */
   find(idOrName: string): Network | undefined;
   /** Why a network has no subnet yet, as a clause that follows its name. */
@@ -27,9 +32,17 @@ export interface Offer {
 }
 
 export function grant(spec: ServiceSpec, offer: Offer): Grant {
+  const named = spec.task?.networks.map(({ target }) => target) ?? [];
+  if (ingressPortsOf(spec).length === 0) return grantIn(named, offer);
+  if (offer.portLack !== undefined) return waiting(freePort, offer.portLack);
+  const ingress = offer.ingress();
+  return ingress ? grantIn([ingress.id, ...named], offer) : waiting("", "no ingress network is present");
+}
+
+function grantIn(targets: readonly string[], offer: Offer): Grant {
   const networkIds = new Set<string>();
   const addresses: GrantedAddress[] = [];
-  for (const { target } of spec.task?.networks ?? []) {
+  for (const target of targets) {
     const network = offer.find(target);
     if (network === undefined) return waiting("", `network ${target} not found`);
     if (network.removedAt) return waiting("", `network ${network.name} was removed`);

@@ -9,8 +9,9 @@
  * A3  an address ends when its owner has ended as the owner's node sees it, so a partition gives it to nobody else.
  *     Then it rests for 30 s.
  * A4  the last addresses of a network are kept for the nodes that get its tasks.
+ * A5  an ingress port belongs to one service. Nodes take part in the ingress network only while such a port exists.
  *
- * Start at allocator.ts. look.ts says what each row needs, subnets.ts and grant.ts decide (pure), pool.ts finds free
- * addresses.
+ * Start at allocator.ts. look.ts says what each row needs, subnets.ts, ports.ts and grant.ts decide (pure), pool.ts
+ * finds free addresses.
  */
 export { Allocator, type AllocatorModules } from "./allocator.js";

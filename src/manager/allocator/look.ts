@@ -3,11 +3,20 @@
 import { type WallTime } from "../../base/index.js";
 import { type Network, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { EndpointMode } from "../../gen/skep/v1/specs.js";
-import { isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
-import { specOf, type Transaction, taskSpecOf, type View } from "../../store/index.js";
-import type { Item } from "./agenda.js";
+import { carriesOverlay, ingressPortsOf, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
+import {
+  ingressOf,
+  isMeshUsed,
+  networkIdsOf,
+  specOf,
+  type Transaction,
+  taskSpecOf,
+  type View,
+} from "../../store/index.js";
+import { freePort, type Item } from "./agenda.js";
 import type { Giving } from "./giving.js";
 import { grant, pendingStatus, waitOf } from "./grant.js";
+import { publish } from "./publish.js";
 import { allocationOf } from "./subnets.js";
 
 /** The most ended addresses of a removed network that are deleted at a time. */
@@ -19,6 +28,8 @@ export interface Look {
   readonly now: WallTime;
   /** Why networks have no subnet yet, by their id: a clause that follows the name. */
   readonly bare: Map<string, string>;
+  /** Why services lack an ingress port, by their id. */
+  readonly portless: Map<string, string>;
   /** The last node of tasks that are gone, by the task's id. */
   readonly nodeOf: ReadonlyMap<string, string>;
 }
@@ -51,6 +62,8 @@ function lookAtNetwork({ tx, bare, giving }: Look, id: string): readonly string[
   if (network?.spec === undefined) return [];
   if (network.removedAt) return clear(tx, giving, id);
   if (network.allocation) return [];
+  // The ingress network waits for its first port. By then the nodes have reported their routes and packet sizes.
+  if (network.spec.ingress && network.spec.ipam.length === 0 && !isMeshUsed(tx)) return [];
   const others = [...tx.table("network").all()].filter((other) => other.id !== id && other.spec);
   const allocated = allocationOf(network, {
     pools: tx.cluster?.defaultAddressPool ?? [],
@@ -75,10 +88,13 @@ function clear(tx: Transaction, giving: Giving, networkId: string): readonly str
   return [];
 }
 
-/** The overlay networks of a node: those of all tasks that may have containers there. */
+/** The overlay networks of a node: the ingress network while it is used, and the networks of its tasks. */
 function networksOfNode(view: View, nodeId: string): readonly Network[] {
   const ids = new Set<string>();
-  if (view.table("node").get(nodeId) === undefined) return [];
+  const node = view.table("node").get(nodeId);
+  if (node === undefined) return [];
+  const ingress = isMeshUsed(view) ? ingressOf(view) : undefined;
+  if (ingress?.allocation && carriesOverlay(node, ingress.allocation.mtu)) ids.add(ingress.id);
   for (const task of view.table("task").by("node", nodeId)) {
     if (isOnNode(task)) for (const id of task.networkIds) ids.add(id);
   }
@@ -90,8 +106,24 @@ function allocated(view: View, networkId: string): readonly Network[] {
   return network?.allocation ? [network] : [];
 }
 
-/** Gives the service one virtual address in each of its networks, and keeps it over updates. */
-function lookAtService({ tx, giving }: Look, id: string): readonly string[] {
+/** Gives the service its ingress ports and a virtual address in each of its networks, and keeps them over updates. */
+function lookAtService(look: Look, id: string): readonly string[] {
+  return [...lookAtPorts(look, id), ...lookAtVirtualAddresses(look, id)];
+}
+
+function lookAtPorts(look: Look, id: string): readonly string[] {
+  const { tx, portless } = look;
+  const service = tx.table("service").get(id);
+  const lack = service && publish(tx, service);
+  if (lack === undefined) portless.delete(id);
+  else portless.set(id, lack);
+  if (service === undefined || ingressPortsOf(specOf(tx, service)).length === 0) return [];
+  const ingress = ingressOf(tx);
+  if (ingress) lookAtNetwork(look, ingress.id);
+  return [...(ingress ? [] : [""]), ...(lack === undefined ? [] : [freePort])];
+}
+
+function lookAtVirtualAddresses({ tx, giving }: Look, id: string): readonly string[] {
   const service = tx.table("service").get(id);
   const networks = service ? virtualNetworks(tx, service) : [];
   const full = giving.settle(
@@ -103,9 +135,9 @@ function lookAtService({ tx, giving }: Look, id: string): readonly string[] {
 
 /** The overlay networks in which the service has a virtual address. */
 function virtualNetworks(view: View, service: Service): readonly Network[] {
-  const { endpoint, task } = specOf(view, service);
-  if (endpoint?.mode === EndpointMode.DNSRR) return [];
-  const ids = new Set(task?.networks.map(({ target }) => target));
+  const spec = specOf(view, service);
+  if (spec.endpoint?.mode === EndpointMode.DNSRR) return [];
+  const ids = new Set(networkIdsOf(view, spec));
   return [...ids].flatMap((id) => {
     const network = view.table("network").get(id);
     return network?.spec && !network.removedAt ? [network] : [];
@@ -126,11 +158,13 @@ function expire({ tx, giving }: Look, id: string): readonly string[] {
 }
 
 /** NEW → PENDING, with everything the task needs or with nothing. */
-function lookAtTask({ tx, giving, now, bare }: Look, id: string): readonly string[] {
+function lookAtTask({ tx, giving, now, bare, portless }: Look, id: string): readonly string[] {
   const task = tx.table("task").get(id);
   if (task === undefined || stateOf(task) !== TaskState.NEW) return [];
   if (task.serviceId === "" || !isWanted(task)) return pend(tx, task, [], now);
   const granted = grant(taskSpecOf(tx, task), {
+    ingress: () => ingressOf(tx),
+    portLack: portless.get(task.serviceId),
     find: (idOrName) => findNetwork(tx, idOrName),
     reasonOf: ({ id }) => bare.get(id),
     address: (network) => giving.nextForTask(network),

@@ -21,6 +21,8 @@ import {
 
 /** The largest packet on an Ethernet of 1,500 bytes. It is used until a node has said what its network carries. */
 const usualMtu = 1_450;
+/** The ingress network has an address for each node and each task with a port. So it is large where the pool is. */
+const largeIngress = { prefix: 20, poolPrefixMax: 16 };
 
 export interface Surroundings {
   /**
@@ -45,7 +47,9 @@ export function allocationOf(network: Network, around: Surroundings): Allocated 
     const subnet = parseSubnet(allocation?.subnet ?? "");
     return subnet ? [{ ...subnet, name }] : [];
   });
-  const subnet = asked ? parseSubnet(asked.subnet) : freeSubnet(taken, around);
+  const subnet = asked
+    ? parseSubnet(asked.subnet)
+    : freeSubnet(taken, around, network.spec?.ingress ? ingressSubnet : usualSubnet);
   if (subnet === undefined) {
     const pools = poolsOf(around).join(", ");
     return none(`has no subnet: networks and the nodes' routes use up the address pool ${pools}`);
@@ -71,6 +75,7 @@ function vniOf({ spec }: Network, networks: readonly Network[]): number | undefi
   const taken = new Set(networks.map(({ allocation }) => allocation?.vni));
   const asked = spec && vxlanIdAsked(spec);
   if (asked !== undefined) return taken.has(asked) ? undefined : asked;
+  if (spec?.ingress && !taken.has(ingressVxlanId)) return ingressVxlanId;
   // An id that another network asked for is reserved, even if that network did not get it yet.
   for (const other of networks) if (other.spec && !other.allocation) taken.add(vxlanIdAsked(other.spec));
   let vni = ingressVxlanId + 1;
@@ -78,8 +83,8 @@ function vniOf({ spec }: Network, networks: readonly Network[]): number | undefi
   return vni;
 }
 
-/** The first subnet in the pools that overlaps no network and no route of a node. */
-function freeSubnet(taken: readonly Subnet[], around: Surroundings): Subnet | undefined {
+/** A subnet in the pools that overlaps no network and no route of a node. */
+function freeSubnet(taken: readonly Subnet[], around: Surroundings, choose: typeof usualSubnet): Subnet | undefined {
   const prefix = around.subnetSize || defaultSubnetSize;
   const asked = around.networks.flatMap(({ spec, allocation }) => (allocation ? [] : subnetsIn(spec?.ipam[0]?.subnet)));
   const routes = around.nodes.flatMap(({ description }) => description?.overlay?.routes.flatMap(subnetsIn) ?? []);
@@ -90,7 +95,7 @@ function freeSubnet(taken: readonly Subnet[], around: Surroundings): Subnet | un
     // A route over the whole pool, such as one to all private addresses, does not say which parts of the pool are in
     // use.
     const narrow = routes.filter((route) => route.first > pool.first || subnetLast(route) < subnetLast(pool));
-    const found = firstFree(pool, prefix, [...taken, ...asked, ...hosts, ...narrow]);
+    const found = choose(pool, prefix, [...taken, ...asked, ...hosts, ...narrow]);
     if (found) return found;
   }
   return undefined;
@@ -101,10 +106,27 @@ function subnetsIn(text = ""): readonly Subnet[] {
   return subnet ? [subnet] : [];
 }
 
+/** Skips the first subnet of the pool, as Docker does. In a small pool the ingress network needs it. */
+function usualSubnet(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subnet | undefined {
+  return firstFree(pool, prefix, pool.prefix < prefix ? [{ first: pool.first, prefix }, ...taken] : taken);
+}
+
+/** A large subnet comes from the end of the pool, because users and hosts prefer the subnets at its start. */
+function ingressSubnet(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subnet | undefined {
+  const isLarge = pool.prefix <= largeIngress.poolPrefixMax;
+  const large = isLarge ? lastFree(pool, Math.min(prefix, largeIngress.prefix), taken) : undefined;
+  return large ?? firstFree(pool, prefix, taken);
+}
+
+function lastFree(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subnet | undefined {
+  const mirrored = (subnet: Subnet): Subnet => ({ first: 2 ** 32 - 1 - subnetLast(subnet), prefix: subnet.prefix });
+  const found = firstFree(mirrored(pool), prefix, taken.map(mirrored));
+  return found && mirrored(found);
+}
+
 function firstFree(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subnet | undefined {
   const size = subnetSize({ first: 0, prefix });
-  // The first subnet of a pool is left for the network of published ports, as in Docker.
-  let first = subnetSize(pool) > size ? pool.first + size : pool.first;
+  let { first } = pool;
   for (const other of [...taken].sort((a, b) => a.first - b.first)) {
     if (other.first >= first + size) break;
     const last = subnetLast(other);

@@ -2,11 +2,10 @@
 
 import { type Clock, rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
 import type { Revision, Service } from "../../gen/skep/v1/objects.js";
-import { refusePortConflicts } from "../../model/index.js";
 import type { Store, Transaction, View } from "../../store/index.js";
 import { findService } from "./find.js";
+import { refusePorts } from "./ingress.js";
 import { refuseRemovedNetworks } from "./networks.js";
-import { portHolders } from "./ports.js";
 import { specChanges } from "./spec-changes.js";
 import { rollbackStarted } from "./update.js";
 import { refuseStale } from "./version.js";
@@ -75,7 +74,7 @@ function rollBackTo(tx: Transaction, service: Service, to: number, now: WallTime
     );
   }
   refuseRemovedNetworks(tx, target.spec);
-  refusePortConflicts(target.spec.endpoint?.ports ?? [], portHolders(tx, service.id));
+  refusePorts(tx, service.id, target.spec);
   tx.put("service", {
     ...service,
     specVersion: tx.version + 1,

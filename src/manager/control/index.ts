@@ -20,6 +20,7 @@ export { Control, type ControlModules, type ControlOptions } from "./control.js"
 export { demotionRefusal } from "./demotion.js";
 export { findNetwork, findNode, findService, findTask } from "./find.js";
 export { historyOf, type KeptRevision } from "./history.js";
+export { defaultIngress } from "./ingress.js";
 export type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
 export { type AskedNetwork, predefinedNetworks } from "./networks.js";
 export type { ServiceWish } from "./services.js";

@@ -19,13 +19,14 @@ import {
 } from "../../model/index.js";
 import { nameKey, requireWritable, specOf, type Transaction, type View } from "../../store/index.js";
 import { findNetwork } from "./find.js";
+import { refuseIngressRemoval, refuseSecondIngress } from "./ingress.js";
 import { refuseUnbuiltNetwork } from "./unbuilt.js";
 import type { Writes } from "./write.js";
 
 /** The most networks. Each one is a bridge and two devices on every node that takes part. */
 const networksMax = 10_000;
-/** The networks that every Docker Engine has, and the network of published ports. */
-const predefinedNames: ReadonlySet<string> = new Set(["bridge", "host", "none", "default", "ingress"]);
+/** The networks that every Docker Engine has. */
+const predefinedNames: ReadonlySet<string> = new Set(["bridge", "host", "none", "default"]);
 
 /** The request of `docker network create`. */
 export interface AskedNetwork extends NetworkWish {
@@ -68,6 +69,7 @@ export class Networks {
 
 function createNetwork(tx: Transaction, id: string, { name, driver, labels, spec }: AskedNetwork): string {
   requireWritable(tx, "network.spec", "an overlay network");
+  if (spec.ingress) refuseSecondIngress(tx);
   refuseName(tx, name);
   const others = [...tx.table("network").all()].filter((network) => network.spec && !network.removedAt);
   if (others.length >= networksMax) {
@@ -123,8 +125,9 @@ function refuseSubnet(view: View, subnet: Subnet, others: readonly Network[]): v
   }
 }
 
-function refuseRemoval(view: View, { id, name, predefined }: Network): void {
+function refuseRemoval(view: View, { id, name, predefined, spec }: Network): void {
   if (predefined) throw new SwarmError("PermissionDenied", `${name} is a pre-defined network and cannot be removed`);
+  if (spec?.ingress) refuseIngressRemoval(view);
   const user = userOf(view, id);
   if (user) throw rpcError("FailedPrecondition", `network ${name} is in use by ${user}`);
 }
@@ -178,11 +181,10 @@ export function withNetworkIds(view: View, spec: ServiceSpec): ServiceSpec {
 
 function withId(view: View, attachment: NetworkAttachmentConfig): NetworkAttachmentConfig {
   const { target } = attachment;
-  if (target === "ingress") {
-    throw rpcError("InvalidArgument", `Service cannot be explicitly attached to the ingress network "ingress"`);
-  }
   try {
-    return { ...attachment, target: findNetwork(view, target).id };
+    const { id, name, spec } = findNetwork(view, target);
+    if (!spec?.ingress) return { ...attachment, target: id };
+    throw rpcError("InvalidArgument", `Service cannot be explicitly attached to the ingress network "${name}"`);
   } catch (error) {
     // Docker answers 500 here, and 404 in all other cases.
     if (error instanceof SwarmError && error.kind === "NotFound") throw new SwarmError("Unknown", error.message);

@@ -3,21 +3,13 @@
 import { type Clock, newId, type Random, rpcError, type WallTime, wallTime } from "../../base/index.js";
 import { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import {
-  generatedName,
-  isJob,
-  refuseExcess,
-  refusePortConflicts,
-  validateHealthTest,
-  validateService,
-} from "../../model/index.js";
+import { generatedName, isJob, refuseExcess, validateHealthTest, validateService } from "../../model/index.js";
 import { nameKey, type Store, type Transaction, type View } from "../../store/index.js";
 import { findService } from "./find.js";
+import { refusePorts } from "./ingress.js";
 import { withNetworkIds } from "./networks.js";
-import { portHolders } from "./ports.js";
 import { putRevision } from "./revisions.js";
 import { refuseFullSwarm } from "./room.js";
-import { refuseUnbuilt } from "./unbuilt.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import type { Writes } from "./write.js";
 
@@ -55,7 +47,6 @@ export class Services {
     const named = this.#named(asked);
     validateService(named);
     validateHealthTest(named);
-    refuseUnbuilt(named);
     const id = newId(this.#random);
     return this.#writes.once(requestId, (tx) => createService(tx, id, named, this.#now()));
   }
@@ -86,10 +77,7 @@ export class Services {
     const named = this.#named(wish.spec);
     const known = wish.service === undefined ? undefined : findService(this.#store, wish.service);
     if (!wish.options.rollback) validateService(named);
-    if (known === undefined) {
-      validateHealthTest(named);
-      refuseUnbuilt(named);
-    }
+    if (known === undefined) validateHealthTest(named);
     return this.#store.rehearse((tx) => {
       const id = known?.id ?? newId(this.#random);
       if (known === undefined) createService(tx, id, named, this.#now());
@@ -132,7 +120,7 @@ function createService(tx: Transaction, id: string, asked: ServiceSpec, now: Wal
   refuseExcess(asked);
   refuseFullSwarm(tx, asked);
   const spec = withNetworkIds(tx, asked);
-  refusePortConflicts(spec.endpoint?.ports ?? [], portHolders(tx, id));
+  refusePorts(tx, id, spec);
   putRevision(tx, id, 1, spec);
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
   const jobStatus = isJob(spec) ? { iteration: 0, lastExecution: now } : undefined;

@@ -2,23 +2,15 @@
 // accepted and then not done.
 
 import { SwarmError } from "../../base/index.js";
-import { type NetworkSpec, PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { NetworkSpec } from "../../gen/skep/v1/specs.js";
 
 export function notBuilt(what: string, instead: string): SwarmError {
   return new SwarmError("Unimplemented", `${what} not built yet: ${instead}`);
 }
 
-/** Refuses ports that no node would serve. */
-export function refuseUnbuilt(spec: ServiceSpec): void {
-  if (spec.endpoint?.ports.some((port) => port.publishMode === PublishMode.INGRESS)) {
-    throw notBuilt("ports in ingress mode are", "publish with mode=host");
-  }
-}
-
 /** Refuses networks with options that Skep does not carry out. */
 export function refuseUnbuiltNetwork(driver: string, spec: NetworkSpec): void {
   if (driver !== "overlay") throw notBuilt(`swarm networks with driver ${driver} are`, "use driver overlay");
-  if (spec.ingress) throw notBuilt("ingress networks are", "publish with mode=host");
   if (spec.ipv6) throw notBuilt("overlay networks with IPv6 are", "leave out --ipv6");
   // A user who asks for encryption must not get an unencrypted network.
   if ("encrypted" in spec.driverOptions) {

@@ -3,13 +3,12 @@
 import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { deepEqual, isJob, refuseExcess, refusePortConflicts, validateHealthTest } from "../../model/index.js";
+import { deepEqual, isJob, refuseExcess, validateHealthTest } from "../../model/index.js";
 import { specOf, type Transaction } from "../../store/index.js";
+import { refusePorts } from "./ingress.js";
 import { refuseRemovedNetworks, withNetworkIds } from "./networks.js";
-import { portHolders } from "./ports.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { refuseFullSwarm } from "./room.js";
-import { refuseUnbuilt } from "./unbuilt.js";
 import { refuseStale } from "./version.js";
 
 export interface UpdateOptions {
@@ -32,14 +31,13 @@ export function updateService(
   if (service === undefined) throw new SwarmError("NotFound", `service ${id} not found`);
   const current = specOf(tx, service);
   refuseOtherService(current, asked);
-  refuseUnbuilt(asked);
   refuseStale(service, version);
   if (options.rollback) return rollBack(tx, service, wallTime(options.nowMs));
   refuseExcess(asked, current);
   refuseFullSwarm(tx, asked, current);
   validateHealthTest(asked, current);
   const spec = withRegistryAuth(tx, service, withNetworkIds(tx, asked), options);
-  refusePortConflicts(spec.endpoint?.ports ?? [], portHolders(tx, id));
+  refusePorts(tx, id, spec);
   putSpec(tx, executedAgain(service, spec, wallTime(options.nowMs)), current, spec);
 }
 
@@ -76,7 +74,9 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
   if (previousRevision === undefined) {
     throw rpcError("FailedPrecondition", `service ${service.id} does not have a previous spec`);
   }
-  refuseRemovedNetworks(tx, previousSpecOf(tx, service));
+  const previous = previousSpecOf(tx, service);
+  refuseRemovedNetworks(tx, previous);
+  if (previous) refusePorts(tx, service.id, previous);
   tx.put("service", {
     ...service,
     specVersion: tx.version + 1,

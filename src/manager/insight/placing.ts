@@ -6,7 +6,7 @@ import { type Service, TaskState } from "../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../gen/skep/v1/specs.js";
 import { newTask, updateOf } from "../../model/index.js";
 import { askedBy, type NodeSet, type PlannedPlacement } from "../../scheduler/index.js";
-import type { Transaction, View } from "../../store/index.js";
+import { networkIdsOf, type Transaction, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { wouldHelp } from "./help.js";
 import { hostname, naturally, plural, timeText } from "./names.js";
@@ -15,7 +15,6 @@ import type { TasksBetween } from "./tasks-between.js";
 import {
   firstExtras,
   isUnplaced,
-  networkIdsOf,
   place,
   placedMax,
   type ServiceChange,

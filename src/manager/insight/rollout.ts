@@ -6,11 +6,10 @@ import { type Service, TaskState } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateFailureAction, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import { type EffectiveUpdate, nodeName, stateOf, updateOf } from "../../model/index.js";
 import { askedBy, type NodeInfo } from "../../scheduler/index.js";
-import type { View } from "../../store/index.js";
+import { networkIdsOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { examine } from "./nodes.js";
 import type { TasksBetween } from "./tasks-between.js";
-import { networkIdsOf } from "./trial.js";
 
 /** The most nodes with room that are named. */
 export const roomMax = 10;

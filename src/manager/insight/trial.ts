@@ -14,7 +14,7 @@ import {
   planPlacement,
   refusalOf,
 } from "../../scheduler/index.js";
-import type { View } from "../../store/index.js";
+import { networkIdsOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { slotName } from "./names.js";
 import type { TasksBetween } from "./tasks-between.js";
@@ -103,9 +103,4 @@ export type Unplaced = PlannedPlacement & { readonly nodeId: undefined };
 
 export function isUnplaced(placement: PlannedPlacement): placement is Unplaced {
   return placement.nodeId === undefined;
-}
-
-export function networkIdsOf(view: View, spec: ServiceSpec): readonly string[] {
-  const table = view.table("network");
-  return (spec.task?.networks ?? []).map(({ target }) => table.get(target)?.id ?? target);
 }

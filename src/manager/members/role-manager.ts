@@ -1,12 +1,13 @@
 // Keeps node roles and the members of the consensus as users want them. It checks them, takes one step (role-step.ts),
 // and checks again.
 
-import { type Clock, type Log, sleep, type Timer, Wake } from "../../base/index.js";
+import { type Clock, type Log, newId, type Random, sleep, type Timer, Wake } from "../../base/index.js";
 import { type ConfChange, ConfChangeKind } from "../../gen/skep/raft/v1/raft.js";
 import type { Cluster, Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import {
   anyManager,
+  mayWrite,
   type RowChange,
   runControlLoop,
   type Store,
@@ -14,6 +15,7 @@ import {
   type Transaction,
   type Writer,
 } from "../../store/index.js";
+import { defaultIngress } from "../control/index.js";
 import { asStoreError, type Consensus } from "./consensus.js";
 import type { KnownManager } from "./directory.js";
 import type { Heard } from "./heard.js";
@@ -41,6 +43,7 @@ export interface RoleManagerModules {
   readonly consensus: Consensus;
   readonly heard: Heard;
   readonly clock: Clock;
+  readonly random: Random;
   readonly log: Log;
 }
 
@@ -126,7 +129,7 @@ export class RoleManager {
         return writer.update((tx) => writeOff(tx, [step.raftId]));
       case "raise level":
         log.info("every manager reads the newer stored format: it is used from now on", { format: step.level });
-        return writer.update(raiseLevel);
+        return writer.update((tx) => raiseLevel(tx, newId(this.#modules.random)));
       case "change":
         return this.#change(step.change, signal);
       case "hand over":
@@ -200,9 +203,13 @@ function withdraw(tx: Transaction, nodeId: string): void {
 }
 
 /** M4. Another manager may have joined since the step was decided. */
-function raiseLevel(tx: Transaction): void {
+function raiseLevel(tx: Transaction, ingressId: string): void {
   const level = commonLevel(tx.table("node").by("manager", anyManager));
-  if (tx.cluster && level > tx.cluster.level) tx.put("cluster", { ...tx.cluster, level });
+  if (tx.cluster === undefined || level <= tx.cluster.level) return;
+  const hadOverlays = mayWrite(tx, "network.spec");
+  tx.put("cluster", { ...tx.cluster, level });
+  // The swarm gets its ingress network only once, so a network that a user removed does not come back.
+  if (!hadOverlays) tx.put("network", defaultIngress(ingressId));
 }
 
 /** M1. */

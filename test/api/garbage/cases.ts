@@ -238,7 +238,6 @@ export const cases: readonly GarbageCase[] = [
     "one port twice",
     ports({ ...host, TargetPort: 80, PublishedPort: 80 }, { ...host, TargetPort: 81, PublishedPort: 80 }),
   ),
-  create("an ingress port", ports({ TargetPort: 80, PublishedPort: 80 })),
 
   update("no version", ""),
   update("a version that is a word", "?version=latest"),

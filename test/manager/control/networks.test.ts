@@ -40,7 +40,7 @@ describe("R-1101 create", () => {
     const id = await c.control.networks.create(request, wish);
     expect(await c.control.networks.create(request, wish)).toBe(id);
     expect(c.store.table("network").get(id)).toMatchObject({ ...wish, id, predefined: false, allocation: undefined });
-    expect([...c.store.table("network").all()].filter(({ predefined }) => !predefined)).toHaveLength(1);
+    expect([...c.store.table("network").all()].filter(({ name }) => name === wish.name)).toHaveLength(1);
   });
 
   test.each([
@@ -48,7 +48,7 @@ describe("R-1101 create", () => {
     ["a name that is none", { name: "a b" }, "name must be valid as a DNS name component"],
     ["a long name", { name: "a".repeat(64) }, "name must be 63 characters or fewer"],
     ["one of Docker's own", { name: "host" }, "network with name host already exists"],
-    ["the name of the mesh's", { name: "ingress" }, "operation is not permitted on predefined ingress network "],
+    ["the name of the mesh's", { name: "ingress" }, "network with name ingress already exists"],
     ["the label of Docker's own", { labels: { "com.docker.swarm.predefined": "" } }, "cannot be applied by users"],
     [
       "labels without end",
@@ -56,7 +56,7 @@ describe("R-1101 create", () => {
       "Labels: 70001 characters are too many, at most 65536",
     ],
     ["another driver", { driver: "macvlan" }, "swarm networks with driver macvlan are not built yet"],
-    ["an ingress network", { spec: { ingress: true } }, "ingress networks are not built yet"],
+    ["a second ingress network", { spec: { ingress: true } }, "is already present"],
     ["encryption", { spec: { driverOptions: { encrypted: "" } } }, "encrypted overlay networks are not built yet"],
     ["IPv6", { spec: { ipv6: true } }, "overlay networks with IPv6 are not built yet"],
     ["another IPAM driver", { spec: { ipamDriver: "x" } }, "IPAM drivers as x are not built yet"],

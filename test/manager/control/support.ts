@@ -6,6 +6,7 @@ import { NodeRole } from "../../../src/gen/skep/v1/specs.js";
 import {
   type CertificateAuthority,
   Control,
+  defaultIngress,
   type ManagerStatus,
   predefinedNetworks,
   type UpdateOptions,
@@ -36,6 +37,7 @@ export async function controlled(): Promise<Controlled> {
     tx.put("node", aNode({ id: "m1", node: { role: NodeRole.MANAGER, spec: { desiredRole: NodeRole.MANAGER } } }));
     tx.put("node", aNode({ id: "w1", hostname: "h2" }));
     for (const network of predefinedNetworks(() => newId(memory.random))) tx.put("network", network);
+    tx.put("network", defaultIngress(newId(memory.random)));
   });
   const { store, writer, clock, random } = memory;
   const control = new Control(

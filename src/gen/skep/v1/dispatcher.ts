@@ -454,6 +454,8 @@ export interface MeshPort {
   readonly protocol: PortProtocol;
   readonly published: number;
   readonly target: number;
+  /** The only address of a node on which the port is open; absent: all addresses. */
+  readonly hostIp?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3505,7 +3507,7 @@ export const NetworkService = {
 };
 
 function createBaseMeshPort(): MeshPort {
-  return { protocol: 0, published: 0, target: 0 };
+  return { protocol: 0, published: 0, target: 0, hostIp: undefined };
 }
 
 export const MeshPort = {
@@ -3518,6 +3520,9 @@ export const MeshPort = {
     }
     if (message.target !== 0) {
       writer.uint32(24).uint32(message.target);
+    }
+    if (message.hostIp !== undefined) {
+      writer.uint32(34).string(message.hostIp);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3551,6 +3556,13 @@ export const MeshPort = {
 
           message.target = reader.uint32();
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.hostIp = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3565,6 +3577,7 @@ export const MeshPort = {
       protocol: isSet(object.protocol) ? portProtocolFromJSON(object.protocol) : 0,
       published: isSet(object.published) ? globalThis.Number(object.published) : 0,
       target: isSet(object.target) ? globalThis.Number(object.target) : 0,
+      hostIp: isSet(object.hostIp) ? globalThis.String(object.hostIp) : undefined,
     };
   },
 
@@ -3579,6 +3592,9 @@ export const MeshPort = {
     if (message.target !== 0) {
       obj.target = Math.round(message.target);
     }
+    if (message.hostIp !== undefined) {
+      obj.hostIp = message.hostIp;
+    }
     return obj;
   },
 
@@ -3591,6 +3607,7 @@ export const MeshPort = {
     message.protocol = object.protocol ?? 0;
     message.published = object.published ?? 0;
     message.target = object.target ?? 0;
+    message.hostIp = object.hostIp ?? undefined;
     return message;
   },
 };

@@ -1,6 +1,7 @@
 // The feeds of all networks. Each is made when the first node needs it, then committed changes keep it up to date.
 
-import { type Address, type Network, type Node, type Task } from "../../../gen/skep/v1/objects.js";
+import { type Address, type Network, type Node, type Service, type Task } from "../../../gen/skep/v1/objects.js";
+import { deepEqual } from "../../../model/index.js";
 import { type RowChange, specOf, type View } from "../../../store/index.js";
 import { NetworkFeed } from "./feed.js";
 import { endpointRow, ipOf, isPlaced, isServing, serviceRow } from "./rows.js";
@@ -55,7 +56,7 @@ export class NetworkFeeds {
       if (change.table === "address") this.#noteAddress(change.id, change.row ?? change.previous, changed, tell);
       else if (change.table === "task" && isOther(change.row, change.previous)) this.#noteOwner(change.id, changed);
       else if (change.table === "node" && isElsewhere(change.row, change.previous)) this.#noteNode(change.id, changed);
-      else if (change.table === "service" && change.row?.revision !== change.previous?.revision)
+      else if (change.table === "service" && isOtherService(change.row, change.previous))
         this.#noteService(change.id, changed);
       else if (change.table === "network" && change.row === undefined) this.#feeds.delete(change.id);
     }
@@ -101,9 +102,11 @@ export class NetworkFeeds {
     }
   }
 
-  /** The service joined other networks, or is new or gone. */
+  /** The service has other networks or ports, or is new or gone. */
   #noteService(serviceId: string, changed: Set<string>): void {
     if (this.#joined === undefined) return;
+    // The service's row in the ingress network depends on its address there, and not on its spec.
+    this.#noteOwner(serviceId, changed);
     const before = this.#joined.get(serviceId) ?? [];
     const now = this.#networksOf(serviceId);
     if (now.length > 0) this.#joined.set(serviceId, now);
@@ -152,6 +155,10 @@ function isOther(task: Task | undefined, previous: Task | undefined): boolean {
   if (isPlaced(task) !== isPlaced(previous) || isServing(task) !== isServing(previous)) return true;
   // The container's id is one of its names.
   return task.status?.container?.containerId !== previous.status?.container?.containerId;
+}
+
+function isOtherService(service: Service | undefined, previous: Service | undefined): boolean {
+  return service?.revision !== previous?.revision || !deepEqual(service?.endpoint, previous?.endpoint);
 }
 
 function isElsewhere(node: Node | undefined, previous: Node | undefined): boolean {

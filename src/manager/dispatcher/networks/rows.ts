@@ -11,6 +11,7 @@ import {
   type Network,
   type Node,
   NodeState,
+  type Service,
   type Task,
   TaskState,
 } from "../../../gen/skep/v1/objects.js";
@@ -22,12 +23,28 @@ import { namesOf } from "./names.js";
 /** Undefined: the service does not exist, or is not in this network. */
 export function serviceRow(view: View, serviceId: string, networkId: string): NetworkRow | undefined {
   const service = view.table("service").get(serviceId);
+  if (service && isIngress(view, networkId)) return meshRow(view, service, networkId);
   const spec = service && specOf(view, service);
   const joined = spec?.task?.networks.filter(({ target }) => target === networkId) ?? [];
   if (service === undefined || joined.length === 0) return undefined;
   const aliases = [...new Set(joined.flatMap((attachment) => attachment.aliases))];
   const vip = spec?.endpoint?.mode === EndpointMode.DNSRR ? "" : virtualAddress(view, serviceId, networkId);
   return { row: { $case: "service", value: { id: serviceId, name: service.name, aliases, vip, ports: [] } } };
+}
+
+function meshRow(view: View, { id, name, endpoint }: Service, networkId: string): NetworkRow | undefined {
+  const vip = virtualAddress(view, id, networkId);
+  if (vip === "" || endpoint === undefined) return undefined;
+  const ports = endpoint.ports.map(({ protocol, publishedPort, targetPort }) => ({
+    protocol,
+    published: publishedPort,
+    target: targetPort,
+  }));
+  return { row: { $case: "service", value: { id, name, aliases: [], vip, ports } } };
+}
+
+function isIngress(view: View, networkId: string): boolean {
+  return view.table("network").get(networkId)?.spec?.ingress ?? false;
 }
 
 function virtualAddress(view: View, serviceId: string, networkId: string): string {
@@ -58,7 +75,10 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     taskId: owner.$case === "taskId" ? owner.value : "",
     // The row of an ended address must not depend on its task, whose row may be deleted at any time.
     serviceId: endedAt ? "" : (task?.serviceId ?? ""),
-    names: task === undefined || endedAt ? [] : namesOf(task, taskSpecOf(view, task), node),
+    names:
+      task === undefined || endedAt || isIngress(view, address.networkId)
+        ? []
+        : namesOf(task, taskSpecOf(view, task), node),
   };
 }
 

@@ -75,7 +75,7 @@ const owners: Readonly<
   },
   // Control marks a network as removed. Its row is deleted when nothing is left in it.
   network: {
-    creates: ["control"],
+    creates: ["control", "roles"],
     deletes: ["allocator"],
     fields: { removedAt: ["control"], allocation: ["allocator"] },
   },

@@ -1,0 +1,43 @@
+// The rules for the ingress network and for published ports.
+
+import { rpcError } from "../../base/index.js";
+import { Network } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { ingressPortsOf, refusePortConflicts } from "../../model/index.js";
+import { ingressOf, portHolders, requireWritable, specOf, type View } from "../../store/index.js";
+
+/** The ingress network that a swarm gets without asking. */
+export function defaultIngress(id: string): Network {
+  return Network.fromPartial({ id, name: "ingress", driver: "overlay", spec: { ingress: true } });
+}
+
+/** Refuses ports that the service could not get. The spec must name its networks by id. */
+export function refusePorts(view: View, serviceId: string, spec: ServiceSpec): void {
+  refusePortConflicts(spec.endpoint?.ports ?? [], portHolders(view, serviceId));
+  if (ingressPortsOf(spec).length === 0) return;
+  requireWritable(view, "network.spec", "a port in ingress mode");
+  if (ingressOf(view) === undefined) {
+    throw rpcError("FailedPrecondition", "service needs ingress network, but no ingress network is present");
+  }
+  for (const { target } of spec.task?.networks ?? []) {
+    const network = view.table("network").get(target);
+    if (!network?.predefined) continue;
+    const why = `port published with ingress mode can't be used with network ${network.name}`;
+    throw rpcError("InvalidArgument", `EndpointSpec: ${why}: leave out the network, or publish with mode=host`);
+  }
+}
+
+export function refuseSecondIngress(view: View): void {
+  const ingress = ingressOf(view);
+  if (ingress) throw rpcError("AlreadyExists", `ingress network (${ingress.id}) is already present`);
+}
+
+export function refuseIngressRemoval(view: View): void {
+  for (const service of view.table("service").all()) {
+    if (ingressPortsOf(specOf(view, service)).length === 0) continue;
+    throw rpcError(
+      "FailedPrecondition",
+      `ingress network cannot be removed because service ${service.name} depends on it`,
+    );
+  }
+}

@@ -1,0 +1,37 @@
+// Look-ups for the routing mesh: the ingress network, and the services that publish ports.
+
+import type { Network } from "../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import { ingressPortsOf, type PortHolder } from "../model/index.js";
+import { specOf } from "./joins.js";
+import { inMesh } from "./schema.js";
+import type { View } from "./view.js";
+
+/** Undefined: a user removed the network, or a manager is too old for it. */
+export function ingressOf(view: View): Network | undefined {
+  const [network] = view.table("network").by("mesh", inMesh);
+  return network;
+}
+
+/** Whether a service has got an ingress port. */
+export function isMeshUsed(view: View): boolean {
+  const [service] = view.table("service").by("mesh", inMesh);
+  return service !== undefined;
+}
+
+/** The networks that tasks of this spec join. The ingress network comes first if the spec has ingress ports. */
+export function networkIdsOf(view: View, spec: ServiceSpec): readonly string[] {
+  const named = spec.task?.networks.map(({ target }) => target) ?? [];
+  const ingress = ingressPortsOf(spec).length > 0 ? ingressOf(view) : undefined;
+  return ingress ? [ingress.id, ...named] : named;
+}
+
+/** The other services, with the ports they ask for and the ports they got. */
+export function* portHolders(view: View, exceptId: string): Iterable<PortHolder> {
+  for (const service of view.table("service").all()) {
+    if (service.id === exceptId) continue;
+    const asked = specOf(view, service).endpoint?.ports ?? [];
+    const ports = [...asked, ...(service.endpoint?.ports ?? [])];
+    if (ports.length > 0) yield { id: service.id, name: service.name, ports };
+  }
+}
