@@ -1,5 +1,7 @@
 // Finds and runs the verb of a command line, and returns its exit code. Errors in the command line have docker's texts
 // and codes.
+
+import { nearest } from "../base/index.js";
 import { Client } from "./client.js";
 import type { Arity, HelpText, Noun, Verb } from "./command.js";
 import { nouns, topVerbs } from "./commands/index.js";
@@ -11,7 +13,6 @@ import { parseLine } from "./flags/parse.js";
 import { refuseUnknownToDaemon } from "./flags/since.js";
 import { commandsPage, helpPage, usageLine } from "./help.js";
 import { chooseHost, parseHost } from "./host.js";
-import { nearest } from "./nearest.js";
 import { requireSkep } from "./skep-only.js";
 import { didYouMean, dockerCommand, withNoun } from "./suggest.js";
 import { tlsFiles } from "./tls.js";

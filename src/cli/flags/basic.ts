@@ -1,5 +1,6 @@
 // The types of flags that every command line needs: text, switch, numbers, lists. Errors have the texts of Go's
 // strconv.
+import { goQuote } from "../../base/index.js";
 import { type Flag, type FlagType, flag } from "./flag.js";
 
 type Options = Parameters<typeof flag>[2];
@@ -86,9 +87,4 @@ function parseFloat64(value: string): number {
   const parsed = /^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$/.test(value) ? Number(value) : Number.NaN;
   if (Number.isNaN(parsed)) throw new Error(`strconv.ParseFloat: parsing ${goQuote(value)}: invalid syntax`);
   return parsed;
-}
-
-/** Like strconv.Quote, for all texts that a shell can pass. */
-export function goQuote(value: string): string {
-  return JSON.stringify(value).replace(/\\u00([01][0-9a-f])/g, "\\x$1");
 }

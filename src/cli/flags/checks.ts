@@ -1,5 +1,6 @@
 // Checks single entries of list flags; errors have docker's texts.
 import { isIP } from "node:net";
+import { splitCommand } from "../../base/index.js";
 import type { Ulimit } from "../../docker/index.js";
 import { parseInt64 } from "./basic.js";
 import { type Flag, type FlagType, flag } from "./flag.js";
@@ -114,42 +115,6 @@ export function parseUlimit(text: string): Ulimit {
 export function command(usage: string): Flag<readonly string[]> {
   const type: FlagType<readonly string[]> = { label: "command", parse: splitCommand };
   return flag(type, usage);
-}
-
-export function splitCommand(text: string): string[] {
-  const words: string[] = [];
-  let word: string | undefined;
-  for (let at = 0; at < text.length; at++) {
-    const character = text.charAt(at);
-    if (/\s/.test(character)) {
-      if (word !== undefined) words.push(word);
-      word = undefined;
-    } else if (character === "#" && word === undefined) {
-      const end = text.indexOf("\n", at);
-      at = end < 0 ? text.length : end;
-    } else if (character === "'" || character === '"') {
-      const { quoted, end } = quotedPart(text, at);
-      word = (word ?? "") + quoted;
-      at = end;
-    } else if (character === "\\") {
-      at++;
-      if (at >= text.length) throw new Error("EOF found after escape character");
-      word = (word ?? "") + text.charAt(at);
-    } else word = (word ?? "") + character;
-  }
-  if (word !== undefined) words.push(word);
-  return words;
-}
-
-function quotedPart(text: string, open: number): { readonly quoted: string; readonly end: number } {
-  const quote = text.charAt(open);
-  let quoted = "";
-  for (let at = open + 1; at < text.length; at++) {
-    if (text[at] === quote) return { quoted, end: at };
-    if (text[at] === "\\" && quote === '"') at++;
-    quoted += text.charAt(at);
-  }
-  throw new Error("EOF found when expecting closing quote");
 }
 
 export type CredentialSpecFlag =

@@ -1,9 +1,10 @@
 // `--mount type=…,source=…,target=…`
+
+import { parseBytes } from "../../base/index.js";
 import type { BindOptions, Mount, MountType, TmpfsOptions, VolumeOptions } from "../../docker/index.js";
 import { parseBool, parseUint } from "./basic.js";
 import { type Flag, flag } from "./flag.js";
 import { csvFields, cut } from "./pairs.js";
-import { parseBytes } from "./quantities.js";
 
 export function mounts(usage: string): Flag<readonly Mount[]> {
   return flag({ label: "mount", parse: (text, before: readonly Mount[] = []) => [...before, parseMount(text)] }, usage);

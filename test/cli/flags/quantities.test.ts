@@ -1,11 +1,6 @@
 import { describe, expect, it } from "vitest";
-import {
-  parseBytes,
-  parseDuration,
-  parseNanoCpus,
-  showBytes,
-  showDuration,
-} from "../../../src/cli/flags/quantities.js";
+import { parseBytes, parseDuration, parseNanoCpus } from "../../../src/base/index.js";
+import { showBytes, showDuration } from "../../../src/cli/flags/quantities.js";
 
 describe("durations", () => {
   it.each([

@@ -1,11 +1,12 @@
 // `skep service logs`
+
+import { parseDuration } from "../../../base/index.js";
 import type { Service, Task } from "../../../docker/index.js";
 import { type Client, type Query, segment } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
 import { CliError, isNotFound } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
-import { parseDuration } from "../../flags/quantities.js";
 import type { HttpResponse, Output, World } from "../../world.js";
 import { logFrames } from "./log-frames.js";
 import { LogLines } from "./log-lines.js";
