@@ -106,7 +106,8 @@ test("a leader that is gone is replaced at once: its broken connection and the p
 });
 
 test("connections that break while all live change neither leader nor term", async () => {
-  const { managers, leader, write } = await aCluster();
+  // The election timeout is long, so that only a broken connection can cause an election, and no busy machine.
+  const { managers, leader, write } = await aCluster({ electionTicks: 600 });
   const before = leader()?.member.status.term;
   for (let round = 0; round < 20; round += 1) {
     for (const { proxy } of managers.values()) proxy.breakAll();
