@@ -8,6 +8,21 @@ import { defineConfig } from "vitest/config";
  */
 const hangsMs = 300_000;
 
+/** These tests use real sockets, TLS and processes, so they wait on the real clock. */
+const integration = ["test/{daemon,rpc,api/host}/**/*.test.ts", "test/api/{cli,modes}.test.ts"];
+
+const inProcess = {
+  // Files share a worker's modules, because loading them for each file takes longer than most tests do.
+  isolate: false,
+  // Node imports the files itself. Vite needs much longer to transform them, and turns each use of an import into a call.
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+  execArgv: ["--import", "./test/support/typescript.mjs", "--enable-source-maps"],
+  testTimeout: hangsMs,
+  hookTimeout: hangsMs,
+  // For answers that come over a real socket.
+  expect: { poll: { timeout: 60_000 } },
+};
+
 export default defineConfig({
   test: {
     // Some files wait for real sockets and processes. Meanwhile another file can use the core.
@@ -20,18 +35,9 @@ export default defineConfig({
       : ["default"],
     projects: [
       {
-        test: {
-          name: "fast",
-          include: ["test/**/*.test.ts"],
-          exclude: ["test/e2e/**"],
-          // Files share a worker's modules: to load them anew for each file takes longer than most tests do.
-          isolate: false,
-          testTimeout: hangsMs,
-          hookTimeout: hangsMs,
-          // For what comes over a real socket.
-          expect: { poll: { timeout: 60_000 } },
-        },
+        test: { ...inProcess, name: "fast", include: ["test/**/*.test.ts"], exclude: ["test/e2e/**", ...integration] },
       },
+      { test: { ...inProcess, name: "integration", include: integration } },
       {
         test: {
           name: "e2e",

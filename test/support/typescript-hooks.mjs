@@ -1,0 +1,38 @@
+// Module hooks that let Node import TypeScript. esbuild compiles each file once, and .cache keeps the result.
+import { createHash, randomUUID } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { transform, version } from "esbuild";
+
+const cache = fileURLToPath(new URL("../../.cache/compiled", import.meta.url));
+mkdirSync(cache, { recursive: true });
+
+/** TypeScript imports `a.ts` as `a.js`. */
+export function resolve(specifier, context, next) {
+  if (!specifier.startsWith(".") || !isTypeScript(context.parentURL)) return next(specifier, context);
+  return { url: new URL(specifier.replace(/\.js$/, ".ts"), context.parentURL).href, shortCircuit: true };
+}
+
+export async function load(url, context, next) {
+  if (!isTypeScript(url)) return next(url, context);
+  return { format: "module", source: await compiled(fileURLToPath(url)), shortCircuit: true };
+}
+
+function isTypeScript(url = "") {
+  return /\.ts(\?|$)/.test(url);
+}
+
+async function compiled(path) {
+  const source = readFileSync(path, "utf8");
+  const options = { loader: "ts", target: "node20", sourcemap: "inline", sourcesContent: false, sourcefile: path };
+  const kept = `${cache}/${createHash("sha256")
+    .update(JSON.stringify([version, options, source]))
+    .digest("hex")}`;
+  if (existsSync(kept)) return readFileSync(kept, "utf8");
+  const { code } = await transform(source, options);
+  // Another process may read the file at any time, so it appears whole.
+  const draft = `${cache}/${randomUUID()}`;
+  writeFileSync(draft, code);
+  renameSync(draft, kept);
+  return code;
+}
