@@ -125,6 +125,13 @@ async function give(id: string): Promise<void> {
 describe("overlay networks (R-1111)", () => {
   let id = "";
 
+  test("the ingress network is there from the start, is not pruned, and can be removed", async () => {
+    const shown = { Name: "ingress", Ingress: true, Driver: "overlay", Scope: "swarm" };
+    expect((await manager.ask("GET", "/networks/ingress")).json).toMatchObject(shown);
+    expect((await manager.ask("POST", "/skep/v1/networks/prune")).json).toEqual({ NetworksDeleted: [] });
+    expect((await manager.ask("DELETE", "/networks/ingress")).status).toBe(204);
+  });
+
   test("are created with Docker's answer, and shown as Docker shows them", async () => {
     const created = await manager.ask("POST", "/v1.41/networks/create", {
       Name: "web",
@@ -189,7 +196,7 @@ describe("overlay networks (R-1111)", () => {
     const alone = await apiFixture();
     try {
       await alone.ask("POST", "/networks/create", { Name: "web", Driver: "overlay" });
-      expect(namesIn((await alone.ask("GET", "/networks")).json)).toEqual(["web"]);
+      expect(new Set(namesIn((await alone.ask("GET", "/networks")).json))).toEqual(new Set(["ingress", "web"]));
       expect((await alone.ask("GET", "/networks/web")).at("Name")).toBe("web");
       expect(await alone.ask("GET", "/networks/other")).toMatchObject({ status: 503 });
     } finally {

@@ -73,7 +73,7 @@ function unsettledServices(cluster: SimCluster, model: Model): string | undefine
 
 /** Every kernel must match the rows, and the rows must belong to networks that somebody wants. */
 export function unsettledNetworks({ store, members }: SimCluster, { networks }: Model): string | undefined {
-  const rows = [...store.table("network").all()].filter(({ spec }) => spec);
+  const rows = [...store.table("network").all()].filter(({ spec }) => spec && !spec.ingress);
   const names = rows.map(({ name }) => name);
   if (rows.length !== networks.size || names.some((name) => !networks.has(name))) {
     return `there are the networks ${names.join(" ")}, and not ${[...networks.keys()].join(" ")}`;

@@ -31,6 +31,9 @@ export interface ServiceWish {
   readonly constraints?: readonly string[];
   readonly maxReplicasPerNode?: number;
   readonly hostPort?: number;
+  /** Ports of the routing mesh, which all lead to port 80. 0 asks for a dynamic port. */
+  readonly ports?: readonly number[];
+  readonly containerLabels?: Readonly<Record<string, string>>;
   readonly nanoCpus?: number;
   readonly memoryBytes?: number;
   readonly order?: keyof typeof UpdateOrder;
@@ -50,7 +53,7 @@ export function serviceSpec(wish: ServiceWish): ServiceSpec {
       container: {
         image: wish.image ?? "nginx:latest",
         args: Array.from(wish.command ?? []),
-        labels: wish.sim === undefined ? {} : { [simLabel]: wish.sim },
+        labels: { ...wish.containerLabels, ...(wish.sim !== undefined && { [simLabel]: wish.sim }) },
         ...(wish.stopGraceMs !== undefined && { stopGracePeriod: wallTime(wish.stopGraceMs) }),
       },
       ...((wish.nanoCpus ?? wish.memoryBytes) !== undefined && {
@@ -73,18 +76,20 @@ export function serviceSpec(wish: ServiceWish): ServiceSpec {
       monitor: wallTime(wish.monitorMs ?? 5_000),
       order: UpdateOrder[wish.order ?? "STOP_FIRST"],
     },
-    ...((wish.hostPort !== undefined || wish.isDnsrr) && {
-      endpoint: {
-        mode: EndpointMode[wish.isDnsrr ? "DNSRR" : "VIP"],
-        ports:
-          wish.hostPort === undefined
-            ? []
-            : [{ targetPort: 80, publishedPort: wish.hostPort, publishMode: PublishMode.HOST }],
-      },
-    }),
+    endpoint: endpointOf(wish),
   };
   if (isJob(wish)) return ServiceSpec.fromPartial({ ...spec, update: undefined });
   return ServiceSpec.fromPartial(spec);
+}
+
+function endpointOf({ hostPort, ports = [], isDnsrr }: ServiceWish): DeepPartial<ServiceSpec>["endpoint"] {
+  const all = ports.map((publishedPort) => ({
+    targetPort: 80,
+    publishedPort,
+    publishMode: PublishMode.INGRESS as PublishMode,
+  }));
+  if (hostPort !== undefined) all.push({ targetPort: 80, publishedPort: hostPort, publishMode: PublishMode.HOST });
+  return all.length > 0 || isDnsrr ? { mode: EndpointMode[isDnsrr ? "DNSRR" : "VIP"], ports: all } : undefined;
 }
 
 export function isJob({ mode = "replicated" }: ServiceWish): boolean {
