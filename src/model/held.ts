@@ -5,14 +5,16 @@ import { millis, wallTime } from "../base/index.js";
 import { type Network, type Node, NodeState, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { defaultStopGracePeriod } from "./defaults.js";
+import { drainMsAsked } from "./drain.js";
 import { createdAtMs, isOnNode, isWanted, stateOf } from "./task.js";
 
-/** A replacement waits for the stop grace period of the task it replaces, and for this time … */
+/** A replacement waits for the drain time and the stop grace period of the task it replaces, and for this time … */
 const stopWaitMaxMs = 60_000;
 
 /** … in total, for a task made from this spec. Docker waits a minute, however long the grace period is. */
 export function stopWaitOf(made: ServiceSpec | undefined): number {
-  return stopWaitMaxMs + millis(made?.task?.container?.stopGracePeriod ?? defaultStopGracePeriod);
+  const container = made?.task?.container;
+  return stopWaitMaxMs + (drainMsAsked(container) ?? 0) + millis(container?.stopGracePeriod ?? defaultStopGracePeriod);
 }
 
 export interface Held {

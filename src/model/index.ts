@@ -16,6 +16,7 @@ export {
   satisfiesAll,
 } from "./constraints.js";
 export * from "./defaults.js";
+export { drainMsAsked, drainMsOf } from "./drain.js";
 export * from "./duration.js";
 export { engineDiedTwice, hasKilledEngines } from "./engine-deaths.js";
 export { type EngineNeed, engineNeedOf, isEngineTooOld } from "./engine-needs.js";

@@ -3,6 +3,7 @@ import type { Engine } from "../engine/index.js";
 import type { TaskAddress } from "../gen/skep/v1/dispatcher.js";
 import type { TaskStatus } from "../gen/skep/v1/objects.js";
 import type { NodeFacts } from "./container/facts.js";
+import type { CountConnections } from "./drain/drain.js";
 import type { Images } from "./images.js";
 import type { Joining } from "./network/networks.js";
 import type { Semaphore } from "./semaphore.js";
@@ -13,6 +14,8 @@ export interface TaskModules {
   readonly images: Images;
   /** How a task joins its overlay networks. Resolves once they are ready. */
   readonly joining: (addresses: readonly TaskAddress[], signal: AbortSignal) => Promise<Joining>;
+  /** Undefined: tasks do not wait for their connections. */
+  readonly connections: CountConnections | undefined;
   /** Creates and starts. Their bound suits the engine. */
   readonly starts: Semaphore;
   /** Stops and removals: they never wait for starts. */

@@ -7,6 +7,7 @@ import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
 import { engineDiedTwice, stateText } from "../model/index.js";
 import { containerConfig, graceSecondsOf } from "./container/config.js";
 import { taskName } from "./container/names.js";
+import { drain } from "./drain/drain.js";
 import { macOf } from "./network/address.js";
 import { failure, hasEnded, messages, nextStep, type Observed, type Report, type Step } from "./step.js";
 import { type Sighting, TaskContainer } from "./task-container.js";
@@ -62,6 +63,7 @@ export class TaskRun {
   #sawOutage = false;
   #isRemoved = false;
   #wasUnhealthy = false;
+  #isDrained = false;
   #progressAtMs: number | undefined;
   /** The last progress message that was reported. The same message again is no progress. */
   #progressTold = "";
@@ -292,8 +294,28 @@ export class TaskRun {
 
   async #stop(isUnhealthy: boolean, signal: AbortSignal): Promise<void> {
     this.#wasUnhealthy ||= isUnhealthy;
+    if (this.#mayHaveClients) await this.#drain(signal);
     await this.#container.stop(graceSecondsOf(this.#assignment), signal);
     await this.#container.look(signal);
+  }
+
+  /** Whether the task served in an overlay network until it was told to stop. */
+  get #mayHaveClients(): boolean {
+    if (this.#isDrained || this.#isRemoved || this.#wasUnhealthy) return false;
+    return this.#assignment.addresses.length > 0 && this.#status.state === TaskState.RUNNING;
+  }
+
+  async #drain(signal: AbortSignal): Promise<void> {
+    const { connections, clock, log } = this.#modules;
+    const { observed } = this.#container;
+    this.#isDrained = true;
+    if (connections === undefined || "kind" in observed || observed.state.kind !== "running") return;
+    const { pid } = observed.state;
+    const report = (message: string): void => {
+      if (!this.#isRemoved) this.#modules.report(this.id, { ...this.#status, message });
+    };
+    const open = await drain(this.#assignment, { clock, count: () => connections(pid), report }, signal);
+    if (open > 0) log.info("task stops with open connections", { task: this.#name, connections: open });
   }
 
   #progress(image: string, progress: PullProgress): void {

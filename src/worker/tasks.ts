@@ -49,6 +49,7 @@ export interface TasksOptions {
 export interface TasksModules {
   readonly engine: Engine;
   readonly joining: TaskModules["joining"];
+  readonly connections?: TaskModules["connections"];
   readonly engineWatch: EngineWatch;
   readonly state: LocalState;
   readonly reporter: Reporter;
@@ -178,6 +179,7 @@ export class Tasks {
     return {
       engine,
       joining,
+      connections: this.#modules.connections,
       images: new Images(this.#abortFanOut, { engine, clock, log }),
       starts: new Semaphore(() => this.#options.startsMax ?? startsFor(engineWatch.info)),
       stops: new Semaphore(() => stopsMax),

@@ -6,6 +6,7 @@ import { GoodbyeReason, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import { Agent } from "./agent.js";
 import { type DaemonFacts, describeNode } from "./description.js";
+import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
 import { LogReadings } from "./logs/index.js";
 import type { DataPath, Kernel } from "./network/kernel.js";
@@ -33,6 +34,8 @@ export interface WorkerModules {
   readonly kernel?: Kernel;
   /** Absent: names of overlay networks are not served. */
   readonly names?: NameHost;
+  /** Absent: tasks do not wait for their connections before they stop. */
+  readonly connections?: CountConnections;
   readonly dataPath?: () => DataPath;
   readonly state: LocalState;
   readonly clock: Clock;

@@ -45,7 +45,8 @@ describe("the ingress network", () => {
     await cluster.do(user.removeNetwork("ingress"));
     await cluster.restartManager();
     await expect(create(cluster, { name: "web", ports: [8080] })).rejects.toThrow("no ingress network is present");
-    const spec = NetworkSpec.fromPartial({ ingress: true, ipam: [{ subnet: "10.11.0.0/16" }] as const });
+    const ipam = [{ subnet: "10.11.0.0/16", ipRange: "", gateway: "", auxiliaryAddresses: {} }];
+    const spec = { ...NetworkSpec.fromPartial({ ingress: true }), ipam };
     const { networks } = cluster.leading?.control ?? expect.unreachable();
     await cluster.do(networks.create("request", { name: "front", driver: "overlay", labels: {}, spec }));
     await create(cluster, { name: "web", ports: [8080] });

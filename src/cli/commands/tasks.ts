@@ -157,7 +157,8 @@ function stateText({ Status }: Task, nowMs: number): string {
 
 /** The task's error or, if it has none, why it waits (only Skep reports that). */
 function errorText({ Status, Wait }: Task, truncates: boolean): string {
-  const why = Status.Err || Wait?.Reason || "";
+  const isFinishing = Status.State === "running" && Status.Message?.endsWith(" finishing");
+  const why = Status.Err || Wait?.Reason || (isFinishing && Status.Message) || "";
   if (why === "") return "";
   return `"${truncates ? ellipsis(why, errorCharactersMax) : why}"`;
 }

@@ -17,6 +17,7 @@ import type { SessionPeer } from "../../model/index.js";
 import { type RowChange, runControlLoop, type Store, type TableName, type Writer } from "../../store/index.js";
 import { Liveness } from "./liveness.js";
 import { type LogRequests, noLogs } from "./log-requests.js";
+import { Detach } from "./networks/detach.js";
 import { NetworkFeeds } from "./networks/feeds.js";
 import { NodeRows } from "./node-rows.js";
 import { orphanSome, withOrphans } from "./orphans.js";
@@ -59,6 +60,7 @@ export class Dispatcher {
   readonly #reports: StatusReports;
   readonly #states: SessionStates;
   readonly #feeds: NetworkFeeds;
+  readonly #detach: Detach;
   readonly #sessions: Sessions;
   readonly #sessionsCount: Gauge;
   readonly #downCount: Gauge;
@@ -75,9 +77,16 @@ export class Dispatcher {
     this.#reports = new StatusReports(modules);
     this.#states = new SessionStates(store, () => modules.managers());
     this.#feeds = new NetworkFeeds(store);
+    this.#detach = new Detach({
+      ...modules,
+      feeds: this.#feeds,
+      ask: (nodeId, round) => this.#sessions.of(nodeId)?.askNetworks(round),
+      release: ({ id, nodeId }) => this.#sessions.of(nodeId)?.touch(id),
+    });
     this.#sessions = new Sessions({
       ...modules,
       feeds: this.#feeds,
+      detach: this.#detach,
       liveness: this.#liveness,
       rows: this.#rows,
       reports: this.#reports,
@@ -117,6 +126,7 @@ export class Dispatcher {
     } finally {
       own.abort(new Error("the dispatcher ended"));
       this.#sessions.close();
+      this.#detach.close();
     }
   }
 
@@ -140,6 +150,7 @@ export class Dispatcher {
       // One step: the tasks of one node were checked.
       yield;
     }
+    yield* this.#detach.rebuild();
     this.#downCount.set(this.#down.size);
   }
 
@@ -152,6 +163,7 @@ export class Dispatcher {
     for (const [nodeId, networkIds] of this.#feeds.note(changes)) {
       this.#sessions.of(nodeId)?.touchNetworks(networkIds);
     }
+    this.#detach.note(changes);
     if (changes.some(({ table }) => table === "node" || table === "cluster")) this.#refreshStates();
     this.#downCount.set(this.#down.size);
   }

@@ -14,6 +14,8 @@
  *     one.
  * D6  a node knows a task's overlay networks and addresses before it hears of the task. Both sides compute a digest of
  *     each network's rows, so a difference is noticed and the network is sent again.
+ * D7  a node hears that a running task should stop only after all nodes of the task's networks have taken it out of
+ *     their balancers and names, or after 2 s.
  *
  * Start at dispatcher.ts. These parts are pure: presence.ts and liveness.ts judge nodes, task-set.ts works out the
  * difference, accept-status.ts decides what is stored. networks/ tells nodes of networks; sessions.ts and session.ts

@@ -5,6 +5,7 @@ import { millis, SwarmError, Wake } from "../../base/index.js";
 import type { AgentOpen, ManagerMessage, Refusal, SessionState } from "../../gen/skep/v1/dispatcher.js";
 import type { LogSubscriptions } from "../../gen/skep/v1/logs.js";
 import type { View } from "../../store/index.js";
+import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
 import { NetworkSet } from "./networks/network-set.js";
 import type { Pace, Speaker } from "./pace.js";
@@ -26,6 +27,7 @@ export interface SessionContext {
   readonly assignmentsSent: (count: number) => void;
   readonly pace: Pace;
   readonly feeds: NetworkFeeds;
+  readonly detach: Detach;
 }
 
 type End =
@@ -55,8 +57,13 @@ export class Session implements Speaker {
     this.nodeId = nodeId;
     this.#context = context;
     this.#networks = new NetworkSet(nodeId, open.networks, context.feeds);
-    this.#tasks = new TaskSet(nodeId, open.tasks, context.view, (task) =>
-      taskAddresses(context.view, task).every(({ networkId, ip }) => this.#networks.knows(networkId, ip, task.id)),
+    this.#tasks = new TaskSet(
+      nodeId,
+      open.tasks,
+      context.view,
+      (task) =>
+        taskAddresses(context.view, task).every(({ networkId, ip }) => this.#networks.knows(networkId, ip, task.id)),
+      (task) => context.detach.holds(task),
     );
   }
 
@@ -132,6 +139,17 @@ export class Session implements Speaker {
     if (isNews) this.#bell.ring();
   }
 
+  /** Asks the agent to answer once its kernel has the present rows of its networks. */
+  askNetworks(round: number): void {
+    this.#networks.ask(round);
+    this.#bell.ring();
+  }
+
+  networksDone(number: number): void {
+    const round = this.#networks.answered(number);
+    if (round !== undefined) this.#context.detach.answered(this.nodeId, round);
+  }
+
   /** Anything may have changed. */
   touchAll(): void {
     this.#networks.touchAll();
@@ -181,7 +199,7 @@ export class Session implements Speaker {
     return this.#heartbeat() ?? this.#stateChange() ?? this.#speech() ?? this.#logsChange();
   }
 
-  /** In one turn: an acknowledgement, and one part about networks or tasks. A task is sent after its networks. */
+  /** In one turn: an acknowledgement, a part about networks, and a part about tasks once the networks are complete. */
   #speech(): ManagerSays | undefined {
     const hasMore = this.#networks.hasMore || this.#tasks.hasMore;
     if (!hasMore && this.#reports.stored === this.#reports.acknowledged) return undefined;
@@ -190,7 +208,11 @@ export class Session implements Speaker {
     const acknowledgement = this.#acknowledgement();
     if (acknowledgement && hasMore) return acknowledgement;
     this.#isSpeaking = false;
-    return acknowledgement ?? this.#networkChange() ?? this.#assignments();
+    if (acknowledgement) return acknowledgement;
+    const networks = this.#networkChange();
+    // The turn goes on for the tasks. Otherwise a network that changes between any two turns would hold them up forever.
+    if (networks) this.#isSpeaking = !this.#networks.hasMore && this.#tasks.hasMore;
+    return networks ?? this.#assignments();
   }
 
   #heartbeat(): ManagerSays | undefined {

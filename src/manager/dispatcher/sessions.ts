@@ -24,6 +24,7 @@ import type { SessionPeer } from "../../model/index.js";
 import { NotLeader, type Store } from "../../store/index.js";
 import type { Liveness } from "./liveness.js";
 import type { LogRequests } from "./log-requests.js";
+import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
 import type { NodeRows } from "./node-rows.js";
 import { Pace } from "./pace.js";
@@ -50,6 +51,7 @@ export interface SessionsModules {
   readonly states: SessionStates;
   readonly logs: LogRequests;
   readonly feeds: NetworkFeeds;
+  readonly detach: Detach;
   /** Rings when there is something to store. */
   readonly bell: Wake;
 }
@@ -178,7 +180,7 @@ export class Sessions {
 
   /** no session, or an older one → this one. From now on the node is present. */
   #admit(nodeId: string, open: AgentOpen): Session {
-    const { store, clock, random, states, logs, liveness, feeds } = this.#modules;
+    const { store, clock, random, states, logs, liveness, feeds, detach } = this.#modules;
     this.#byNode.get(nodeId)?.refuse(superseded);
     liveness.open(nodeId, clock.monotonic(), heartbeatPeriodMs(store.cluster), open.engine);
     const session = new Session(newId(random), nodeId, open, {
@@ -189,8 +191,10 @@ export class Sessions {
       assignmentsSent: (count) => this.#assignments.add(count),
       pace: this.#pace,
       feeds,
+      detach,
     });
     this.#byNode.set(nodeId, session);
+    detach.connected(nodeId);
     return session;
   }
 
@@ -244,7 +248,7 @@ export class Sessions {
         this.#modules.liveness.engine(session.nodeId, this.#modules.clock.monotonic(), message.value);
         return this.#store(session, {});
       case "networksDone":
-        return;
+        return session.networksDone(message.value.number);
       case "goodbye":
         return this.#goodbye(session, message.value);
       default:

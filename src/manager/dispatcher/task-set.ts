@@ -20,6 +20,8 @@ export class TaskSet {
   readonly #nodeId: string;
   /** Whether the agent knows the task's networks and addresses. */
   readonly #isReady: (task: Task) => boolean;
+  /** Whether the order to stop must wait. The task is touched again when the wait is over. */
+  readonly #isHeld: (task: Task) => boolean;
   /**
    * Tasks that wait until the agent knows their networks. None of them has ever run, so no other task waits for them.
    */
@@ -37,9 +39,11 @@ export class TaskSet {
     held: readonly HeldAssignment[],
     view: View,
     isReady: (task: Task) => boolean = () => true,
+    isHeld: (task: Task) => boolean = () => false,
   ) {
     this.#nodeId = nodeId;
     this.#isReady = isReady;
+    this.#isHeld = isHeld;
     this.#held = new Map(held.map(({ id, version }) => [id, version]));
     this.#touchAll(view);
     this.#firstLeft = this.#touched.size;
@@ -105,6 +109,7 @@ export class TaskSet {
       return heldVersion === undefined ? { kind: "same" } : { kind: "remove" };
     }
     if (heldVersion === versionOf(task)) return { kind: "same" };
+    if (heldVersion !== undefined && this.#isHeld(task)) return { kind: "same" };
     if (heldVersion === undefined && isWanted(task) && !this.#isReady(task)) return { kind: "keep" };
     return { kind: "update", assignment: taskAssignment(view, task) };
   }

@@ -78,6 +78,8 @@ export class SimHost {
   readonly link: Link;
   /** The digests of its overlay networks that leaders sent last. */
   readonly toldDigests = new Map<string, number>();
+  /** The open connections that each of its containers has from clients. */
+  connections = 0;
   /** The clock of the daemon and the engine. */
   readonly clock: OwnClock;
   readonly #options: SimHostOptions;
@@ -329,6 +331,7 @@ export class SimHost {
       {
         engine: engineSeenBy(program, this.engine, onEngineCall),
         kernel: this.kernel.seenBy(program, this.clock),
+        connections: () => program.call(() => Promise.resolve(this.connections)),
         state: {
           load: () => program.call(() => state.load()),
           write: (changes) => program.call(() => state.write(changes)),

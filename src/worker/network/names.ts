@@ -1,6 +1,7 @@
 // Runs the name server of overlay networks while this node has any: one socket at the host's end of the uplink.
 
 import { backoffMs, type Clock, LastingTrouble, type Log, messageOf, type Random, sleep } from "../../base/index.js";
+import type { CountConnections } from "../drain/drain.js";
 import { type HostResolvers, NameServer, type NameServerModules } from "./dns/server.js";
 import type { Kernel } from "./kernel.js";
 import { namePort, uplinkAddress } from "./uplink.js";
@@ -23,6 +24,7 @@ export interface NameHost {
 export interface HostNetwork {
   readonly kernel: Kernel;
   readonly names: NameHost;
+  readonly connections: CountConnections;
 }
 
 const retry = { firstMs: 200, maxMs: 10_000 };

@@ -11,6 +11,8 @@ import { networkHead } from "./rows.js";
 const partBytesMax = 60_000;
 /** Bytes that a row takes in a message besides its content. */
 const rowFrameBytes = 4;
+/** The most unanswered questions that are remembered. An answer to a later question makes up for a forgotten one. */
+const questionsMax = 100;
 
 /** The rows of a network that an agent has, or will have once it has read all messages sent. */
 interface Told {
@@ -30,6 +32,12 @@ export class NetworkSet {
   /** Finished parts that wait for the stream: one network may need several messages. */
   #parts: NetworkPart[] = [];
   #number = 0;
+  /** The round of `Detach` for which the agent must be asked after the next comparison. */
+  #roundToAsk: number | undefined;
+  /** The round for which the last of the finished parts asks. */
+  #roundOfParts: number | undefined;
+  /** The messages that asked for an answer, oldest first. */
+  #questions: readonly { readonly number: number; readonly round: number }[] = [];
 
   constructor(nodeId: string, held: readonly HeldNetwork[], feeds: NetworkFeeds) {
     this.#nodeId = nodeId;
@@ -50,8 +58,20 @@ export class NetworkSet {
     for (const id of [...this.#told.keys(), ...this.#feeds.ofNode(this.#nodeId)]) this.#touched.add(id);
   }
 
+  /** The agent will be asked to answer once its kernel has all rows that the feeds have now. */
+  ask(round: number): void {
+    this.#roundToAsk = round;
+  }
+
+  /** The agent answered the message with this number. Returns the latest round that this settles. */
+  answered(number: number): number | undefined {
+    const settled = this.#questions.filter((question) => question.number <= number);
+    this.#questions = this.#questions.slice(settled.length);
+    return settled.at(-1)?.round;
+  }
+
   get hasMore(): boolean {
-    return this.#touched.size > 0 || this.#parts.length > 0;
+    return this.#touched.size > 0 || this.#parts.length > 0 || this.#roundToAsk !== undefined;
   }
 
   /** Whether the agent knows this address, and that it belongs to this task. */
@@ -63,7 +83,7 @@ export class NetworkSet {
   /** The next part of the difference; undefined when the agent knows everything. */
   next(): NetworkChange | undefined {
     if (this.#parts.length === 0) this.#look();
-    if (this.#parts.length === 0) return undefined;
+    if (this.#parts.length === 0 && this.#roundOfParts === undefined) return undefined;
     let [count, bytes] = [0, 0];
     for (const part of this.#parts) {
       bytes += sizeOf(part);
@@ -72,13 +92,18 @@ export class NetworkSet {
     }
     const parts = this.#parts.splice(0, count);
     this.#number += 1;
-    return { number: this.#number, parts, wantsAnswer: false };
+    const number = this.#number;
+    const round = this.#parts.length === 0 ? this.#roundOfParts : undefined;
+    if (round !== undefined) this.#questions = [...this.#questions, { number, round }].slice(-questionsMax);
+    return { number, parts, wantsAnswer: round !== undefined };
   }
 
   /** Networks that are gone come first: another network may have their subnet or VXLAN id now. */
   #look(): void {
     const networkIds = [...this.#touched];
     this.#touched.clear();
+    this.#roundOfParts = this.#roundToAsk;
+    this.#roundToAsk = undefined;
     const isMember = (id: string): boolean => this.#feeds.of(id)?.members.has(this.#nodeId) ?? false;
     for (const id of networkIds) {
       if (!isMember(id) && this.#told.delete(id)) this.#parts.push({ ...nothing(id, 0), gone: true });

@@ -5,7 +5,7 @@ import type { Random } from "../../../base/index.js";
 import type { Found } from "./names.js";
 
 /** Seconds for which an answer may be cached. Tasks come and go, but a service's own address stays. */
-const taskSeconds = 5;
+const taskSeconds = 1;
 const steadySeconds = 600;
 /** The longest answer over UDP for a client that names no size. */
 const plainBytesMax = 512;

@@ -1,3 +1,4 @@
+import { countConnections } from "../../drain/host/connections.js";
 import type { HostNetwork } from "../names.js";
 import { HostKernel } from "./kernel.js";
 import { serveNames } from "./name-socket.js";
@@ -5,5 +6,9 @@ import { openResolvers } from "./resolvers.js";
 
 /** The network of the host on which this process runs. Opening it changes nothing. */
 export function openHostNetwork(): HostNetwork {
-  return { kernel: new HostKernel(), names: { serve: serveNames, resolvers: openResolvers } };
+  return {
+    connections: countConnections,
+    kernel: new HostKernel(),
+    names: { serve: serveNames, resolvers: openResolvers },
+  };
 }

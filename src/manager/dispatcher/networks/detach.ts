@@ -1,0 +1,148 @@
+// Keeps the order to stop from a task's node until no node sends the task new connections (D7). Nothing of this is
+// stored: a new leader asks the nodes again.
+
+import type { Clock, Counter, Log, Metrics, Timer } from "../../../base/index.js";
+import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { isWanted, nodeName, overlayMissing, stateOf } from "../../../model/index.js";
+import type { RowChange, View } from "../../../store/index.js";
+import type { NetworkFeeds } from "./feeds.js";
+
+/** The longest wait for the answers of the nodes. */
+const detachMs = 2_000;
+/** The most silent nodes that one line of the log names. */
+const namedMax = 5;
+
+export interface DetachModules {
+  readonly store: View;
+  readonly feeds: NetworkFeeds;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  /** Asks a node to answer once its kernel has all rows that the feeds have now. */
+  readonly ask: (nodeId: string, round: number) => void;
+  /** The task's node may now be told to stop the task. */
+  readonly release: (task: Task) => void;
+}
+
+/** Tasks that stopped serving together. Each node answers once for all of them. */
+interface Round {
+  readonly tasks: readonly Task[];
+  /** The nodes that have not answered yet. */
+  readonly silent: Set<string>;
+  readonly timer: Timer;
+}
+
+export class Detach {
+  readonly #modules: DetachModules;
+  readonly #timeouts: Counter;
+  /** The open rounds by number, oldest first. */
+  readonly #rounds = new Map<number, Round>();
+  /** Leaving tasks by id, until they have ended. */
+  readonly #tasks = new Map<string, "held" | "released">();
+  #lastRound = 0;
+
+  constructor(modules: DetachModules) {
+    this.#modules = modules;
+    const help = "Times that tasks were stopped before every node had taken them out of its balancer.";
+    this.#timeouts = modules.metrics.counter("skep_dispatcher_detach_timeouts_total", help);
+  }
+
+  /** Whether the task's node must not hear yet that the task should stop. */
+  holds(task: Task): boolean {
+    return this.#isLeaving(task) && this.#tasks.get(task.id) !== "released";
+  }
+
+  /** Notes what was committed. The feeds must have these changes already. */
+  note(changes: readonly RowChange[]): void {
+    const leaving: Task[] = [];
+    for (const change of changes) {
+      if (change.table !== "task") continue;
+      if (change.row && this.#isLeaving(change.row)) leaving.push(change.row);
+      else this.#tasks.delete(change.id);
+    }
+    this.#begin(leaving);
+  }
+
+  /** Finds the leaving tasks when leadership begins, and after events were lost. */
+  *rebuild(): Iterable<void> {
+    const { store } = this.#modules;
+    const leaving = new Map<string, Task>();
+    for (const { owner } of store.table("address").all()) {
+      const task = owner?.$case === "taskId" ? store.table("task").get(owner.value) : undefined;
+      if (task && this.#isLeaving(task)) leaving.set(task.id, task);
+      yield;
+    }
+    for (const id of this.#tasks.keys()) if (!leaving.has(id)) this.#tasks.delete(id);
+    this.#begin([...leaving.values()]);
+  }
+
+  /** The node has a new session, which knows no earlier question. */
+  connected(nodeId: string): void {
+    for (const [number, { silent }] of this.#rounds) if (silent.has(nodeId)) this.#modules.ask(nodeId, number);
+  }
+
+  /** An answer also counts for all earlier rounds. */
+  answered(nodeId: string, upTo: number): void {
+    for (const [number, round] of this.#rounds) {
+      if (number > upTo) return;
+      if (round.silent.delete(nodeId) && round.silent.size === 0) this.#end(number, round);
+    }
+  }
+
+  /** leading → not leading. */
+  close(): void {
+    for (const { timer } of this.#rounds.values()) timer.cancel();
+    this.#rounds.clear();
+  }
+
+  /** Whether the task runs in an overlay network and should stop. */
+  #isLeaving(task: Task): boolean {
+    if (isWanted(task) || stateOf(task) !== TaskState.RUNNING) return false;
+    return task.networkIds.some((id) => this.#modules.feeds.networkOf(id) !== undefined);
+  }
+
+  #begin(leaving: readonly Task[]): void {
+    const tasks = leaving.filter(({ id }) => !this.#tasks.has(id));
+    if (tasks.length === 0) return;
+    for (const { id } of tasks) this.#tasks.set(id, "held");
+    this.#lastRound += 1;
+    const number = this.#lastRound;
+    const timer = this.#modules.clock.after(detachMs, () => this.#giveUp(number, round));
+    const round: Round = { tasks, silent: this.#nodesAround(tasks), timer };
+    this.#rounds.set(number, round);
+    for (const nodeId of round.silent) this.#modules.ask(nodeId, number);
+    if (round.silent.size === 0) this.#end(number, round);
+  }
+
+  /** A node without a session counts until it is DOWN. Its kernel still balances, as during a change of the leader. */
+  #nodesAround(tasks: readonly Task[]): Set<string> {
+    const { feeds, store } = this.#modules;
+    const nodeIds = new Set<string>();
+    for (const networkId of new Set(tasks.flatMap(({ networkIds }) => networkIds))) {
+      for (const nodeId of feeds.of(networkId)?.members ?? []) {
+        const node = store.table("node").get(nodeId);
+        if (node && node.status?.state !== NodeState.DOWN && overlayMissing(node) === "") nodeIds.add(nodeId);
+      }
+    }
+    return nodeIds;
+  }
+
+  #giveUp(number: number, round: Round): void {
+    const { log, store } = this.#modules;
+    const named = [...round.silent].slice(0, namedMax).flatMap((id) => store.table("node").get(id) ?? []);
+    const fields = { tasks: round.tasks.length, silent: round.silent.size, nodes: named.map(nodeName).join(", ") };
+    log.info("tasks stop before all nodes took them out of their balancers", fields);
+    this.#timeouts.add();
+    this.#end(number, round);
+  }
+
+  /** held → released. */
+  #end(number: number, { tasks, timer }: Round): void {
+    timer.cancel();
+    this.#rounds.delete(number);
+    for (const task of tasks) {
+      if (this.#tasks.has(task.id)) this.#tasks.set(task.id, "released");
+      this.#modules.release(task);
+    }
+  }
+}

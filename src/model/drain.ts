@@ -1,0 +1,37 @@
+// How long a task that should stop may finish its connections before it gets the stop signal.
+
+import { millis, parseDuration, rpcError } from "../base/index.js";
+import type { ContainerSpec } from "../gen/skep/v1/specs.js";
+import { defaultStopGracePeriod } from "./defaults.js";
+
+/** The container label that sets the time. */
+const drainLabel = "skep.drain";
+const drainDefaultMs = 2_000;
+
+/** The time is never longer than the stop grace period. */
+export function drainMsOf(container: ContainerSpec | undefined): number {
+  return Math.min(drainMsAsked(container) ?? drainDefaultMs, graceMsOf(container));
+}
+
+/** Undefined: the container has no such label, or the label is no duration. */
+export function drainMsAsked(container: ContainerSpec | undefined): number | undefined {
+  const text = container?.labels[drainLabel];
+  if (text === undefined || text.startsWith("-")) return undefined;
+  try {
+    return parseDuration(text) / 1e6;
+  } catch {
+    return undefined;
+  }
+}
+
+export function validateDrain(container: ContainerSpec | undefined): void {
+  if (container?.labels[drainLabel] === undefined) return;
+  const [askedMs, graceMs] = [drainMsAsked(container), graceMsOf(container)];
+  if (askedMs !== undefined && askedMs <= graceMs) return;
+  const range = `from 0s to the stop grace period (${graceMs / 1000}s)`;
+  throw rpcError("InvalidArgument", `ContainerSpec: label ${drainLabel} must be a duration ${range}`);
+}
+
+function graceMsOf(container: ContainerSpec | undefined): number {
+  return millis(container?.stopGracePeriod ?? defaultStopGracePeriod);
+}

@@ -1,0 +1,91 @@
+// The way from the order to stop to the stop signal: the task leaves all balancers, then finishes its connections.
+
+import { describe, expect, test } from "vitest";
+import { SimCluster } from "../../src/sim/cluster/index.js";
+import type { ServiceWish } from "../../src/sim/cluster/spec.js";
+
+/** One task on w1 with a published port, for which w2 balances, too. */
+async function serving(wish: Partial<ServiceWish> = {}): Promise<SimCluster> {
+  const cluster = await SimCluster.start({ hosts: 2, isSilent: true });
+  await cluster.do(cluster.user.createNetwork("back"));
+  await cluster.do(cluster.user.create({ name: "web", ports: [8080], constraints: ["node.hostname==w1"], ...wish }));
+  await cluster.eventually("it runs", () => cluster.running("web").length === 1);
+  await cluster.advance(500);
+  return cluster;
+}
+
+function untilStopped(cluster: SimCluster): Promise<number> {
+  return cluster.eventually("it stops", () => cluster.running("web").length === 0, 120_000);
+}
+
+const calm = (): void => {};
+const busy = (cluster: SimCluster): void => {
+  cluster.host("w1").connections = 3;
+};
+
+describe("a task that should stop", () => {
+  test.each<readonly [string, number, Partial<ServiceWish>, (cluster: SimCluster) => void]>([
+    ["all nodes answer", 0, {}, calm],
+    ["a node is silent", 2_000, {}, (cluster) => cluster.host("w2").pauseDaemon()],
+    ["a node has no session", 2_000, {}, (cluster) => cluster.host("w2").killDaemon()],
+    ["connections stay open", 2_000, {}, busy],
+    ["its label asks for more time", 7_000, { containerLabels: { "skep.drain": "7s" } }, busy],
+    ["its label asks for no time", 0, { containerLabels: { "skep.drain": "0" } }, busy],
+    ["its stop grace period is short", 1_000, { stopGraceMs: 1_000 }, busy],
+    ["clients may have cached its address", 1_500, { ports: [], networks: ["back"], isDnsrr: true }, calm],
+    ["it has no overlay network", 0, { ports: [] }, busy],
+  ])("when %s, waits %i ms", async (_title, waitMs, wish, prepare) => {
+    const cluster = await serving(wish);
+    prepare(cluster);
+    await cluster.do(cluster.user.scale("web", 0));
+    const tookMs = await untilStopped(cluster);
+    expect(tookMs).toBeGreaterThanOrEqual(waitMs);
+    expect(tookMs).toBeLessThan(waitMs + 200);
+  });
+
+  test("does not wait for a node that is down", async () => {
+    const cluster = await serving();
+    cluster.host("w2").powerOff();
+    await cluster.eventually("w2 is down", () => !cluster.isReady("w2"));
+    await cluster.do(cluster.user.scale("web", 0));
+    expect(await untilStopped(cluster)).toBeLessThan(200);
+  });
+
+  test("says that connections are finishing, and stops when they have", async () => {
+    const cluster = await serving();
+    busy(cluster);
+    await cluster.do(cluster.user.scale("web", 0));
+    await cluster.advance(700);
+    expect(cluster.tasks("web")[0]?.status?.message).toBe("3 connections are finishing");
+    cluster.host("w1").connections = 0;
+    expect(await untilStopped(cluster)).toBeLessThan(400);
+  });
+
+  test("is held by a new leader, too, until the last node is back", async () => {
+    const cluster = await serving();
+    cluster.host("w2").killDaemon();
+    await cluster.do(cluster.user.scale("web", 0));
+    await cluster.advance(100);
+    await cluster.restartManager(10);
+    await cluster.throughout("it runs", () => cluster.running("web").length === 1, 1_200);
+    expect(cluster.host("w1").isConnected).toBe(true);
+    cluster.host("w2").startDaemon();
+    expect(await untilStopped(cluster)).toBeLessThan(400);
+  });
+
+  test("is waited for by its replacement during a long drain", async () => {
+    const cluster = await serving({ containerLabels: { "skep.drain": "70s" }, stopGraceMs: 70_000, sim: "hang=stop" });
+    busy(cluster);
+    await cluster.do(cluster.user.setImage("web", "nginx:2"));
+    await cluster.throughout("one runs", () => cluster.running("web").length === 1, 135_000);
+  });
+
+  test("needs a label that is a duration within its stop grace period", async () => {
+    const cluster = await SimCluster.start({ hosts: 0 });
+    for (const text of ["5", "soon", "", "-1s", "11s"]) {
+      await expect(
+        cluster.do(cluster.user.create({ name: "web", containerLabels: { "skep.drain": text } })),
+      ).rejects.toThrow("label skep.drain must be a duration from 0s to the stop grace period (10s)");
+    }
+  });
+});
