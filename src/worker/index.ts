@@ -15,7 +15,8 @@
  * together.
  */
 export type { DaemonFacts } from "./description.js";
-export type { Change, DataPath, Guard, Kernel, NetworkTable, Tables, VxlanPort } from "./network/kernel.js";
+export type { Balancer, BalancerChange, BalancerRules, Leg } from "./network/balancer/tables.js";
+export type { Change, DataPath, Fence, Guard, Kernel, NetworkTable, Tables, VxlanPort } from "./network/kernel.js";
 export { bridgeName } from "./network/kernel.js";
 export type { HostNetwork } from "./network/names.js";
 export { type Connection, SessionRefused } from "./session.js";

@@ -6,11 +6,13 @@ import type { EmbeddedEngine } from "../../engine/embedded/index.js";
 import {
   bridgeName,
   type Change,
+  type Fence,
   type Guard,
   type Kernel,
   type NetworkTable,
   type Tables,
 } from "../../worker/index.js";
+import { SimBalancer } from "./balancer.js";
 import type { SimProgram } from "./program.js";
 
 /** The time for one change: thousands are made in one call. */
@@ -33,6 +35,8 @@ export class SimKernel {
   readonly #engine: EmbeddedEngine;
   readonly #ports = new Map<number, Port>();
   #guard: Guard | undefined;
+  #fence: Fence | undefined;
+  readonly #balancer = new SimBalancer((vni) => this.#bridgeOf(vni));
   #hasUplink = false;
   #slownessMs = 0;
   #refusals = 0;
@@ -57,7 +61,13 @@ export class SimKernel {
       const isPlugged = this.#bridgeOf(vni) === bridge;
       return [vni, { port: { ...port, isPlugged }, far: new Map(far) }];
     });
-    return { networks: new Map(networks), guard: this.#guard, hasUplink: this.#hasUplink };
+    return {
+      networks: new Map(networks),
+      guard: this.#guard,
+      hasUplink: this.#hasUplink,
+      balancer: this.#balancer.tables,
+      fence: this.#fence,
+    };
   }
 
   /** Whether the daemon last found changes that were not its own. */
@@ -79,19 +89,23 @@ export class SimKernel {
   forget(): void {
     this.#ports.clear();
     this.#guard = undefined;
+    this.#fence = undefined;
+    this.#balancer.forget();
     this.#hasUplink = false;
     this.#isAltered = true;
     this.changes += 1;
   }
 
   /**
-   * Alters the tables like another program: flushes the firewall, deletes a port, or removes some entries. False: there
-   * is nothing to alter.
+   * Alters the tables like another program: flushes the firewall or the balancer, or deletes a link or some entries.
+   * False: there is nothing to alter.
    */
-  alter(what: "rules" | "port" | "entries"): boolean {
+  alter(what: "rules" | "port" | "entries" | "balancer" | "leg"): boolean {
     const [vni, table] = [...this.#ports].at(-1) ?? [];
     if (what === "rules" ? !this.#guard : vni === undefined) return false;
-    if (what === "rules") this.#guard = undefined;
+    if (what === "rules") [this.#guard, this.#fence] = [undefined, undefined];
+    else if (what === "balancer") this.#balancer.flush();
+    else if (what === "leg") this.#balancer.make({ kind: "remove leg", vni: vni ?? 0 });
     else if (what === "port") this.#ports.delete(vni ?? 0);
     else for (const ip of [...(table?.far.keys() ?? [])].filter((_, at) => at % 2 === 0)) table?.far.delete(ip);
     this.#isAltered = true;
@@ -158,7 +172,13 @@ export class SimKernel {
       case "remove endpoint":
         return this.#ports.get(change.vni)?.far.delete(change.ip) ? undefined : "No such file or directory";
       case "guard":
-        this.#guard = { udpPort: change.udpPort, peers: new Set(change.peers), isWhole: true };
+        this.#guard = { udpPort: change.udpPort, peers: new Set(change.peers), ports: change.ports, isWhole: true };
+        return undefined;
+      case "publish":
+        this.#guard &&= { ...this.#guard, ports: change.to };
+        return this.#guard ? undefined : "No such file or directory";
+      case "fence":
+        this.#fence = change.fence;
         return undefined;
       case "remove guard":
         this.#guard = undefined;
@@ -166,12 +186,13 @@ export class SimKernel {
       case "add uplink":
       case "remove uplink":
         this.#hasUplink = change.kind === "add uplink";
+        this.#balancer.forget();
         return undefined;
       case "add peers":
       case "remove peers":
         return this.#changePeers(change);
       default:
-        return change satisfies never;
+        return this.#hasUplink || change.kind === "remove leg" ? this.#balancer.make(change) : "No such namespace";
     }
   }
 
@@ -199,8 +220,9 @@ function textOf(change: Change): string {
   return `${change.kind}${what}${of}`;
 }
 
-/** Rules and uplink first, then ports, then endpoints. */
+/** Rules and uplink first, then ports, then endpoints, then the balancer. */
 function stageOf({ kind }: Change): number {
+  if (/(balance|leg|vip|stand-in)$/.test(kind)) return 3;
   if (kind.endsWith("port")) return 1;
   return kind.endsWith("endpoint") ? 2 : 0;
 }

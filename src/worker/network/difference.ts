@@ -1,26 +1,40 @@
 // Compares two tables and returns the changes that turn the first into the second.
 
-import type { Change, Guard, NetworkTable, Tables, VxlanPort } from "./kernel.js";
+import { balancerChanges } from "./balancer/difference.js";
+import { noBalancer } from "./balancer/tables.js";
+import { isSameSet, without } from "./collections.js";
+import type { Change, Fence, Guard, NetworkTable, Tables, VxlanPort } from "./kernel.js";
 
 export function changesBetween(have: Tables, want: Tables): readonly Change[] {
-  const gone = [...have.networks.keys()].filter((vni) => !want.networks.has(vni));
+  const gone = without(have.networks.keys(), want.networks);
+  // A new uplink comes with an empty balancer. A balancer that lost its uplink goes, too.
+  const kept = have.hasUplink ? have.balancer : noBalancer;
+  const hasRemains = have.hasUplink || have.balancer.rules !== undefined;
   return [
     ...(want.hasUplink && !have.hasUplink ? [{ kind: "add uplink" } as const] : []),
     ...guardChanges(have.guard, want.guard),
-    ...(have.hasUplink && !want.hasUplink ? [{ kind: "remove uplink" } as const] : []),
+    ...(isSameFence(have.fence, want.fence) ? [] : [{ kind: "fence", fence: want.fence } as const]),
+    ...(hasRemains && !want.hasUplink ? [{ kind: "remove uplink" } as const] : []),
     ...gone.map((vni): Change => ({ kind: "remove port", vni })),
     ...[...want.networks].flatMap(([vni, table]) => networkChanges(vni, have.networks.get(vni), table)),
+    ...(have.hasUplink ? [] : balancerChanges(have.balancer, noBalancer)),
+    ...balancerChanges(kept, want.balancer),
   ];
+}
+
+function isSameFence(a: Fence | undefined, b: Fence | undefined): boolean {
+  return a && b ? a.subnet === b.subnet && isSameSet(a.balancers, b.balancers) : a === b;
 }
 
 function guardChanges(have: Guard | undefined, want: Guard | undefined): readonly Change[] {
   if (!want) return have ? [{ kind: "remove guard" }] : [];
   if (!have?.isWhole || have.udpPort !== want.udpPort) {
-    return [{ kind: "guard", udpPort: want.udpPort, peers: want.peers }];
+    return [{ kind: "guard", udpPort: want.udpPort, peers: want.peers, ports: want.ports }];
   }
-  const added = [...want.peers].filter((host) => !have.peers.has(host));
-  const removed = [...have.peers].filter((host) => !want.peers.has(host));
+  const added = without(want.peers, have.peers);
+  const removed = without(have.peers, want.peers);
   return [
+    ...(isSameSet(have.ports, want.ports) ? [] : [{ kind: "publish", from: have.ports, to: want.ports } as const]),
     ...(added.length > 0 ? [{ kind: "add peers", hosts: added } as const] : []),
     ...(removed.length > 0 ? [{ kind: "remove peers", hosts: removed } as const] : []),
   ];

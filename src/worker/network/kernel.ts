@@ -2,6 +2,7 @@
 // real kernel, and sim/cluster has a simulated one.
 
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
+import type { Balancer, BalancerChange } from "./balancer/tables.js";
 
 /**
  * The entries that a host's kernel has for overlay networks. Entries of other programs are neither read nor changed.
@@ -13,6 +14,9 @@ export interface Tables {
   readonly guard: Guard | undefined;
   /** Whether the balancer's namespace exists, with the link to it. The name server listens on that link. */
   readonly hasUplink: boolean;
+  readonly balancer: Balancer;
+  /** Undefined: the node takes no part in the ingress network. */
+  readonly fence: Fence | undefined;
 }
 
 /** One network: its VXLAN port, which is attached to the engine's bridge (`bridgeName`). */
@@ -33,16 +37,26 @@ export interface VxlanPort {
   readonly isPlugged: boolean;
 }
 
-/** The firewall's rules: which VXLAN frames are accepted, and where containers' DNS queries go. */
+/** The firewall's rules: which VXLAN frames are accepted, and where DNS queries and published ports lead. */
 export interface Guard {
   readonly udpPort: number;
   /** The hosts whose frames are accepted. */
   readonly peers: ReadonlySet<string>;
+  /** The ports that lead to the balancer: `tcp/8080`, or `tcp/8080/127.0.0.1` for only one address of the host. */
+  readonly ports: ReadonlySet<string>;
   /** Whether no rule is missing or altered. */
   readonly isWhole: boolean;
 }
 
+/** Keeps the tasks in the ingress network apart. They exchange packets only with balancers. */
+export interface Fence {
+  /** "": the rule is missing or altered. */
+  readonly subnet: string;
+  readonly balancers: ReadonlySet<string>;
+}
+
 export type Change =
+  | BalancerChange
   /** Adds a port that does not exist yet. */
   | { readonly kind: "add port"; readonly vni: number; readonly port: VxlanPort }
   /** Removes the port with all its entries for endpoints. */
@@ -50,10 +64,13 @@ export type Change =
   /** Replaces the kernel's entries for that address. */
   | { readonly kind: "set endpoint"; readonly vni: number; readonly ip: string; readonly host: string }
   | { readonly kind: "remove endpoint"; readonly vni: number; readonly ip: string }
-  /** Replaces all rules, with these peers. */
-  | { readonly kind: "guard"; readonly udpPort: number; readonly peers: ReadonlySet<string> }
+  /** Replaces all rules, with these peers and ports. */
+  | ({ readonly kind: "guard" } & Omit<Guard, "isWhole">)
+  /** Changes the guard's ports. Then it ends the UDP flows to the ports that changed. */
+  | { readonly kind: "publish"; readonly from: ReadonlySet<string>; readonly to: ReadonlySet<string> }
+  | { readonly kind: "fence"; readonly fence: Fence | undefined }
   | { readonly kind: "remove guard" }
-  /** Replaces remains of an earlier link, if there are any. */
+  /** Makes an empty balancer, and replaces the remains of an earlier balancer. */
   | { readonly kind: "add uplink" }
   | { readonly kind: "remove uplink" }
   | { readonly kind: "add peers" | "remove peers"; readonly hosts: readonly string[] };
@@ -70,10 +87,14 @@ export interface Kernel {
   probe(dataPath: DataPath): Promise<OverlayAbility>;
   read(): Promise<Tables>;
   /**
-   * Makes these changes in groups: rules and uplink first, then ports, then endpoints, each group in order. A failed
-   * change does not hold up the others. At the end it rejects with the kernel's error.
+   * Makes these changes in groups: rules and uplink, ports, endpoints, and last the balancer. A failed change does not
+   * hold up the others. At the end it rejects with the kernel's error.
    */
   run(changes: readonly Change[]): Promise<void>;
+  /** How full the balancer's table of connections is. Never rejects. */
+  countFlows?(): Promise<{ readonly count: number; readonly max: number }>;
+  /** Calls `onAltered` when rules may have been deleted. Resolves when it can no longer tell. */
+  watch?(onAltered: () => void, signal: AbortSignal): Promise<void>;
 }
 
 /** The name of a network's bridge, the same on every host. */

@@ -1,89 +1,67 @@
 // Reads the lists of `ip`, `bridge`, `nft` and `iptables` into tables. Entries of other programs are skipped.
 
-import { macOf } from "./address.js";
-import { guardMark, inputChain, inputRules } from "./commands.js";
-import { bridgeName, type Guard, type NetworkTable, portName, type Tables, type VxlanPort } from "./kernel.js";
+import { ipOf, macOf } from "./address.js";
+import { balancerOf } from "./balancer/listings.js";
+import { type Batch, inBalancer, optional } from "./batch.js";
+import { grouped, isSameSet } from "./collections.js";
+import { acceptRules, fenceChains, guardChains, iptables, jumps } from "./firewall.js";
+import { type Device, type Forwarding, isUp, type Neighbour, parseList, type Route } from "./iproute.js";
+import {
+  bridgeName,
+  type Fence,
+  type Guard,
+  type NetworkTable,
+  portName,
+  type Tables,
+  type VxlanPort,
+} from "./kernel.js";
+import { areRulesOf, elementsIn, parseListed, rulesIn } from "./nft.js";
 import { balancerAddress, balancerUplink, uplinkAddress, uplinkName } from "./uplink.js";
 
-/** The standard output of each command; "" where it failed because there is nothing to list. */
-export interface Listings {
-  /** `ip -d -j link show type vxlan` */
-  readonly links: string;
-  /** `bridge -j fdb show` */
-  readonly forwarding: string;
-  /** `ip -j neigh show nud permanent` */
-  readonly neighbours: string;
-  /** `nft -j list table ip skep` */
-  readonly rules: string;
-  /** `iptables -S INPUT`, then `iptables -S SKEP-INPUT` */
-  readonly input: string;
-  readonly inputChain: string;
-  /** `ip -j addr show dev skep0`, and the same of all devices in the balancer's namespace */
-  readonly uplink: string;
-  readonly balancer: string;
-}
+/** The optional commands fail when there is nothing to list. */
+export const listCommands = {
+  links: { command: ["ip", "-d", "-j", "addr", "show"] },
+  forwarding: { command: ["bridge", "-j", "fdb", "show"] },
+  neighbours: { command: ["ip", "-j", "neigh", "show", "nud", "permanent"] },
+  guard: optional({ command: ["nft", "-j", "list", "table", "ip", "skep"] }),
+  fence: optional({ command: ["nft", "-j", "list", "table", "bridge", "skep"] }),
+  filter: iptables("-S"),
+  balancerDevices: optional(inBalancer({ command: ["ip", "-j", "addr", "show"] })),
+  balancerRoutes: optional(inBalancer({ command: ["ip", "-j", "-4", "route", "show", "table", "all"] })),
+  balancerRules: optional(inBalancer({ command: ["nft", "-j", "list", "ruleset"] })),
+} as const satisfies Readonly<Record<string, Batch>>;
+
+/** The standard output of each command; "" where it failed. */
+export type Listings = Readonly<Record<keyof typeof listCommands, string>>;
 
 export function tablesOf(listings: Listings): Tables {
-  const ports = list<Link>(listings.links).flatMap(portOf);
-  const forwarding = grouped(list<Forwarding>(listings.forwarding), ({ ifname }) => ifname);
-  const neighbours = grouped(list<Neighbour>(listings.neighbours), ({ dev }) => dev);
-  const networks = ports.map(([vni, port]): [number, NetworkTable] => {
+  const links = parseList<Device>(listings.links);
+  const forwarding = grouped(parseList<Forwarding>(listings.forwarding), ({ ifname }) => ifname);
+  const neighbours = grouped(parseList<Neighbour>(listings.neighbours), ({ dev }) => dev);
+  const networks = links.flatMap(portOf).map(([vni, port]): [number, NetworkTable] => {
     const name = portName(vni);
     return [vni, { port, far: farOf(forwarding.get(name) ?? [], neighbours.get(name) ?? []) }];
   });
-  const hasUplink =
-    hasAddress(listings.uplink, uplinkName, uplinkAddress) &&
-    hasAddress(listings.balancer, balancerUplink, balancerAddress);
-  return { networks: new Map(networks), guard: guardOf(listings), hasUplink };
-}
-
-interface Link {
-  readonly ifname: string;
-  readonly mtu: number;
-  readonly flags: readonly string[];
-  readonly master?: string;
-  readonly linkinfo?: {
-    readonly info_data?: { readonly id?: number; readonly local?: string; readonly port?: number };
+  const devices = parseList<Device>(listings.balancerDevices);
+  const routes = parseList<Route>(listings.balancerRoutes);
+  return {
+    networks: new Map(networks),
+    guard: guardOf(listings),
+    hasUplink:
+      hasAddress(links, uplinkName, uplinkAddress) &&
+      hasAddress(devices, balancerUplink, balancerAddress) &&
+      routes.some(({ dst }) => dst === "default"),
+    balancer: balancerOf({ links, forwarding, devices, routes, ruleset: parseListed(listings.balancerRules) }),
+    fence: fenceOf(listings.fence),
   };
 }
 
-interface Forwarding {
-  readonly mac: string;
-  readonly ifname: string;
-  readonly flags: readonly string[];
-  readonly state?: string;
-  readonly dst?: string;
-  readonly master?: string;
+function hasAddress(devices: readonly Device[], name: string, address: string): boolean {
+  const device = devices.find(({ ifname }) => ifname === name);
+  return isUp(device) && (device?.addr_info ?? []).some(({ local }) => local === address);
 }
 
-interface Neighbour {
-  readonly dst: string;
-  readonly dev: string;
-  readonly lladdr?: string;
-}
-
-interface Device {
-  readonly ifname: string;
-  readonly flags: readonly string[];
-  readonly addr_info?: readonly { readonly local?: string }[];
-}
-
-interface Listed {
-  readonly set?: { readonly elem?: readonly string[] };
-  readonly rule?: {
-    readonly comment?: string;
-    readonly expr?: readonly { readonly match?: { readonly right?: unknown } }[];
-  };
-}
-
-function hasAddress(listing: string, name: string, address: string): boolean {
-  return list<Device>(listing).some(
-    ({ ifname, flags, addr_info = [] }) =>
-      ifname === name && flags.includes("UP") && addr_info.some(({ local }) => local === address),
-  );
-}
-
-function portOf({ ifname, mtu, flags, master, linkinfo }: Link): readonly (readonly [number, VxlanPort])[] {
+function portOf({ ifname, mtu, flags, master, linkinfo }: Device): readonly (readonly [number, VxlanPort])[] {
   const vni = Number(/^skx(\d+)$/.exec(ifname)?.[1] ?? Number.NaN);
   if (Number.isNaN(vni)) return [];
   const { id, local = "", port = 0 } = linkinfo?.info_data ?? {};
@@ -111,41 +89,37 @@ function farOf(forwarding: readonly Forwarding[], neighbours: readonly Neighbour
   return far;
 }
 
-/** The address for which one of Skep's MAC addresses stands. */
-function ipOf(mac: string): string | undefined {
-  const [first, second, ...bytes] = mac.split(":");
-  if (first !== "02" || second !== "42" || bytes.length !== 4) return undefined;
-  return bytes.map((byte) => Number.parseInt(byte, 16)).join(".");
+function guardOf({ guard, filter }: Listings): Guard | undefined {
+  const listed = parseListed(guard);
+  const lines = filter.split("\n").filter((line) => /SKEP-(INPUT|FORWARD)/.test(line));
+  if (listed.length === 0 && lines.length === 0) return undefined;
+  const rules = rulesIn(listed);
+  const udpPort = Number(rules[0]?.expr?.find(({ match }) => typeof match?.right === "number")?.match?.right ?? 0);
+  const accepts = new Set(lines.filter((line) => line.startsWith("-A SKEP-")));
+  const isWhole =
+    areRulesOf(guardChains(udpPort), rules) &&
+    isSameSet(accepts, new Set(acceptRules(udpPort))) &&
+    Object.values(jumps).every((jump) => lines.includes(`-A ${jump}`));
+  const ports = ["ports", "bound"].flatMap((set) => elementsIn<ListedPort>(listed, set)).map(publishedOf);
+  return { udpPort, peers: new Set(elementsIn<string>(listed, "peers")), ports: new Set(ports), isWhole };
 }
 
-function guardOf({ rules, input, inputChain: chain }: Listings): Guard | undefined {
-  const listed = parsed<{ readonly nftables?: readonly Listed[] }>(rules, {}).nftables ?? [];
-  const ours = listed.flatMap(({ rule }) => (rule ? [rule] : []));
-  const hook = input.split("\n").filter((line) => line === `-A INPUT -j ${inputChain}`);
-  if (listed.length === 0 && chain === "" && hook.length === 0) return undefined;
-  const udpPort = Number(ours[0]?.expr?.find(({ match }) => typeof match?.right === "number")?.match?.right ?? 0);
-  const [, count = "0"] = guardMark.split("/");
-  const hasRules = ours.length === Number(count) && ours.every(({ comment }) => comment === guardMark);
-  const hasChain = chain.trim() === inputRules(udpPort).join("\n");
-  const peers = new Set(listed.flatMap(({ set }) => set?.elem ?? []));
-  return { udpPort, peers, isWhole: hasRules && hasChain && hook.length === 1 };
+interface ListedPort {
+  readonly concat: readonly [protocol: string | number, port: number, address?: string];
 }
 
-function list<T>(text: string): readonly T[] {
-  // For each link of another kind `ip` lists an object without fields.
-  return parsed<readonly T[]>(text, []).filter((each) => Object.keys(each as object).length > 0);
+/** On a host without /etc/protocols, nft lists protocols by number. */
+const protocols: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp", 132: "sctp" };
+
+function publishedOf({ concat: [protocol, ...rest] }: ListedPort): string {
+  return [protocols[protocol] ?? protocol, ...rest].join("/");
 }
 
-function grouped<T>(all: readonly T[], nameOf: (each: T) => string): ReadonlyMap<string, readonly T[]> {
-  const groups = new Map<string, T[]>();
-  for (const each of all) {
-    const group = groups.get(nameOf(each));
-    if (group) group.push(each);
-    else groups.set(nameOf(each), [each]);
-  }
-  return groups;
-}
-
-function parsed<T>(text: string, none: T): T {
-  return text.trim() === "" ? none : (JSON.parse(text) as T);
+function fenceOf(listing: string): Fence | undefined {
+  const listed = parseListed(listing);
+  if (listed.length === 0) return undefined;
+  const rules = rulesIn(listed);
+  const { prefix } = (rules[0]?.expr?.[0]?.match?.right ?? {}) as { readonly prefix?: { addr: string; len: number } };
+  const subnet = prefix && areRulesOf(fenceChains(""), rules) ? `${prefix.addr}/${prefix.len}` : "";
+  return { subnet, balancers: new Set(elementsIn<string>(listed, "balancers")) };
 }

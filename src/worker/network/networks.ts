@@ -4,7 +4,6 @@
 import {
   backoffMs,
   type Clock,
-  type Counter,
   type Gauge,
   LastingTrouble,
   type Log,
@@ -22,8 +21,8 @@ import type { Journal } from "../journal.js";
 import type { LocalNetwork } from "../state.js";
 import { unable } from "./ability.js";
 import { Bridges } from "./bridges.js";
-import { changesBetween } from "./difference.js";
-import type { Change, DataPath, Kernel, Tables } from "./kernel.js";
+import type { DataPath, Kernel, Tables } from "./kernel.js";
+import { KernelTables } from "./kernel-tables.js";
 import { type NameHost, Names } from "./names.js";
 import { NetworkRows } from "./rows.js";
 import { wantedTables, withUnknown } from "./tables.js";
@@ -34,6 +33,10 @@ const sweepMs = 30_000;
 const gatherMs = 20;
 /** Time between two tries after a failure, such as a silent engine, or a bridge that still has a container. */
 const retry = { firstMs: 500, maxMs: 10_000 };
+/** While the engine takes longer than this to answer, the kernel gets its changes without the engine. */
+const engineMs = 100;
+/** A firewall reload has many steps. Its damage is repaired at most once in this time. */
+const reloadMs = 250;
 /** After this many tries a bridge stays when the node leaves, because a container of somebody else uses it. */
 const removalTries = 10;
 /** A task whose network is not ready after this time is rejected. */
@@ -79,23 +82,15 @@ export class Networks {
   readonly #waiting = new Set<() => void>();
   readonly #trouble: LastingTrouble;
   readonly #count: Gauge;
-  readonly #repairs: Counter;
+  readonly #tables: KernelTables;
   #ability: OverlayAbility = unable("that was not tried yet");
-  /** The kernel's tables; undefined: they must be read again. */
-  #have: Tables | undefined;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
   /** Counts the reasons for a round, and how many of them a round has handled. The first is the start. */
   #told = 1;
   #tried = 0;
-  /**
-   * Whether changes of our own are not programmed yet. Then the next round cannot tell them from changes by other
-   * programs.
-   */
-  #isNews = true;
+  /** How many of the reasons the kernel's tables reflect. */
+  #programmed = 0;
   /** Whether a manager waits for an answer. */
   #isUrgent = false;
-  /** The VXLAN ids of networks for which the kernel refused changes, and its error. */
-  #refused: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
   /** Whether a leader has told this node everything. Only then unknown bridges and entries are removed. */
   #isConfirmed = false;
   #round: Promise<unknown> = Promise.resolve();
@@ -118,14 +113,12 @@ export class Networks {
     this.#names = new Names({
       ...modules,
       host: modules.names,
-      networks: () => [...this.#held.values()],
-      hasBalancer: () => false,
+      networks: () => [...this.#held.values()].filter(({ head }) => !head.ingress),
     });
     const texts = { began: "overlay networks are not as they should be", over: "overlay networks are in order again" };
     this.#trouble = new LastingTrouble(texts, modules.log);
     this.#count = modules.metrics.gauge("skep_worker_networks", "Overlay networks this node takes part in.");
-    const help = "Times that overlay networks were found altered and put right.";
-    this.#repairs = modules.metrics.counter("skep_worker_network_repairs_total", help);
+    this.#tables = new KernelTables(modules);
   }
 
   get ability(): OverlayAbility {
@@ -155,7 +148,6 @@ export class Networks {
     const unequal = change.parts.filter((part) => !this.#take(part)).map(({ networkId }) => networkId);
     this.#count.set(this.#held.size);
     this.#told += 1;
-    this.#isNews = true;
     this.#isUrgent ||= change.wantsAnswer;
     this.#wake.ring();
     if (unequal.length > 0) {
@@ -169,7 +161,6 @@ export class Networks {
     if (this.#isConfirmed) return;
     this.#isConfirmed = true;
     // Entries that were kept until now may have to go.
-    this.#isNews = true;
     this.#doubt();
   }
 
@@ -189,9 +180,13 @@ export class Networks {
     if (missing !== "") {
       throw new SwarmError("FailedPrecondition", `this node cannot take part in overlay networks: ${missing}`);
     }
-    await this.#untilTried(signal);
-    const places = addresses.map(({ networkId, ip }) => ({ bridge: this.#bridgeOf(networkId), ip }));
-    const heads = addresses.flatMap(({ networkId }) => this.#held.get(networkId)?.head ?? []);
+    await this.#until(() => this.#tried, signal);
+    // The balancer relays for a task that has other networks beside ingress (see balancer/wanted.ts).
+    const others = addresses.filter(({ networkId }) => !this.#held.get(networkId)?.head.ingress);
+    const joined = others.length > 0 ? others : addresses;
+    for (const { networkId } of addresses) this.#bridgeOf(networkId);
+    const places = joined.map(({ networkId, ip }) => ({ bridge: this.#bridgeOf(networkId), ip }));
+    const heads = joined.flatMap(({ networkId }) => this.#held.get(networkId)?.head ?? []);
     const gateways = heads.filter(({ ingress }) => !ingress).map(({ gateway }) => gateway);
     const isInternal = heads.every(({ internal }) => internal);
     return { places, nameservers: await this.#names.nameservers(gateways, isInternal) };
@@ -201,7 +196,7 @@ export class Networks {
   async run(signal: AbortSignal): Promise<void> {
     await this.#probe();
     if (this.#ability.missing !== "") return;
-    const served = this.#uplink.then(() => this.#names.run(signal));
+    const served = this.#uplink.then(() => Promise.all([this.#names.run(signal), this.#watchFirewall(signal)]));
     await Promise.all([this.#keep(signal), this.#watch(signal), served]);
   }
 
@@ -209,7 +204,6 @@ export class Networks {
   async removeAll(signal: AbortSignal): Promise<void> {
     const { clock } = this.#modules;
     for (const network of this.#held.values()) this.#forget(network);
-    this.#isNews = true;
     this.#isConfirmed = true;
     this.#doubt();
     if (this.#ability.missing !== "") return;
@@ -256,17 +250,17 @@ export class Networks {
   /** A leader that gets no answer goes on by itself. */
   async #answer(done: () => void): Promise<void> {
     try {
-      await this.#untilTried(new AbortController().signal);
+      await this.#until(() => this.#programmed, new AbortController().signal);
     } catch {
       return;
     }
-    if (this.#refused === undefined) done();
+    done();
   }
 
-  /** Resolves once a round has handled everything that was told so far. */
-  #untilTried(signal: AbortSignal): Promise<void> {
+  /** Resolves once the count includes everything that was told so far. */
+  #until(count: () => number, signal: AbortSignal): Promise<void> {
     const told = this.#told;
-    if (this.#tried >= told) return Promise.resolve();
+    if (count() >= told) return Promise.resolve();
     return new Promise((resolve, reject) => {
       const end = (settle: () => void): void => {
         this.#waiting.delete(look);
@@ -275,7 +269,7 @@ export class Networks {
         settle();
       };
       const look = (): void => {
-        if (this.#tried >= told) end(resolve);
+        if (count() >= told) end(resolve);
       };
       const onAbort = (): void => end(() => reject(signal.reason as Error));
       const late = new SwarmError(
@@ -293,8 +287,7 @@ export class Networks {
     const network = this.#held.get(networkId);
     if (!network) throw new SwarmError("NotFound", `network ${networkId} not found`);
     const { name, vni } = network.head;
-    const refusal =
-      this.#bridges.refusalOf(networkId) ?? (this.#refused?.vnis.has(vni) ? this.#refused.reason : undefined);
+    const refusal = this.#bridges.refusalOf(networkId) ?? this.#tables.refusalOf(vni);
     if (refusal !== undefined) throw new SwarmError("Unknown", `network ${name} cannot be set up: ${refusal}`);
     const bridge = this.#bridges.idOf(networkId);
     if (bridge === undefined) throw new SwarmError("Unavailable", `network ${name} has no bridge yet`);
@@ -304,7 +297,7 @@ export class Networks {
   /** Another program may have changed something. */
   #doubt(): void {
     this.#told += 1;
-    this.#have = undefined;
+    this.#tables.doubt();
     this.#bridges.doubt();
     this.#wake.ring();
   }
@@ -335,7 +328,7 @@ export class Networks {
   /** Time until everything is checked again. A node without networks has nothing to check. */
   get #untilLookMs(): number {
     const hasAny = this.#held.size > 0 || this.#bridges.hasAny;
-    return hasAny ? this.#lookedAtMs + sweepMs - this.#modules.clock.monotonic() : sweepMs;
+    return hasAny ? this.#tables.readAtMs + sweepMs - this.#modules.clock.monotonic() : sweepMs;
   }
 
   /** Starts a round when the last one has ended. */
@@ -350,73 +343,60 @@ export class Networks {
     const { kernel } = this.#modules;
     if (!kernel) return true;
     const told = this.#told;
-    const isNews = this.#isNews;
-    this.#isNews = false;
     this.#isUrgent = false;
     if (this.#untilLookMs <= 0) {
-      this.#have = undefined;
+      this.#tables.doubt();
       this.#bridges.doubt();
     }
-    let silence: unknown;
-    let isProgrammed = false;
+    const bridged = this.#bridges.bring(this.#held, this.#isConfirmed, signal);
+    const isChanged = await this.#programUntil(
+      bridged.catch(() => undefined),
+      kernel,
+      signal,
+    );
+    if (isChanged) this.#tables.forget();
     try {
-      if (await this.#bridges.bring(this.#held, this.#isConfirmed, signal)) this.#have = undefined;
-    } catch (error) {
-      signal.throwIfAborted();
-      // The kernel's tables are updated all the same: containers run on without their engine.
-      silence = error;
-    }
-    try {
-      await this.#program(kernel, isNews);
-      isProgrammed = true;
+      // The tables are updated even when the engine is silent, because containers run on without their engine.
+      await this.#program(kernel);
     } finally {
-      // Changes that were not made now are made later. They must not count as another program's.
-      if (silence !== undefined || !isProgrammed) this.#isNews ||= isNews;
-      if (silence === undefined) this.#tried = told;
-      for (const look of [...this.#waiting]) look();
+      if (isChanged !== undefined) this.#tried = told;
+      this.#notify();
     }
-    if (silence !== undefined) throw silence;
+    await bridged;
     return this.#bridges.isDone(this.#held, this.#isConfirmed);
   }
 
-  /** Brings the kernel's tables in line. After a failure they are read again, and the missing changes are made. */
-  async #program(kernel: Kernel, isNews: boolean): Promise<void> {
-    let failure: unknown;
-    for (let tries = 0; ; tries += 1) {
-      const isLook = this.#have === undefined;
-      const have = this.#have ?? (await this.#read(kernel));
-      const want = this.#wanted(have);
-      const changes = changesBetween(have, want);
-      if (changes.length === 0) {
-        this.#have = have;
-        this.#refused = undefined;
-        if (have.hasUplink) this.#hasUplink();
-        return;
-      }
-      if (tries === triesMax) {
-        this.#refused = { vnis: new Set(changes.flatMap(vniOf)), reason: messageOf(failure) };
-        throw failure;
-      }
-      // Rows may have come while the tables were read.
-      if (isLook && !isNews && !this.#isNews && tries === 0) this.#repair(changes.length);
-      try {
-        await kernel.run(changes);
-        this.#have = want;
-      } catch (error) {
-        failure = error;
-        this.#have = undefined;
-      }
+  /** Keeps the balancer current while the engine works, so that a slow engine costs no request. */
+  async #programUntil<T>(work: Promise<T>, kernel: Kernel, signal: AbortSignal): Promise<T> {
+    const wake = new Wake();
+    let isOver = false;
+    void work.then(() => {
+      isOver = true;
+      wake.ring();
+    });
+    for (let told = this.#programmed; ; ) {
+      await wake.waitAtMost(this.#modules.clock, engineMs, signal);
+      if (isOver) return await work;
+      if (told === this.#told) continue;
+      told = this.#told;
+      // The end of the round tries again, and reports the failure.
+      await this.#program(kernel).catch(() => undefined);
+      this.#notify();
     }
   }
 
-  async #read(kernel: Kernel): Promise<Tables> {
-    this.#lookedAtMs = this.#modules.clock.monotonic();
-    return await kernel.read();
+  async #program(kernel: Kernel): Promise<void> {
+    const told = this.#told;
+    await this.#tables.bring(kernel, (have) => {
+      if (have.hasUplink) this.#hasUplink();
+      return this.#wanted(have);
+    });
+    if (this.#tables.hasUplink) this.#hasUplink();
+    this.#programmed = told;
   }
 
-  #repair(changes: number): void {
-    this.#repairs.add();
-    this.#modules.log.info("overlay networks were altered and are put right", { changes });
+  #notify(): void {
+    for (const look of [...this.#waiting]) look();
   }
 
   /**
@@ -446,11 +426,24 @@ export class Networks {
       await sleep(clock, backoffMs(retry, failures, random), signal);
     }
   }
-}
 
-/** In one round the kernel may fail this often before it counts as refusing. */
-const triesMax = 2;
-
-function vniOf(change: Change): readonly number[] {
-  return "vni" in change ? [change.vni] : [];
+  /** Has the kernel read again soon after a firewall reload. */
+  async #watchFirewall(signal: AbortSignal): Promise<void> {
+    const { kernel, clock } = this.#modules;
+    let isDue = false;
+    const onAltered = (): void => {
+      if (isDue) return;
+      isDue = true;
+      clock.after(reloadMs, () => {
+        isDue = false;
+        this.#tables.doubt();
+        this.#wake.ring();
+      });
+    };
+    while (kernel?.watch) {
+      await kernel.watch(onAltered, signal);
+      onAltered();
+      await sleep(clock, retry.maxMs, signal);
+    }
+  }
 }

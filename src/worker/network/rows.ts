@@ -15,6 +15,13 @@ export interface RowsChange {
   readonly removed: readonly string[];
 }
 
+/** A network, as far as the kernel's tables depend on it. */
+export interface KnownNetwork {
+  readonly head: NetworkHead;
+  endpoints(): Iterable<NetworkEndpoint>;
+  services(): Iterable<NetworkService>;
+}
+
 interface HeldRow {
   readonly row: NetworkRow;
   readonly hash: number;

@@ -1,18 +1,24 @@
 // Derives the tables that the kernel should have from the rows of this node.
 
-import type { NetworkEndpoint, NetworkHead } from "../../gen/skep/v1/dispatcher.js";
-import type { NetworkTable, Tables } from "./kernel.js";
+import { type Balancer, noBalancer, parseFront } from "./balancer/tables.js";
+import { isBalancer, portFront, wantedBalancer } from "./balancer/wanted.js";
+import type { Fence, NetworkTable, Tables } from "./kernel.js";
+import type { KnownNetwork } from "./rows.js";
 
 /** The UDP port for VXLAN frames, if the cluster has not chosen another. */
 export const defaultUdpPort = 4789;
 
-export interface KnownNetwork {
-  readonly head: NetworkHead;
-  endpoints(): Iterable<NetworkEndpoint>;
-}
+export const noTables: Tables = {
+  networks: new Map(),
+  guard: undefined,
+  hasUplink: false,
+  balancer: noBalancer,
+  fence: undefined,
+};
 
 /** `local`: this host's data-path address. */
-export function wantedTables(networks: Iterable<KnownNetwork>, local: string): Tables {
+export function wantedTables(networks: readonly KnownNetwork[], local: string): Tables {
+  if (networks.length === 0) return noTables;
   const tables = new Map<number, NetworkTable>();
   const peers = new Set<string>();
   let udpPort = defaultUdpPort;
@@ -27,8 +33,25 @@ export function wantedTables(networks: Iterable<KnownNetwork>, local: string): T
     }
     tables.set(vni, { port: { local, udpPort, mtu, isPlugged: true }, far });
   }
-  const hasAny = tables.size > 0;
-  return { networks: tables, guard: hasAny ? { udpPort, peers, isWhole: true } : undefined, hasUplink: hasAny };
+  const ingress = networks.filter(({ head }) => head.ingress);
+  return {
+    networks: tables,
+    guard: { udpPort, peers, ports: new Set(ingress.flatMap(portsOf)), isWhole: true },
+    hasUplink: true,
+    balancer: wantedBalancer(networks, local),
+    fence: ingress.map(fenceOf).at(-1),
+  };
+}
+
+function portsOf(ingress: KnownNetwork): readonly string[] {
+  return [...ingress.services()]
+    .flatMap(({ ports }) => ports)
+    .map((port) => (port.hostIp && port.hostIp !== "0.0.0.0" ? `${portFront(port)}/${port.hostIp}` : portFront(port)));
+}
+
+function fenceOf(ingress: KnownNetwork): Fence {
+  const balancers = [...ingress.endpoints()].filter(isBalancer).map(({ ip }) => ip);
+  return { subnet: ingress.head.subnet, balancers: new Set(balancers) };
 }
 
 /**
@@ -40,5 +63,24 @@ export function withUnknown(known: Tables, have: Tables): Tables {
   const udpPort = known.guard?.udpPort ?? have.guard.udpPort;
   const peers = new Set([...have.guard.peers, ...(known.guard?.peers ?? [])]);
   const networks = new Map([...have.networks, ...known.networks]);
-  return { networks, guard: { udpPort, peers, isWhole: true }, hasUplink: have.hasUplink || known.hasUplink };
+  const ports = (known.fence && known.guard?.ports) || have.guard.ports;
+  return {
+    networks,
+    guard: { udpPort, peers, ports, isWhole: true },
+    hasUplink: have.hasUplink || known.hasUplink,
+    balancer: have.hasUplink ? withUnknownFronts(known, have.balancer) : known.balancer,
+    fence: known.fence ?? have.fence,
+  };
+}
+
+function withUnknownFronts({ networks, balancer, fence }: Tables, have: Balancer): Balancer {
+  if (!balancer.rules) return have;
+  const unknown = [...(have.rules?.fronts ?? [])].filter(([front]) => {
+    const at = parseFront(front);
+    return "vni" in at ? !networks.has(at.vni) : !fence;
+  });
+  return {
+    legs: new Map([...have.legs, ...balancer.legs]),
+    rules: { ...balancer.rules, fronts: new Map([...unknown, ...balancer.rules.fronts]) },
+  };
 }

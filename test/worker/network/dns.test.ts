@@ -47,18 +47,19 @@ const back = network("n2", "back", true, [
 const networks = [front, back];
 
 const addresses = (...ips: string[]): Found => ({ kind: "addresses", ips, isSteady: false });
+const vip = (ip: string): Found => ({ kind: "addresses", ips: [ip], isSteady: true });
 
 describe("R-1112 a name", () => {
   for (const [from, name, expected] of [
-    ["10.0.1.11", "web", addresses("10.0.1.11", "10.0.1.12")],
-    ["10.0.1.11", "WEB.", addresses("10.0.1.11", "10.0.1.12")],
-    ["10.0.1.11", "www", addresses("10.0.1.11", "10.0.1.12")],
+    ["10.0.1.11", "web", vip("10.0.1.2")],
+    ["10.0.1.11", "WEB.", vip("10.0.1.2")],
+    ["10.0.1.11", "www", vip("10.0.1.2")],
     ["10.0.1.11", "tasks.web", addresses("10.0.1.11", "10.0.1.12")],
-    ["10.0.1.11", "web.front", addresses("10.0.1.11", "10.0.1.12")],
-    ["10.0.1.11", "web.back", addresses("10.0.2.11")],
+    ["10.0.1.11", "web.front", vip("10.0.1.2")],
+    ["10.0.1.11", "web.back", vip("10.0.2.2")],
     ["10.0.1.11", "tasks.web.back", addresses("10.0.2.11")],
-    ["10.0.1.11", "cache", addresses("10.0.2.21")],
-    ["10.0.2.11", "web", addresses("10.0.2.11")],
+    ["10.0.1.11", "cache", vip("10.0.2.3")],
+    ["10.0.2.11", "web", vip("10.0.2.2")],
     ["10.0.1.12", "cache", { kind: "foreign", isAlone: false }],
     ["10.0.2.21", "db", { kind: "foreign", isAlone: true }],
     ["10.0.1.11", "db", addresses()],
@@ -71,23 +72,17 @@ describe("R-1112 a name", () => {
     ["10.0.1.251", "web", { kind: "stranger" }],
     ["10.9.9.9", "web", { kind: "stranger" }],
   ] as const) {
-    test(`${name}, asked from ${from}`, () => expect(findName(networks, from, name, false)).toEqual(expected));
+    test(`${name}, asked from ${from}`, () => expect(findName(networks, from, name)).toEqual(expected));
   }
-
-  test("of a service leads to its own address where there is a balancer; its tasks are asked for by name", () => {
-    const steady = { kind: "addresses", ips: ["10.0.1.2"], isSteady: true };
-    expect(findName(networks, "10.0.1.11", "web", true)).toEqual(steady);
-    expect(findName(networks, "10.0.1.11", "tasks.web", true)).toEqual(addresses("10.0.1.11", "10.0.1.12"));
-  });
 
   test("leads to a task from the moment it serves", () => {
     const changing = network("n3", "net", false, [
       service("s-web", "web"),
       endpoint("10.0.3.11", "t1", { state: IDLE }),
     ]);
-    expect(findName([changing], "10.0.3.11", "web", false)).toEqual(addresses());
+    expect(findName([changing], "10.0.3.11", "web")).toEqual(addresses());
     changing.put(NetworkRow.encode(endpoint("10.0.3.11", "t1")).finish());
-    expect(findName([changing], "10.0.3.11", "web", false)).toEqual(addresses("10.0.3.11"));
+    expect(findName([changing], "10.0.3.11", "web")).toEqual(addresses("10.0.3.11"));
   });
 });
 
@@ -107,7 +102,6 @@ describe("an answer", () => {
     const server = new NameServer({
       networks: () => [...networks, many],
       resolvers: () => host,
-      hasBalancer: () => false,
       random: new SeededRandom(3),
       metrics: silentMetrics,
     });
@@ -127,7 +121,7 @@ describe("an answer", () => {
   }
 
   test("has all addresses of the tasks", async () => {
-    const { data, ...rest } = await ask("A", "web");
+    const { data, ...rest } = await ask("A", "tasks.web");
     expect(rest).toMatchObject({ id: 77, code: 0, isCut: false });
     expect(data.sort()).toEqual(["10.0.1.11", "10.0.1.12"]);
   });
@@ -164,7 +158,7 @@ describe("an answer", () => {
   });
 
   test("is not given to what is no query", async () => {
-    const modules = { networks: () => networks, resolvers: () => outside, hasBalancer: () => false };
+    const modules = { networks: () => networks, resolvers: () => outside };
     const server = new NameServer({ ...modules, random: new SeededRandom(3), metrics: silentMetrics });
     for (const message of [new Uint8Array(), new Uint8Array(12), new Uint8Array(600).fill(255)]) {
       expect(await server.answer(message, "10.0.1.11", false)).toBeUndefined();

@@ -106,7 +106,12 @@ describe("a network that a leader tells of", () => {
       IPAM: { Config: [{ Subnet: "10.0.1.0/24", Gateway: "10.0.1.1", IPRange: "10.0.1.1/32" }] },
     });
     expect(node.far).toEqual({ "10.0.1.12": "10.30.0.2" });
-    expect(node.kernel.guard).toEqual({ udpPort: 4789, peers: new Set(["10.30.0.2"]), isWhole: true });
+    expect(node.kernel.guard).toEqual({
+      udpPort: 4789,
+      peers: new Set(["10.30.0.2"]),
+      ports: new Set(),
+      isWhole: true,
+    });
     expect((await node.networks.joining(place, signal)).places).toEqual([
       { bridge: node.engine.localNetworks[0]?.id, ip: "10.0.1.11" },
     ]);
@@ -239,7 +244,7 @@ describe("what fails", () => {
     await node.restart();
     node.engine.crash();
     node.networks.engineBack();
-    expect(await node.tell(aWhole("n1", aHead(), [...rows, aRow("10.0.1.13", "10.30.0.3")]))).toBe(false);
+    expect(await node.tell(aWhole("n1", aHead(), [...rows, aRow("10.0.1.13", "10.30.0.3")]))).toBe(true);
     expect(Object.keys(node.far)).toEqual(["10.0.1.12", "10.0.1.13"]);
     const waiting = node.networks.joining(place, signal);
     node.engine.recover();

@@ -2,7 +2,8 @@
 
 import { EndpointState, type NetworkHead, type NetworkPart, NetworkRow } from "../../../src/gen/skep/v1/dispatcher.js";
 import { networkDigest, networkRowHash } from "../../../src/model/index.js";
-import type { Change, Guard, Kernel, NetworkTable, Tables } from "../../../src/worker/index.js";
+import { SimBalancer } from "../../../src/sim/cluster/balancer.js";
+import type { Change, Fence, Guard, Kernel, NetworkTable, Tables } from "../../../src/worker/index.js";
 
 export const own = "10.30.0.1";
 
@@ -36,6 +37,8 @@ export class FakeKernel implements Kernel {
   networks = new Map<number, NetworkTable>();
   guard: Guard | undefined;
   hasUplink = false;
+  fence: Fence | undefined;
+  readonly balancer = new SimBalancer(() => "bridge");
   missing = "";
   /** The host refuses every change of this network. */
   refuses: number | undefined;
@@ -48,7 +51,13 @@ export class FakeKernel implements Kernel {
 
   read(): Promise<Tables> {
     this.reads += 1;
-    return Promise.resolve({ networks: new Map(this.networks), guard: this.guard, hasUplink: this.hasUplink });
+    return Promise.resolve({
+      networks: new Map(this.networks),
+      guard: this.guard,
+      hasUplink: this.hasUplink,
+      balancer: this.balancer.tables,
+      fence: this.fence,
+    });
   }
 
   run(changes: readonly Change[]): Promise<void> {
@@ -71,7 +80,7 @@ export class FakeKernel implements Kernel {
       case "remove endpoint":
         return this.#endpoints(change.vni, (far) => far.delete(change.ip));
       case "guard":
-        this.guard = { udpPort: change.udpPort, peers: new Set(change.peers), isWhole: true };
+        this.guard = { udpPort: change.udpPort, peers: new Set(change.peers), ports: change.ports, isWhole: true };
         return true;
       case "remove guard":
         this.guard = undefined;
@@ -79,8 +88,16 @@ export class FakeKernel implements Kernel {
       case "add uplink":
       case "remove uplink":
         this.hasUplink = change.kind === "add uplink";
+        this.balancer.forget();
         return true;
-      default: {
+      case "publish":
+        this.guard &&= { ...this.guard, ports: change.to };
+        return this.guard !== undefined;
+      case "fence":
+        this.fence = change.fence;
+        return true;
+      case "add peers":
+      case "remove peers": {
         const peers = new Set(this.guard?.peers);
         for (const host of change.hosts) {
           if (change.kind === "add peers") peers.add(host);
@@ -89,6 +106,8 @@ export class FakeKernel implements Kernel {
         this.guard = this.guard && { ...this.guard, peers };
         return this.guard !== undefined;
       }
+      default:
+        return this.balancer.make(change) === undefined;
     }
   }
 

@@ -4,23 +4,26 @@ import { describe, expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
 import type { Guard, NetworkTable, Tables } from "../../../src/worker/index.js";
 import { macOf } from "../../../src/worker/network/address.js";
-import { batchesOf, inputRules } from "../../../src/worker/network/commands.js";
+import { batchesOf } from "../../../src/worker/network/commands.js";
 import { changesBetween } from "../../../src/worker/network/difference.js";
+import { acceptRules, guardChains } from "../../../src/worker/network/firewall.js";
 import { tablesOf } from "../../../src/worker/network/listings.js";
+import { ruleMark } from "../../../src/worker/network/nft.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
-import { wantedTables, withUnknown } from "../../../src/worker/network/tables.js";
+import { noTables as nothing, wantedTables, withUnknown } from "../../../src/worker/network/tables.js";
 import { aHead, aRow, aWhole, FakeKernel, own } from "./support.js";
 
 const port = { local: own, udpPort: 4789, mtu: 1450, isPlugged: true };
-const nothing: Tables = { networks: new Map(), guard: undefined, hasUplink: false };
 
 function tables(far: Record<string, string>, guard?: Partial<Guard>): Tables {
   const table: NetworkTable = { port, far: new Map(Object.entries(far)) };
   const peers = new Set(Object.values(far));
   return {
     networks: new Map([[4097, table]]),
-    guard: { udpPort: 4789, peers, isWhole: true, ...guard },
+    guard: { udpPort: 4789, peers, ports: new Set(), isWhole: true, ...guard },
     hasUplink: true,
+    balancer: { legs: new Map(), rules: { fronts: new Map(), lost: new Set() } },
+    fence: undefined,
   };
 }
 
@@ -70,7 +73,7 @@ describe("changes", () => {
       "somebody altered the rules",
       tables({ "10.0.1.12": "h2" }, { isWhole: false }),
       tables({ "10.0.1.12": "h2" }),
-      [{ kind: "guard", udpPort: 4789, peers: new Set(["h2"]) }],
+      [{ kind: "guard", udpPort: 4789, peers: new Set(["h2"]), ports: new Set() }],
     ],
     [
       "the last network goes",
@@ -107,12 +110,14 @@ describe("changes", () => {
         networks.set(vni, { port: { ...port, mtu: 1400 + draw(2), isPlugged: draw(4) > 0 }, far });
       }
       return {
+        ...nothing,
         networks,
-        guard: networks.size > 0 ? { udpPort: 4789, peers, isWhole: draw(4) > 0 } : undefined,
+        guard: networks.size > 0 ? { udpPort: 4789, peers, ports: new Set(), isWhole: draw(4) > 0 } : undefined,
         hasUplink: networks.size > 0 && draw(4) > 0,
       };
     };
     const whole = ({ networks, guard }: Tables): Tables => ({
+      ...nothing,
       networks: new Map(
         [...networks].map(([vni, table]) => [
           vni,
@@ -143,15 +148,17 @@ describe("command lines", () => {
     const rules = batches.findIndex(({ command }) => command[0] === "nft");
     expect(batches.slice(rules).map(({ command }) => command[0])).toEqual([
       "nft",
-      "iptables",
       "iptables-restore",
+      "iptables",
+      "iptables",
       "ip",
       "bridge",
       "ip",
+      "nsenter",
     ]);
     expect(batches[rules]?.input).toContain("udp dport 4789 ip saddr != @peers drop");
-    expect(batches[rules]?.input).toContain("elements = { 10.30.0.2 }");
-    expect(batches.slice(rules + 3).map(({ input }) => input)).toEqual([
+    expect(batches[rules]?.input).toContain("peers { 10.30.0.2 }");
+    expect(batches.slice(rules + 4, -1).map(({ input }) => input)).toEqual([
       [
         "link add skx4097 mtu 1450 type vxlan id 4097 dstport 4789 local 10.30.0.1 nolearning proxy",
         "link set skx4097 master skn4097 up",
@@ -174,6 +181,7 @@ describe("what the kernel lists", () => {
   const listings = {
     links: JSON.stringify([
       {},
+      { ifname: "skep0", flags: ["UP"], addr_info: [{ local: "169.254.202.1" }] },
       {
         ifname: "skx4097",
         mtu: 1450,
@@ -195,19 +203,20 @@ describe("what the kernel lists", () => {
       { dst: "10.0.1.14", dev: "skx4097", lladdr: "02:42:0a:00:01:0e", state: ["PERMANENT"] },
       { dst: "10.9.9.9", dev: "eth0", lladdr: "02:42:0a:00:01:0c", state: ["PERMANENT"] },
     ]),
-    rules: JSON.stringify({
+    guard: JSON.stringify({
       nftables: [
         { metainfo: { version: "1.0.6" } },
         { set: { family: "ip", name: "peers", table: "skep", elem: ["10.30.0.2"] } },
-        { rule: { comment: "skep 2/3", expr: [{ match: { right: 4789 } }, { match: { right: "@peers" } }] } },
-        { rule: { comment: "skep 2/3", expr: [] } },
-        { rule: { comment: "skep 2/3", expr: [] } },
+        ...guardChains(4789)
+          .flatMap(({ rules }) => rules)
+          .map(() => ({ rule: { comment: ruleMark, expr: [{ match: { right: 4789 } }] } })),
       ],
     }),
-    input: "-P INPUT DROP\n-A INPUT -j SKEP-INPUT\n-A INPUT -i lo -j ACCEPT\n",
-    inputChain: `${inputRules(4789).join("\n")}\n`,
-    uplink: JSON.stringify([{ ifname: "skep0", flags: ["UP"], addr_info: [{ local: "169.254.202.1" }] }]),
-    balancer: JSON.stringify([
+    fence: "",
+    filter: ["-P INPUT DROP", "-A INPUT -j SKEP-INPUT", "-A FORWARD -j SKEP-FORWARD", ...acceptRules(4789)].join("\n"),
+    balancerRules: "",
+    balancerRoutes: JSON.stringify([{ dst: "default", dev: "host0" }]),
+    balancerDevices: JSON.stringify([
       { ifname: "lo", flags: ["UP"], addr_info: [{ local: "127.0.0.1" }] },
       { ifname: "host0", flags: ["UP"], addr_info: [{ local: "169.254.202.2" }] },
     ]),
@@ -215,15 +224,19 @@ describe("what the kernel lists", () => {
 
   test("is read as tables; an entry that is there in part leads nowhere", () => {
     const far = { "10.0.1.12": "10.30.0.2", "10.0.1.13": "", "10.0.1.14": "" };
-    expect(tablesOf(listings)).toEqual(tables(far, { peers: new Set(["10.30.0.2"]) }));
+    expect(tablesOf(listings)).toEqual({
+      ...tables(far, { peers: new Set(["10.30.0.2"]) }),
+      balancer: nothing.balancer,
+    });
   });
 
   for (const [title, change] of [
-    ["another text of a rule", { rules: listings.rules.replace("skep 2/3", "skep 1/3") }],
-    ["a rule that is gone", { rules: JSON.stringify({ nftables: [{ table: { name: "skep" } }] }) }],
-    ["INPUT that does not ask our chain", { input: "-P INPUT DROP\n" }],
-    ["a chain that is empty", { inputChain: "-N SKEP-INPUT\n" }],
-    ["a table that is gone", { rules: "" }],
+    ["another text of a rule", { guard: listings.guard.replace(ruleMark, "skep 1") }],
+    ["a rule that is gone", { guard: JSON.stringify({ nftables: [{ table: { name: "skep" } }] }) }],
+    ["INPUT that does not ask our chain", { filter: listings.filter.replace("-A INPUT -j SKEP-INPUT", "") }],
+    ["FORWARD that does not ask our chain", { filter: listings.filter.replace("-A FORWARD -j SKEP-FORWARD", "") }],
+    ["a chain that is empty", { filter: listings.filter.replace(/-A SKEP-INPUT.*/g, "") }],
+    ["a table that is gone", { guard: "" }],
   ] as const) {
     test(`${title}: the rules are not whole`, () => {
       expect(tablesOf({ ...listings, ...change }).guard?.isWhole).toBe(false);
@@ -235,11 +248,12 @@ describe("what the kernel lists", () => {
       links: "[]",
       forwarding: "[]",
       neighbours: "",
-      rules: "",
-      input: "-P INPUT ACCEPT\n",
-      inputChain: "",
-      uplink: "",
-      balancer: "",
+      guard: "",
+      fence: "",
+      filter: "-P INPUT ACCEPT\n",
+      balancerDevices: "",
+      balancerRoutes: "",
+      balancerRules: "",
     };
     expect(tablesOf(none)).toEqual(nothing);
   });

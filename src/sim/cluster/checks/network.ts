@@ -143,7 +143,7 @@ function networksOf(view: View, nodeId: string): readonly Network[] {
   return [...view.table("network").all()].filter((network) => network.allocation && isIn(network));
 }
 
-function tablesFrom(view: View, nodeId: string): Tables {
+function tablesFrom(view: View, nodeId: string): Omit<Tables, "balancer" | "fence"> {
   const local = hostOf(view.table("node").get(nodeId));
   const networks: Tables["networks"] extends ReadonlyMap<infer K, infer V> ? Map<K, V> : never = new Map();
   const peers = new Set<string>();
@@ -159,7 +159,11 @@ function tablesFrom(view: View, nodeId: string): Tables {
     networks.set(allocation?.vni ?? 0, { port, far });
   }
   const hasAny = networks.size > 0;
-  return { networks, guard: hasAny ? { udpPort: 4789, peers, isWhole: true } : undefined, hasUplink: hasAny };
+  return {
+    networks,
+    guard: hasAny ? { udpPort: 4789, peers, ports: new Set(), isWhole: true } : undefined,
+    hasUplink: hasAny,
+  };
 }
 
 /** The node to which packets for the address must go. A service's own address has none yet. */
@@ -177,7 +181,7 @@ function hostOf(node: Node | undefined): string {
 }
 
 /** Sorted, so that the order of the changes does not matter. */
-function textOf({ networks, guard, hasUplink }: Tables): string {
+function textOf({ networks, guard, hasUplink }: Omit<Tables, "balancer" | "fence">): string {
   const parts = [...networks].map(([vni, { port, far }]) => {
     const entries = [...far].map(([ip, host]) => `${ip}→${host}`).sort();
     return `${vni} ${port.local}:${port.udpPort}/${port.mtu}${port.isPlugged ? "" : " unplugged"} ${entries.join(" ")}`;

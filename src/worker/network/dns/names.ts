@@ -25,16 +25,13 @@ interface Index {
 
 const indexes = new WeakMap<NetworkRows, Index>();
 
-/**
- * Looks up `name` for the container with the address `from`. `vips`: whether services are reached at their virtual
- * addresses.
- */
-export function findName(networks: readonly NetworkRows[], from: string, name: string, vips: boolean): Found {
+/** Looks up `name` for the container with the address `from`. */
+export function findName(networks: readonly NetworkRows[], from: string, name: string): Found {
   const joined = networksOf(networks, from);
   if (joined.length === 0) return { kind: "stranger" };
   const wanted = name.toLowerCase().replace(/\.$/, "");
   const ip = addressOfPointer(wanted);
-  const found = ip === undefined ? addressesOf(joined, wanted, vips) : nameOf(joined, ip);
+  const found = ip === undefined ? addressesOf(joined, wanted) : nameOf(joined, ip);
   return found ?? { kind: "foreign", isAlone: joined.every(({ head }) => head.internal) };
 }
 
@@ -47,22 +44,22 @@ function networksOf(networks: readonly NetworkRows[], from: string): readonly Ne
 }
 
 /** `web`, or `web.net` for the service `web` in the network `net`. */
-function addressesOf(joined: readonly NetworkRows[], name: string, vips: boolean): Found | undefined {
+function addressesOf(joined: readonly NetworkRows[], name: string): Found | undefined {
   for (const network of joined) {
-    const found = entryOf(indexOf(network), name, vips);
+    const found = entryOf(indexOf(network), name);
     if (found) return found;
   }
   for (const network of joined) {
     const suffix = `.${network.head.name.toLowerCase()}`;
-    const found = name.endsWith(suffix) && entryOf(indexOf(network), name.slice(0, -suffix.length), vips);
+    const found = name.endsWith(suffix) && entryOf(indexOf(network), name.slice(0, -suffix.length));
     if (found) return found;
   }
   return undefined;
 }
 
-function entryOf(index: Index, name: string, vips: boolean): Found | undefined {
+function entryOf(index: Index, name: string): Found | undefined {
   const service = index.services.get(name);
-  if (service && vips && service.vip !== "") return { kind: "addresses", ips: [service.vip], isSteady: true };
+  if (service && service.vip !== "") return { kind: "addresses", ips: [service.vip], isSteady: true };
   const tasksOf = service ?? (name.startsWith("tasks.") ? index.services.get(name.slice("tasks.".length)) : undefined);
   if (tasksOf) return { kind: "addresses", ips: index.serving.get(tasksOf.id) ?? [], isSteady: false };
   const endpoint = index.endpoints.get(name);

@@ -16,8 +16,6 @@ export interface HostResolvers {
 export interface NameServerModules {
   readonly networks: () => readonly NetworkRows[];
   readonly resolvers: () => HostResolvers;
-  /** Whether services can be reached at their virtual addresses. */
-  readonly hasBalancer: () => boolean;
   readonly random: Random;
   readonly metrics: Metrics;
 }
@@ -34,11 +32,11 @@ export class NameServer {
 
   /** Undefined: the query gets no answer. */
   async answer(message: Uint8Array, from: string, isTcp: boolean): Promise<Uint8Array | undefined> {
-    const { networks, resolvers, hasBalancer, random } = this.#modules;
+    const { networks, resolvers, random } = this.#modules;
     const query = parseQuery(message);
     if (!query) return undefined;
     const say = (code: Code): Uint8Array => answerTo(query, code, [], isTcp);
-    const found = findName(networks(), from, query.question.name, hasBalancer());
+    const found = findName(networks(), from, query.question.name);
     switch (found.kind) {
       case "addresses":
       case "name":

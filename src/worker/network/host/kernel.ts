@@ -1,28 +1,23 @@
-// Reads and changes this host's kernel through `ip`, `bridge`, `nft` and `iptables`.
+// Reads and changes this host's kernel through `ip`, `bridge`, `nft`, `iptables` and `conntrack`.
 
-import { execFile } from "node:child_process";
 import { SwarmError } from "../../../base/index.js";
 import type { OverlayAbility } from "../../../gen/skep/v1/objects.js";
 import { abilityOf, type HostNetwork, unable } from "../ability.js";
-import { type Batch, batchesOf, guardText, inputChain } from "../commands.js";
+import { balanceText, legText } from "../balancer/rules.js";
+import { type Batch, inBalancer, optional } from "../batch.js";
+import { batchesOf } from "../commands.js";
+import { fenceText, guardText } from "../firewall.js";
 import type { Change, DataPath, Kernel, Tables } from "../kernel.js";
-import { tablesOf } from "../listings.js";
+import { type Listings, listCommands, tablesOf } from "../listings.js";
 import { defaultUdpPort } from "../tables.js";
-import { balancerNamespace, uplinkName } from "../uplink.js";
 import { claimNetworks } from "./claim.js";
+import { watchFirewall } from "./firewall-watch.js";
+import { endStaleFlows } from "./flows.js";
+import { execute, firstLine, output } from "./programs.js";
 
-/** The longest call of a program. Ten thousand endpoints take a second, so after this time the kernel hangs. */
-const commandMs = 30_000;
-const outputBytesMax = 256 * 1024 * 1024;
 /** A device that `probe` makes and removes again. It uses the last VXLAN network id, which no network gets. */
 const probeLink = "skprobe";
 const probeVni = 16_777_215;
-
-interface Result {
-  readonly code: number;
-  readonly stdout: string;
-  readonly stderr: string;
-}
 
 export class HostKernel implements Kernel {
   /** Programs run one after the other: two that change the same table would disturb each other. */
@@ -44,17 +39,8 @@ export class HostKernel implements Kernel {
 
   read(): Promise<Tables> {
     return this.#alone(async () => {
-      const [links, forwarding, neighbours, rules, input, chain, uplink, balancer] = await Promise.all([
-        output(["ip", "-d", "-j", "link", "show", "type", "vxlan"]),
-        output(["bridge", "-j", "fdb", "show"]),
-        output(["ip", "-j", "neigh", "show", "nud", "permanent"]),
-        outputIfAny(["nft", "-j", "list", "table", "ip", "skep"]),
-        output(["iptables", "-w", "5", "-S", "INPUT"]),
-        outputIfAny(["iptables", "-w", "5", "-S", inputChain]),
-        outputIfAny(["ip", "-j", "addr", "show", "dev", uplinkName]),
-        outputIfAny(["ip", "-n", balancerNamespace, "-j", "addr", "show"]),
-      ]);
-      return tablesOf({ links, forwarding, neighbours, rules, input, inputChain: chain, uplink, balancer });
+      const lists = Object.entries(listCommands).map(async ([name, batch]) => [name, await output(batch)]);
+      return tablesOf(Object.fromEntries(await Promise.all(lists)) as Listings);
     });
   }
 
@@ -62,11 +48,24 @@ export class HostKernel implements Kernel {
     return this.#alone(async () => {
       const failures: string[] = [];
       for (const batch of batchesOf(changes)) {
+        if (batch.unless && (await execute(batch.unless)).code === 0) continue;
         const { code, stderr } = await execute(batch);
         if (code !== 0 && !batch.mayFail) failures.push(`${batch.command[0]}: ${firstLine(stderr)}`);
       }
+      await endStaleFlows(changes);
       if (failures.length > 0) throw new SwarmError("Unknown", failures.join("; "));
     });
+  }
+
+  async countFlows(): Promise<{ readonly count: number; readonly max: number }> {
+    const paths = ["count", "max"].map((name) => `/proc/sys/net/netfilter/nf_conntrack_${name}`);
+    const { stdout } = await execute(inBalancer({ command: ["cat", ...paths] }));
+    const [count = 0, max = 0] = stdout.split("\n").map(Number);
+    return { count, max };
+  }
+
+  watch(onAltered: () => void, signal: AbortSignal): Promise<void> {
+    return watchFirewall(onAltered, signal);
   }
 
   #alone<T>(fn: () => Promise<T>): Promise<T> {
@@ -81,12 +80,18 @@ const trials: readonly (() => Promise<void>)[] = [
   () => runs(["ip", "-V"], "the program ip (iproute2)"),
   () => runs(["bridge", "-V"], "the program bridge (iproute2)"),
   () => runs(["iptables", "-w", "5", "-S", "INPUT"], "the program iptables"),
+  () => runs(["nsenter", "--net=/proc/self/ns/net", "true"], "the program nsenter (util-linux)"),
   async () => {
     await runs(["nft", "--version"], "the program nft (nftables) 1.0 or newer");
     // The kernel checks these rules without applying them.
     const tried = await execute({
       command: ["nft", "-c", "-f", "-"],
-      input: guardText({ udpPort: defaultUdpPort, peers: new Set(["127.0.0.1"]) }),
+      input: [
+        guardText({ udpPort: defaultUdpPort, peers: new Set(), ports: new Set() }),
+        fenceText({ subnet: "10.0.0.0/24", balancers: new Set() }),
+        balanceText(undefined, { fronts: new Map([["tcp/80", ["10.0.0.2:80"]]]), lost: new Set() }),
+        legText("lo"),
+      ].join(""),
     });
     if (tried.code !== 0)
       throw new Error(`nft refuses the rules that overlay networks need: ${firstLine(tried.stderr)}`);
@@ -107,9 +112,9 @@ async function runs(command: Batch["command"], what: string): Promise<void> {
 
 async function hostNetwork({ towards }: DataPath): Promise<HostNetwork> {
   const [links, routes, route] = await Promise.all([
-    output(["ip", "-j", "addr", "show"]),
-    output(["ip", "-j", "-4", "route", "show", "table", "main"]),
-    towards === "" ? "" : outputIfAny(["ip", "-j", "route", "get", towards]),
+    output({ command: ["ip", "-j", "addr", "show"] }),
+    output({ command: ["ip", "-j", "-4", "route", "show", "table", "main"] }),
+    towards === "" ? "" : output(optional({ command: ["ip", "-j", "route", "get", towards] })),
   ]);
   const [first] = JSON.parse(route || "[]") as readonly { readonly prefsrc?: string }[];
   return {
@@ -117,35 +122,4 @@ async function hostNetwork({ towards }: DataPath): Promise<HostNetwork> {
     routes: JSON.parse(routes || "[]") as HostNetwork["routes"],
     source: first?.prefsrc ?? "",
   };
-}
-
-async function output(command: Batch["command"]): Promise<string> {
-  const { code, stdout, stderr } = await execute({ command });
-  if (code !== 0) throw new SwarmError("Unknown", `${command.join(" ")}: ${firstLine(stderr)}`);
-  return stdout;
-}
-
-/** "" when the command fails, because there is nothing to list. */
-async function outputIfAny(command: Batch["command"]): Promise<string> {
-  const { code, stdout } = await execute({ command });
-  return code === 0 ? stdout : "";
-}
-
-/** Never rejects: a program that is missing or does not end counts as failed. */
-function execute({ command: [program, ...arguments_], input = "" }: Batch): Promise<Result> {
-  return new Promise((resolve) => {
-    const options = { timeout: commandMs, killSignal: "SIGKILL", maxBuffer: outputBytesMax } as const;
-    const child = execFile(program, arguments_, options, (error, stdout, stderr) => {
-      if (!error) return resolve({ code: 0, stdout, stderr });
-      const why = error.code === "ENOENT" ? "not installed" : error.killed ? `no end in ${commandMs / 1000} s` : "";
-      resolve({ code: 1, stdout, stderr: why || stderr || error.message });
-    });
-    // A program that ends early does not read its input.
-    child.stdin?.on("error", () => undefined);
-    child.stdin?.end(input);
-  });
-}
-
-function firstLine(text: string): string {
-  return text.trim().split("\n")[0] ?? "";
 }

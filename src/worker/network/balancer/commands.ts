@@ -1,0 +1,127 @@
+// The command lines that make the balancer's namespace and change its tables.
+
+import { macOf } from "../address.js";
+import { type Batch, inBalancer, lines, nft, optional, sysctl } from "../batch.js";
+import { bridgeName, type Change } from "../kernel.js";
+import { noTableText } from "../nft.js";
+import {
+  balancerAddress,
+  balancerNamespace,
+  balancerUplink,
+  uplinkAddress,
+  uplinkName,
+  uplinkPrefix,
+} from "../uplink.js";
+import { balanceText, legText } from "./rules.js";
+import { legName, legPortName } from "./tables.js";
+
+/** The uplink is never the narrowest link of a path, even with jumbo frames. */
+const uplinkMtu = 65_520;
+
+export const removeUplink: readonly Batch[] = [
+  optional({ command: ["ip", "link", "del", uplinkName] }),
+  optional({ command: ["ip", "netns", "del", balancerNamespace] }),
+];
+
+/** The default route comes last, so it shows that the uplink is complete. */
+export const addUplink: readonly Batch[] = [
+  { command: ["ip", "netns", "add", balancerNamespace] },
+  ...lines("ip", [
+    `link add ${uplinkName} mtu ${uplinkMtu} type veth peer name ${balancerUplink} netns ${balancerNamespace}`,
+    `addr add ${uplinkAddress}/${uplinkPrefix} dev ${uplinkName}`,
+    `link set ${uplinkName} up`,
+  ]),
+  // With route_localnet, published ports answer on 127.0.0.1.
+  sysctl({ "ipv4/ip_forward": 1, [`ipv4/conf/${uplinkName}/route_localnet`]: 1 }),
+  inBalancer(
+    sysctl({
+      "ipv4/ip_forward": 1,
+      "ipv4/conf/all/send_redirects": 0,
+      "ipv4/conf/default/send_redirects": 0,
+      "ipv4/conf/all/rp_filter": 0,
+      "ipv4/conf/default/rp_filter": 0,
+      // A leg uses only its own addresses in ARP.
+      "ipv4/conf/default/arp_ignore": 1,
+      "ipv4/conf/default/arp_announce": 2,
+      // All clients share the source ports of one address, so closed connections must free their ports soon.
+      "netfilter/nf_conntrack_tcp_timeout_time_wait": 10,
+      // A late segment would otherwise miss its translation, and reset the connection.
+      "netfilter/nf_conntrack_tcp_be_liberal": 1,
+    }),
+  ),
+  ...lines("ip", [
+    `addr add ${balancerAddress}/${uplinkPrefix} dev ${balancerUplink}`,
+    `link set dev ${balancerUplink} mtu ${uplinkMtu} up`,
+    "link set dev lo up",
+    `route add default via ${uplinkAddress}`,
+  ]).map(inBalancer),
+];
+
+/** The lines of one change for each program, in the order in which the programs run. */
+interface Steps {
+  readonly oldLinks?: string;
+  readonly newLinks?: readonly string[];
+  readonly rules?: string;
+  readonly oldEntries?: string;
+  readonly inside?: string | readonly string[];
+  readonly newEntries?: string;
+}
+
+/** Skips the changes that are not the balancer's. */
+export function balancerBatches(changes: readonly Change[]): readonly Batch[] {
+  const steps = changes.map(stepsOf);
+  const all = (step: keyof Steps): readonly string[] => steps.flatMap((each) => each[step] ?? []);
+  // The rules of the legs get a transaction of their own. A leg that fails must not hold up the fronts.
+  const texts = changes.flatMap((change) => (change.kind === "balance" ? balanceText(change.from, change.to) : []));
+  const legRules = all("rules").join("");
+  const isGone = changes.some(({ kind }) => kind === "remove uplink");
+  return [
+    ...texts.map((text) => inBalancer(nft(text))),
+    // A leg may have gone with its namespace. A bridge entry may have moved to the VXLAN port.
+    ...lines("ip", all("oldLinks")).map(optional),
+    ...lines("ip", all("newLinks")),
+    ...(legRules === "" || isGone ? [] : [inBalancer(nft(legRules))]),
+    ...lines("bridge", all("oldEntries")).map(optional),
+    ...lines("ip", all("inside")).map(inBalancer),
+    ...lines("bridge", all("newEntries")),
+  ];
+}
+
+function stepsOf(change: Change): Steps {
+  if (!("vni" in change)) return {};
+  const [leg, port] = [legName(change.vni), legPortName(change.vni)];
+  switch (change.kind) {
+    case "add leg": {
+      const { address, mtu } = change.link;
+      const mac = macOf(address.replace(/\/.*/, ""));
+      return {
+        newLinks: [
+          `link add ${port} mtu ${mtu} type veth peer name ${leg} address ${mac} netns ${balancerNamespace}`,
+          `link set ${port} master ${bridgeName(change.vni)} up`,
+        ],
+        rules: legText(leg),
+        inside: [`link set dev ${leg} mtu ${mtu} up`, `addr add ${address} dev ${leg}`],
+      };
+    }
+    case "remove leg":
+      return { oldLinks: `link del ${port}`, rules: noTableText(`netdev ${leg}`) };
+    case "add vip":
+      return { inside: `addr replace ${change.ip}/32 dev ${leg}` };
+    case "remove vip":
+      return { inside: `addr del ${change.ip}/32 dev ${leg}` };
+    // A stand-in is a route and no address, so ARP never ties a task's address to the leg's MAC address.
+    case "add stand-in":
+      return {
+        inside: `route replace local ${change.ip} dev ${leg} proto static`,
+        newEntries: `fdb replace ${macOf(change.ip)} dev ${port} master static`,
+      };
+    case "remove stand-in":
+      return {
+        oldEntries: `fdb del ${macOf(change.ip)} dev ${port} master`,
+        // The route may be missing, and its deletion would then fail.
+        inside: ["replace", "del"].map((verb) => `route ${verb} local ${change.ip} dev ${leg} proto static`),
+      };
+    default:
+      return {};
+  }
+}

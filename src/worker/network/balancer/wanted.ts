@@ -1,0 +1,96 @@
+// Derives the balancer's tables from the rows of this node.
+//
+// A container joins the ingress network only when it has no other overlay network. Otherwise the engine would answer
+// host names with ingress addresses, also across stacks. The balancer stands in for the ingress address of such a
+// task, and relays to the task's address in its own network.
+
+import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
+import { PortProtocol } from "../../../gen/skep/v1/specs.js";
+import { grouped } from "../collections.js";
+import type { KnownNetwork } from "../rows.js";
+import { addressFront, type Balancer, type Leg } from "./tables.js";
+
+const protocolNames = { [PortProtocol.TCP]: "tcp", [PortProtocol.UDP]: "udp", [PortProtocol.SCTP]: "sctp" } as const;
+
+type Front = readonly [front: string, backends: readonly string[]];
+
+/** `local`: this host's data-path address. */
+export function wantedBalancer(networks: readonly KnownNetwork[], local: string): Balancer {
+  const legs = new Map<number, Leg>();
+  const fronts = new Map<string, readonly string[]>();
+  const lost = new Set<string>();
+  for (const network of networks) {
+    const endpoints = [...network.endpoints()];
+    const own = endpoints.filter(({ host }) => host === local);
+    const relays = network.head.ingress ? relaysOf(own, networks) : new Map<string, string>();
+    const leg = legOf(network, own, relays);
+    if (!leg) continue;
+    legs.set(network.head.vni, leg);
+    for (const [front, backends] of frontsOf(network, endpoints, relays)) fronts.set(front, backends);
+    for (const each of endpoints) {
+      if (each.state === EndpointState.LOST && each.host !== local && !isBalancer(each)) lost.add(each.ip);
+    }
+  }
+  return { legs, rules: { fronts, lost } };
+}
+
+/** The front for a published port, such as `tcp/8080`. */
+export function portFront({ protocol, published }: MeshPort): string {
+  return `${protocolNames[protocol]}/${published}`;
+}
+
+export function isBalancer({ taskId }: NetworkEndpoint): boolean {
+  return taskId === "";
+}
+
+function isLiveTask(endpoint: NetworkEndpoint): boolean {
+  return !isBalancer(endpoint) && endpoint.state !== EndpointState.ENDED;
+}
+
+/** Ingress address → the address of the same task in its network with the lowest VXLAN id. */
+function relaysOf(own: readonly NetworkEndpoint[], networks: readonly KnownNetwork[]): ReadonlyMap<string, string> {
+  const ingress = new Map(own.filter(isLiveTask).map(({ taskId, ip }) => [taskId, ip]));
+  const relays = new Map<string, string>();
+  for (const network of networks.filter(({ head }) => !head.ingress).sort((a, b) => a.head.vni - b.head.vni)) {
+    for (const endpoint of network.endpoints()) {
+      const ip = ingress.get(endpoint.taskId);
+      if (ip !== undefined && isLiveTask(endpoint) && !relays.has(ip)) relays.set(ip, endpoint.ip);
+    }
+  }
+  return relays;
+}
+
+function legOf(
+  network: KnownNetwork,
+  own: readonly NetworkEndpoint[],
+  relays: ReadonlyMap<string, string>,
+): Leg | undefined {
+  const { subnet, mtu, ingress } = network.head;
+  // A host that joined again has the address of its former node, too. That address is lost or ended, and sorts last.
+  const [node] = own.filter(isBalancer).sort((a, b) => a.state - b.state || (a.ip < b.ip ? -1 : 1));
+  if (!node) return undefined;
+  const ended = own.filter((each) => !isBalancer(each) && each.state === EndpointState.ENDED);
+  return {
+    link: { address: `${node.ip}/${subnet.split("/")[1]}`, mtu, isPlugged: true },
+    vips: new Set(ingress ? [] : [...network.services()].map(({ vip }) => vip).filter((vip) => vip !== "")),
+    standIns: new Set([...ended.map(({ ip }) => ip), ...relays.keys()]),
+  };
+}
+
+/** A virtual address in the ingress network gets no front, because a front would open all ports of its service. */
+function* frontsOf(
+  network: KnownNetwork,
+  endpoints: readonly NetworkEndpoint[],
+  relays: ReadonlyMap<string, string>,
+): Generator<Front, void, undefined> {
+  const { vni, ingress } = network.head;
+  const serving = endpoints.filter(({ state }) => state === EndpointState.SERVING);
+  const byService = grouped(serving, ({ serviceId }) => serviceId);
+  for (const { id, vip, ports } of network.services()) {
+    const ips = byService.get(id)?.map(({ ip }) => relays.get(ip) ?? ip);
+    if (!ips) continue;
+    if (ingress) yield* ports.map((port): Front => [portFront(port), ips.map((ip) => `${ip}:${port.target}`).sort()]);
+    else if (vip !== "") yield [addressFront(vni, vip), ips.sort()];
+  }
+  for (const [ip, target] of relays) yield [addressFront(vni, ip), [target]];
+}

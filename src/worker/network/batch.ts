@@ -1,0 +1,39 @@
+// Calls of the programs that change the kernel, as values.
+
+import { balancerNamespace } from "./uplink.js";
+
+/** One call of a program, with its input. */
+export interface Batch {
+  readonly command: readonly [program: string, ...arguments_: string[]];
+  readonly input?: string;
+  /** Set for removals of entries that may not exist. */
+  readonly mayFail?: boolean;
+  /** The call is skipped when this other call succeeds. */
+  readonly unless?: Batch;
+}
+
+/** Goes on after a line that fails, and reports the failure at the end. */
+export function lines(program: "ip" | "bridge", all: readonly string[]): readonly Batch[] {
+  if (all.length === 0) return [];
+  return [{ command: [program, "-force", "-batch", "-"], input: `${all.join("\n")}\n` }];
+}
+
+/** The whole input is one transaction. */
+export function nft(input: string): Batch {
+  return { command: ["nft", "-f", "-"], input };
+}
+
+/** Sets parameters below /proc/sys/net. Small hosts lack the program sysctl. */
+export function sysctl(values: Readonly<Record<string, number>>): Batch {
+  const writes = Object.entries(values).map(([path, value]) => `echo ${value} > /proc/sys/net/${path}\n`);
+  return { command: ["sh", "-e"], input: writes.join("") };
+}
+
+export function optional(batch: Batch): Batch {
+  return { ...batch, mayFail: true };
+}
+
+/** `ip netns exec` would copy all mounts of the host for each call, so this uses nsenter. */
+export function inBalancer(batch: Batch): Batch {
+  return { ...batch, command: ["nsenter", `--net=/run/netns/${balancerNamespace}`, ...batch.command] };
+}

@@ -1,0 +1,122 @@
+// Skep's rules in the host's firewall. The rules never change, only their sets do.
+
+import { type Batch, nft, optional } from "./batch.js";
+import { grouped } from "./collections.js";
+import type { Fence, Guard } from "./kernel.js";
+import { type BaseChain, elementsText, noTableText, tableText } from "./nft.js";
+import { balancerAddress, namePort, uplinkAddress, uplinkName, uplinkSubnet } from "./uplink.js";
+
+/** How long iptables waits, in seconds, while another program holds its lock. */
+const lockSeconds = "5";
+const inputChain = "SKEP-INPUT";
+const forwardChain = "SKEP-FORWARD";
+
+export function guardChains(udpPort: number): readonly BaseChain[] {
+  const publish = ["@ports", ". ip daddr @bound"].map(
+    (set) => `meta l4proto . th dport ${set} fib daddr type local dnat to ${balancerAddress}`,
+  );
+  const names = `meta l4proto { tcp, udp } th dport 53 dnat to ${uplinkAddress}:${namePort}`;
+  return [
+    {
+      name: "c_guard",
+      hook: "filter hook prerouting priority -300",
+      rules: [
+        `udp dport ${udpPort} ip saddr != @peers drop`,
+        `ip daddr ${uplinkSubnet} iifname != { "lo", "${uplinkName}" } drop`,
+      ],
+    },
+    {
+      // The host routes nothing into an overlay network, even when a reload has removed the engine's rules.
+      name: "c_apart",
+      hook: "filter hook prerouting priority -150",
+      rules: ['ct state new,invalid,untracked fib daddr oifname "skn*" fib daddr . iif oif missing drop'],
+    },
+    {
+      name: "c_pre",
+      hook: "nat hook prerouting priority -101",
+      rules: [
+        `iifname "skn*" fib daddr . iif type local ${names}`,
+        ...publish.map((rule) => `iifname != "${uplinkName}" ip daddr != 127.0.0.0/8 ${rule}`),
+      ],
+    },
+    { name: "c_out", hook: "nat hook output priority -101", rules: publish },
+    {
+      // The balancer would not answer these clients through the uplink.
+      name: "c_post",
+      hook: "nat hook postrouting priority 99",
+      rules: ["ip saddr 127.0.0.0/8", 'iifname "skn*"'].map(
+        (from) => `oifname "${uplinkName}" ${from} snat to ${uplinkAddress}`,
+      ),
+    },
+  ];
+}
+
+/** Skep's chains in iptables, as iptables lists them. They exist because nft cannot accept what another table drops. */
+export function acceptRules(udpPort: number): readonly string[] {
+  const names = ["udp", "tcp"].map(
+    (each) => `-d ${uplinkAddress}/32 -i skn+ -p ${each} -m ${each} --dport ${namePort}`,
+  );
+  return [
+    ...[`-i ${uplinkName}`, `-o ${uplinkName}`, "-i skn+ -o skn+"].map(
+      (match) => `-A ${forwardChain} ${match} -j ACCEPT`,
+    ),
+    ...[`-p udp -m udp --dport ${udpPort}`, ...names].map((match) => `-A ${inputChain} ${match} -j ACCEPT`),
+  ];
+}
+
+export const jumps = { input: `INPUT -j ${inputChain}`, forward: `FORWARD -j ${forwardChain}` } as const;
+
+/** One transaction, so that at no moment a frame is wrongly accepted or dropped. */
+export function guardText({ udpPort, peers, ports }: Omit<Guard, "isWhole">): string {
+  const sets = [
+    "set peers { type ipv4_addr; }",
+    "set ports { type inet_proto . inet_service; }",
+    "set bound { type inet_proto . inet_service . ipv4_addr; }",
+  ];
+  return tableText("ip skep", sets, guardChains(udpPort)) + peersText("add", peers) + portsText("add", ports);
+}
+
+export function peersText(verb: "add" | "delete", hosts: Iterable<string>): string {
+  return elementsText(verb, "ip skep peers", hosts);
+}
+
+export function portsText(verb: "add" | "delete", ports: Iterable<string>): string {
+  const sets = grouped([...ports], (port) => (port.includes(".") ? "bound" : "ports"));
+  const elementOf = (port: string): string => port.replaceAll("/", " . ");
+  return [...sets].map(([set, all]) => elementsText(verb, `ip skep ${set}`, all.map(elementOf))).join("");
+}
+
+/**
+ * A jump that exists keeps its place among the user's rules. A new jump comes last in FORWARD, so packets that the user
+ * drops there or in DOCKER-USER stay dropped.
+ */
+export function addGuard(guard: Omit<Guard, "isWhole">): readonly Batch[] {
+  const chains = [`:${inputChain} - [0:0]`, `:${forwardChain} - [0:0]`, ...acceptRules(guard.udpPort)];
+  return [
+    nft(guardText(guard)),
+    { command: ["iptables-restore", "-w", lockSeconds, "--noflush"], input: `*filter\n${chains.join("\n")}\nCOMMIT\n` },
+    { ...iptables(`-I ${jumps.input}`), unless: iptables(`-C ${jumps.input}`) },
+    { ...iptables(`-A ${jumps.forward}`), unless: iptables(`-C ${jumps.forward}`) },
+  ];
+}
+
+export const removeGuard: readonly Batch[] = [
+  nft(noTableText("ip skep")),
+  ...Object.values(jumps).map((jump) => optional(iptables(`-D ${jump}`))),
+  ...[inputChain, forwardChain].flatMap((chain) => [iptables(`-F ${chain}`), iptables(`-X ${chain}`)]).map(optional),
+];
+
+export function fenceChains(subnet: string): readonly BaseChain[] {
+  const rules = [`ip daddr ${subnet} ip saddr != @balancers ip daddr != @balancers drop`];
+  return [{ name: "c_fence", hook: "filter hook forward priority -200", rules }];
+}
+
+export function fenceText(fence: Fence | undefined): string {
+  if (!fence) return noTableText("bridge skep");
+  const table = tableText("bridge skep", ["set balancers { type ipv4_addr; }"], fenceChains(fence.subnet));
+  return table + elementsText("add", "bridge skep balancers", fence.balancers);
+}
+
+export function iptables(words: string): Batch {
+  return { command: ["iptables", "-w", lockSeconds, ...words.split(" ")] };
+}

@@ -1,0 +1,60 @@
+// Finds UDP flows that lead to the wrong place. The kernel translates only the first packet of a flow, and a UDP flow
+// lasts while its client sends. So such a flow must be deleted.
+
+import { changedFronts } from "./balancer/difference.js";
+import { type Fronts, parseFront } from "./balancer/tables.js";
+import { without } from "./collections.js";
+import { balancerAddress } from "./uplink.js";
+
+/** The flows from all clients to one address and port, which one target answers. */
+export interface Flow {
+  readonly ip: string;
+  readonly port: string;
+  readonly target: string;
+  readonly targetPort: string;
+}
+
+/** Reads the output of `conntrack -L -p udp`. */
+export function parseFlows(listing: string): readonly Flow[] {
+  const line = / dst=([\d.]+) sport=\d+ dport=(\d+) .*?src=([\d.]+) dst=[\d.]+ sport=(\d+) /g;
+  const flows = new Map<string, Flow>();
+  for (const [, ip = "", port = "", target = "", targetPort = ""] of listing.matchAll(line)) {
+    flows.set(`${ip} ${port} ${target} ${targetPort}`, { ip, port, target, targetPort });
+  }
+  return [...flows.values()];
+}
+
+/** Whether a front that carries UDP loses a backend. */
+export function losesUdpBackend(from: Fronts, to: Fronts): boolean {
+  return changedFronts(from, to).some(
+    (front) => !front.startsWith("tcp/") && without(from.get(front) ?? [], new Set(to.get(front))).length > 0,
+  );
+}
+
+/** Filters for `conntrack -D` that match the balancer's flows to targets that are no backends of their front. */
+export function staleInBalancer(flows: readonly Flow[], fronts: Fronts): readonly string[] {
+  const backends = new Map<string, readonly string[]>();
+  for (const [front, all] of fronts) {
+    const at = parseFront(front);
+    backends.set("ip" in at ? at.ip : front, all);
+  }
+  const filters = flows.flatMap(({ ip, port, target, targetPort }) => {
+    if (ip === target) return [];
+    if (ip !== balancerAddress) return backends.get(ip)?.includes(target) ? [] : `-d ${ip} -r ${target}`;
+    const isRight = backends.get(`udp/${port}`)?.includes(`${target}:${targetPort}`);
+    return isRight ? [] : `-d ${ip} --dport ${port} -r ${target}`;
+  });
+  return [...new Set(filters)];
+}
+
+/** Filters for the host's flows that began before their port was published, or whose port is no longer published. */
+export function staleOnHost(
+  flows: readonly Flow[],
+  ports: ReadonlySet<string>,
+  own: ReadonlySet<string>,
+): readonly string[] {
+  const isPublished = ({ ip, port }: Flow): boolean => ports.has(`udp/${port}`) || ports.has(`udp/${port}/${ip}`);
+  return flows
+    .filter((flow) => own.has(flow.ip) && isPublished(flow) !== (flow.target === balancerAddress))
+    .map(({ ip, port, target }) => `-d ${ip} --dport ${port} -r ${target}`);
+}

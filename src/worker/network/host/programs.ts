@@ -1,0 +1,47 @@
+// Runs the programs that read and change the kernel.
+
+import { execFile } from "node:child_process";
+import { SwarmError } from "../../../base/index.js";
+import type { Batch } from "../batch.js";
+
+/** The longest call of a program. Ten thousand endpoints take a second, so after this time the kernel hangs. */
+const commandMs = 30_000;
+const outputBytesMax = 256 * 1024 * 1024;
+
+interface Result {
+  /** -1: the program did not start or did not end. */
+  readonly code: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** "" when an optional command finds nothing to list. A program that could not run tells nothing, so it rejects. */
+export async function output(batch: Batch): Promise<string> {
+  const { code, stdout, stderr } = await execute(batch);
+  if (code === 0) return stdout;
+  if (code > 0 && batch.mayFail) return "";
+  throw new SwarmError("Unknown", `${batch.command.join(" ")}: ${firstLine(stderr)}`);
+}
+
+/** Never rejects: a program that is missing or does not end counts as failed. */
+export function execute({ command: [program, ...arguments_], input = "" }: Batch): Promise<Result> {
+  return new Promise((resolve) => {
+    const options = { timeout: commandMs, killSignal: "SIGKILL", maxBuffer: outputBytesMax } as const;
+    const child = execFile(program, arguments_, options, (error, stdout, stderr) => {
+      if (!error) return resolve({ code: 0, stdout, stderr });
+      const why = error.code === "ENOENT" ? "not installed" : error.killed ? `no end in ${commandMs / 1000} s` : "";
+      resolve({
+        code: typeof error.code === "number" ? error.code : -1,
+        stdout,
+        stderr: why || stderr || error.message,
+      });
+    });
+    // A program that ends early does not read its input.
+    child.stdin?.on("error", () => undefined);
+    child.stdin?.end(input);
+  });
+}
+
+export function firstLine(text: string): string {
+  return text.trim().split("\n")[0] ?? "";
+}

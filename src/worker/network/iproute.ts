@@ -1,0 +1,41 @@
+// The JSON that `ip -j` and `bridge -j` print.
+
+export interface Device {
+  readonly ifname: string;
+  readonly mtu: number;
+  readonly flags: readonly string[];
+  readonly master?: string;
+  readonly linkinfo?: {
+    readonly info_data?: { readonly id?: number; readonly local?: string; readonly port?: number };
+  };
+  readonly addr_info?: readonly { readonly family?: string; readonly local?: string; readonly prefixlen?: number }[];
+}
+
+export interface Forwarding {
+  readonly mac: string;
+  readonly ifname: string;
+  readonly state?: string;
+  readonly dst?: string;
+  readonly master?: string;
+}
+
+export interface Neighbour {
+  readonly dst: string;
+  readonly dev: string;
+  readonly lladdr?: string;
+}
+
+export interface Route {
+  readonly dst: string;
+  readonly dev?: string;
+  readonly protocol?: string;
+}
+
+export function parseList<T extends object>(text: string): readonly T[] {
+  // For each entry that a filter leaves out, `ip` prints an object without fields.
+  return text.trim() === "" ? [] : (JSON.parse(text) as readonly T[]).filter((each) => Object.keys(each).length > 0);
+}
+
+export function isUp(device: Device | undefined): boolean {
+  return device?.flags.includes("UP") ?? false;
+}
