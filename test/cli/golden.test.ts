@@ -2,7 +2,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { ownFlags } from "../../src/cli/commands/service/container-fields.js";
-import type { Flag } from "../../src/cli/flags/flag.js";
+import { accessCreateFlags, accessUpdateFlags } from "../../src/cli/commands/service/host-access.js";
+import type { FlagTable } from "../../src/cli/flags/flag.js";
 import { runCli } from "../../src/cli/index.js";
 import { asSkep, recordings, replay } from "./support/replay.js";
 import { answer, daemon, fakeWorld } from "./support/world.js";
@@ -32,9 +33,11 @@ describe("the same calls, the same output as docker", () => {
 
 type FlagRow = readonly [flags: string, value: string, exit: number, error: string, calls: readonly string[]];
 
-const rows = JSON.parse(
+const recordedRows = JSON.parse(
   readFileSync(new URL("./fixtures/service-create-flags.json", import.meta.url), "utf8"),
 ) as readonly FlagRow[];
+/** Unlike docker, skep publishes a port on one address. host-access.test.ts has these cases. */
+const rows = recordedRows.filter(([, , , error]) => !error.endsWith("hostip is not supported"));
 
 describe("service create takes and refuses what docker takes and refuses, in its words", () => {
   it.each(rows.map((row) => [`${row[0]} ${JSON.stringify(row[1])}`, row] as const))("%s", async (_, row) => {
@@ -84,13 +87,14 @@ describe("help pages read as docker's", () => {
   });
 });
 
-const ownFields = Object.entries<Flag<unknown>>(ownFlags).map(
-  ([name, { type, usage }]) => `--${name} ${type.label} ${usage}`,
-);
+const linesOf = (flags: FlagTable): string[] =>
+  Object.entries(flags).map(([name, { type, usage }]) => flat(`--${name} ${type.label} ${usage}`));
 
 /** Lines of the help for features that `skep` has and docker lacks. */
 const ours: Readonly<Record<string, readonly string[]>> = {
   "node update": [
+    "--allow list Allow tasks these kinds of host access (privileged, devices, gpus, security-opt, pid, ipc, all)",
+    "--disallow list Withdraw kinds of host access, and stop the tasks that use them",
     "--drain-timeout duration Time a drain waits for replacements of start-first tasks to run (ns|us|ms|s|m|h) (default 10m)",
   ],
   service: [
@@ -98,8 +102,11 @@ const ours: Readonly<Record<string, readonly string[]>> = {
     "history Show the kept revisions of a service's configuration",
     "plan Show what 'service update' with the same flags would do, without doing it",
   ],
-  "service create": ["--plan Show what would happen, without doing it", ...ownFields],
-  "service update": ownFields,
+  "service create": [
+    "--plan Show what would happen, without doing it",
+    ...linesOf({ ...ownFlags, ...accessCreateFlags }),
+  ],
+  "service update": linesOf({ ...ownFlags, ...accessUpdateFlags }),
   "service rollback": [
     "--to uint Revision to go back to, as 'skep service history' shows them (default the one before)",
   ],

@@ -2,6 +2,7 @@
 import type { PortConfig } from "../../docker/index.js";
 
 interface Range {
+  readonly address: string;
   readonly protocol: string;
   readonly published: number;
   readonly target: number;
@@ -12,15 +13,16 @@ export function portRanges(ports: readonly PortConfig[]): string[] {
   const sorted = ports.toSorted(byProtocolAndPort);
   const ranges: Range[] = [];
   for (const port of sorted) {
-    const { protocol, published, target } = numbersOf(port);
+    const { address, protocol, published, target } = numbersOf(port);
     const last = ranges.at(-1);
     const extends_ =
       last !== undefined &&
+      last.address === address &&
       last.protocol === protocol &&
       published === last.published + last.length &&
       target === last.target + last.length;
     if (last !== undefined && extends_) ranges[ranges.length - 1] = { ...last, length: last.length + 1 };
-    else ranges.push({ protocol, published, target, length: 1 });
+    else ranges.push({ address, protocol, published, target, length: 1 });
   }
   return ranges.map(rangeText);
 }
@@ -29,8 +31,14 @@ export function portText(port: PortConfig): string {
   return rangeText({ ...numbersOf(port), length: 1 });
 }
 
-function numbersOf(port: PortConfig): { protocol: string; published: number; target: number } {
-  return { protocol: port.Protocol || "tcp", published: port.PublishedPort ?? 0, target: port.TargetPort ?? 0 };
+function numbersOf(port: PortConfig): Omit<Range, "length"> {
+  const address = port.HostIP?.includes(":") ? `[${port.HostIP}]` : port.HostIP || "*";
+  return {
+    address,
+    protocol: port.Protocol || "tcp",
+    published: port.PublishedPort ?? 0,
+    target: port.TargetPort ?? 0,
+  };
 }
 
 function byProtocolAndPort(a: PortConfig, b: PortConfig): number {
@@ -39,7 +47,7 @@ function byProtocolAndPort(a: PortConfig, b: PortConfig): number {
   return left.published - right.published || left.target - right.target;
 }
 
-function rangeText({ protocol, published, target, length }: Range): string {
+function rangeText({ address, protocol, published, target, length }: Range): string {
   const span = (first: number): string => (length === 1 ? `${first}` : `${first}-${first + length - 1}`);
-  return `*:${span(published)}->${span(target)}/${protocol}`;
+  return `${address}:${span(published)}->${span(target)}/${protocol}`;
 }

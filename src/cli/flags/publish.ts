@@ -1,4 +1,4 @@
-// `--publish 8080:80/udp`, port ranges, or `published=8080,target=80,mode=host`.
+// `--publish [IP:]8080:80/udp`, port ranges, or `published=8080,target=80,mode=host,host_ip=IP`.
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
 import { parseUint } from "./basic.js";
 import { type Flag, flag } from "./flag.js";
@@ -19,6 +19,7 @@ export function parsePublish(text: string): readonly PortConfig[] {
 function parseLong(text: string): PortConfig {
   let protocol = "tcp";
   let mode = "ingress";
+  let ip = "";
   let target = 0;
   let published = 0;
   for (const field of csvFields(text)) {
@@ -27,12 +28,13 @@ function parseLong(text: string): PortConfig {
     const value = rest.join("=");
     if (key === "protocol") protocol = oneOf(value, protocols, `invalid protocol value '${value}'`);
     else if (key === "mode") mode = publishMode(value);
+    else if (key === "host_ip") ip = hostIp(value);
     else if (key === "target") target = longPort("target", value);
     else if (key === "published") published = longPort("published", value);
     else throw new Error(`invalid field key: ${key}`);
   }
   if (target === 0) throw new Error("missing mandatory field 'target'");
-  return portConfig(protocol, target, published, mode);
+  return portConfig(protocol, target, published, mode, ip);
 }
 
 function publishMode(value: string): string {
@@ -58,7 +60,7 @@ function parseShort(text: string): readonly PortConfig[] {
   const slash = container.indexOf("/");
   const numbers = slash < 0 ? container : container.slice(0, slash);
   const protocol = (slash < 0 ? "tcp" : container.slice(slash + 1)).toLowerCase();
-  if (ip !== "" && !isIp(ip)) throw new Error(`invalid IP address: ${ip}`);
+  if (ip !== "") hostIp(ip);
   if (numbers === "") throw new Error(`no port specified: ${text}<empty>`);
   const targets = range(numbers, "containerPort");
   const published = host === "" ? [] : range(host, "hostPort");
@@ -66,10 +68,9 @@ function parseShort(text: string): readonly PortConfig[] {
     throw new Error(`invalid ranges specified for container and host Ports: ${numbers} and ${host}`);
   }
   oneOf(protocol, protocols, `invalid proto: ${protocol}`);
-  if (ip !== "") throw new Error("hostip is not supported");
   if (published.length > targets.length)
-    return published.map((port) => portConfig(protocol, targets[0] ?? 0, port, "ingress"));
-  return targets.map((target, index) => portConfig(protocol, target, published[index] ?? 0, "ingress"));
+    return published.map((port) => portConfig(protocol, targets[0] ?? 0, port, "ingress", ip));
+  return targets.map((target, index) => portConfig(protocol, target, published[index] ?? 0, "ingress", ip));
 }
 
 /** `[IP:]HOST:CONTAINER`, read from the right. An IPv6 address is in brackets. */
@@ -88,8 +89,9 @@ function splitShort(text: string): { readonly ip: string; readonly host: string;
   };
 }
 
-function isIp(text: string): boolean {
-  return /^\d{1,3}(\.\d{1,3}){3}$/.test(text) || /^[0-9a-fA-F:.]*:[0-9a-fA-F:.]*$/.test(text);
+function hostIp(text: string): string {
+  if (/^\d{1,3}(\.\d{1,3}){3}$/.test(text) || /^[0-9a-fA-F:.]*:[0-9a-fA-F:.]*$/.test(text)) return text;
+  throw new Error(`invalid IP address: ${text}`);
 }
 
 function range(text: string, name: string): number[] {
@@ -106,11 +108,12 @@ function shortPort(digits: string, text: string, name: string): number {
   return port;
 }
 
-function portConfig(protocol: string, target: number, published: number, mode: string): PortConfig {
+function portConfig(protocol: string, target: number, published: number, mode: string, ip: string): PortConfig {
   return {
     Protocol: protocol as PortProtocol,
     TargetPort: target,
     ...(published === 0 ? {} : { PublishedPort: published }),
     PublishMode: mode as PublishMode,
+    ...(ip === "" ? {} : { HostIP: ip }),
   };
 }

@@ -34,6 +34,7 @@ function statusLines({ Status, Spec }: Node): string[] {
     ...(Status.Message ? [` Message:\t\t${capital(Status.Message)}`] : []),
     ` Availability:         \t${capital(Spec.Availability)}`,
     ...(Spec.DrainTimeout === undefined ? [] : [` Drain Timeout:\t\t${showDuration(Spec.DrainTimeout)}`]),
+    ...(Spec.Allow === undefined ? [] : [` Allows:\t\t${Spec.Allow.join(", ")}`]),
     ...(Status.Addr ? [` Address:\t\t${Status.Addr}`] : []),
   ];
 }

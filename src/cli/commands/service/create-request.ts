@@ -4,6 +4,7 @@ import type { Client } from "../../client.js";
 import type { World } from "../../world.js";
 import { type CreateValues, createSpec } from "./create-spec.js";
 import { environment } from "./env.js";
+import { changedHostAccess } from "./host-access.js";
 import { attachments, configReferences, secretReferences } from "./references.js";
 import { registryAuth, withResolvedImage } from "./registry.js";
 
@@ -23,6 +24,7 @@ export async function createRequest(
   createSpec(flags, image, args, draft);
   const resolved = {
     env: await environment(flags.env ?? [], flags["env-file"] ?? [], world),
+    hostAccess: await changedHostAccess(undefined, flags, world),
     networks: await attachments(flags.network ?? [], client),
     secrets: await secretReferences(flags.secret ?? [], client),
     configs: await configReferences(flags.config ?? [], flags["credential-spec"], client),

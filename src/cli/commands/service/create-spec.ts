@@ -3,6 +3,7 @@
 import type {
   ConfigReference,
   ContainerSpec,
+  HostAccess,
   NetworkAttachmentConfig,
   SecretReference,
   ServiceMode,
@@ -30,6 +31,7 @@ import { asSent, plainFields } from "./container-fields.js";
 import { hostEntry } from "./container-lists.js";
 import { commonFlags, genericResourceCheck } from "./flags.js";
 import { genericResources } from "./generic-resources.js";
+import { accessCreateFlags } from "./host-access.js";
 import { ordered } from "./order.js";
 import { privilegesOf } from "./references.js";
 import { healthcheckOf, nonEmpty, restartPolicyOf, updateConfigOf } from "./rollout.js";
@@ -37,6 +39,7 @@ import { withoutZeros } from "./zeros.js";
 
 export const createFlags = {
   ...commonFlags(true),
+  ...accessCreateFlags,
   config: fileReferences("config", "Specify configurations to expose to the service"),
   constraint: list("Placement constraints"),
   "container-label": list("Container labels", {}, checkLabel),
@@ -70,6 +73,7 @@ export type CreateValues = FlagValues<typeof createFlags>;
 /** Values that came from the daemon or from files. */
 export interface Resolved {
   readonly env: readonly string[];
+  readonly hostAccess?: HostAccess | undefined;
   readonly networks: readonly NetworkAttachmentConfig[];
   readonly secrets: readonly SecretReference[];
   readonly configs: readonly ConfigReference[];
@@ -149,6 +153,7 @@ function containerSpec(flags: CreateValues, image: string, args: readonly string
     Command: flags.entrypoint,
     Args: args,
     Env: resolved.env,
+    HostAccess: resolved.hostAccess,
     Groups: flags.group,
     Privileges: privilegesOf(flags["credential-spec"], resolved.configs),
     Mounts: flags.mount,

@@ -102,6 +102,7 @@ function containerLines(spec: ContainerSpec): string[] {
     ...(spec.Init === undefined || spec.Init === null ? [] : [` Init:\t\t${spec.Init}`]),
     ...(spec.User ? [` User: ${spec.User}`] : []),
     ...capabilityLines(spec),
+    ...hostAccessLines(spec),
     ...recordLines("SysCtls:", spec.Sysctls ?? {}),
     ...((spec.Ulimits ?? []).length === 0
       ? []
@@ -127,6 +128,23 @@ function capabilityLines({ CapabilityAdd, CapabilityDrop }: ContainerSpec): stri
     ...(added.length === 0 ? [] : [` Add: ${added.join(", ")}`]),
     ...(dropped.length === 0 ? [] : [` Drop: ${dropped.join(", ")}`]),
   ];
+}
+
+function hostAccessLines({ HostAccess: access }: ContainerSpec): string[] {
+  if (!access) return [];
+  const lines = [
+    ...(access.Privileged ? ["Privileged:\ttrue"] : []),
+    ...(access.Devices ?? []).map((device) => `Device:\t${Object.values(device).join(":")}`),
+    ...(access.DeviceCgroupRules ?? []).map((rule) => `Device Rule:\t${rule}`),
+    ...(access.DeviceRequests ?? []).map(({ Driver, Capabilities, DeviceIDs, Count = 0 }) => {
+      const which = DeviceIDs?.join(",") ?? (Count < 0 ? "all" : Count);
+      return `Request:\t${Driver ?? Capabilities?.join(" or ")}: ${which}`;
+    }),
+    ...(access.SecurityOpt ?? []).map((option) => `Security:\t${option.replace(/\{.*/s, "(custom profile)")}`),
+    ...(access.PidMode ? [`PID Mode:\t${access.PidMode}`] : []),
+    ...(access.IpcMode ? [`IPC Mode:\t${access.IpcMode}`] : []),
+  ];
+  return ["Host Access:", ...lines.map((line) => ` ${line}`)];
 }
 
 function recordLines(title: string, record: Readonly<Record<string, string>>): string[] {
@@ -197,6 +215,7 @@ function portLines({ Endpoint }: Service): string[] {
     `  Protocol = ${port.Protocol ?? ""}`,
     `  TargetPort = ${port.TargetPort ?? 0}`,
     `  PublishMode = ${port.PublishMode ?? ""}`,
+    ...(port.HostIP ? [`  HostIP = ${port.HostIP}`] : []),
   ]);
   return ["Ports:", `${lines.join("\n")} `];
 }

@@ -8,9 +8,10 @@ export function changedPorts(
   removed: readonly PortConfig[],
 ): PortConfig[] {
   const byKey = new Map<string, PortConfig>();
-  for (const port of [...before.filter((port) => !removed.some((gone) => isSameTarget(gone, port))), ...added]) {
-    byKey.set(keyOf(port), port);
-  }
+  for (const port of before) if (!removed.some((gone) => isSameTarget(gone, port))) byKey.set(keyOf(port), port);
+  // The daemon keeps the address of a port unless the request has an empty address.
+  const bound = new Set(before.filter(({ HostIP }) => HostIP).map(keyOf));
+  for (const port of added) byKey.set(keyOf(port), bound.has(keyOf(port)) ? { HostIP: "", ...port } : port);
   return [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, port]) => port);
 }
 

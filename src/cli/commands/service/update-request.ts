@@ -4,6 +4,7 @@ import { type Client, segment } from "../../client.js";
 import { CliError } from "../../errors.js";
 import type { World } from "../../world.js";
 import { environmentOf } from "./env.js";
+import { changedHostAccess } from "./host-access.js";
 import { attachments, configReferences, networkId, secretReferences, sortedByTarget } from "./references.js";
 import { registryAuth, withResolvedImage } from "./registry.js";
 import type { UpdateValues } from "./update-flags.js";
@@ -26,7 +27,8 @@ export async function updateRequest(
   if (given.rollback === true) refuseOthers(given);
   const flags =
     given["env-add"] === undefined ? given : { ...given, "env-add": environmentOf(given["env-add"], world) };
-  const spec = updatedSpec(service.Spec, flags, await resolve(service.Spec, flags, client));
+  const hostAccess = await changedHostAccess(service.Spec.TaskTemplate.ContainerSpec?.HostAccess, flags, world);
+  const spec = updatedSpec(service.Spec, flags, { ...(await resolve(service.Spec, flags, client)), hostAccess });
   const image = spec.TaskTemplate.ContainerSpec?.Image ?? "";
   const auth = flags["with-registry-auth"] === true ? await registryAuth(image, world) : undefined;
   if (flags.image === undefined) return { service, spec, auth };

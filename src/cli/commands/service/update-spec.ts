@@ -2,6 +2,7 @@
 import type {
   ConfigReference,
   ContainerSpec,
+  HostAccess,
   Mount,
   NetworkAttachmentConfig,
   Placement,
@@ -27,6 +28,7 @@ import { withoutZeros } from "./zeros.js";
 
 /** Values that were looked up before; undefined keeps the spec's own. */
 export interface UpdateResolved {
+  readonly hostAccess?: HostAccess | undefined;
   readonly networks?: readonly NetworkAttachmentConfig[];
   readonly secrets?: readonly SecretReference[];
   readonly configs?: readonly ConfigReference[];
@@ -152,6 +154,7 @@ function containerSpec(spec: ContainerSpec, flags: UpdateValues, resolved: Updat
     ...spec,
     ...replaced(spec, flags),
     ...lists(spec, flags),
+    ...(resolved.hostAccess && { HostAccess: resolved.hostAccess }),
     ...(resolved.secrets === undefined ? {} : { Secrets: resolved.secrets }),
     ...(resolved.configs === undefined ? {} : { Configs: resolved.configs }),
     ...(flags["credential-spec"] === undefined
