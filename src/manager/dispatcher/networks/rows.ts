@@ -35,10 +35,11 @@ export function serviceRow(view: View, serviceId: string, networkId: string): Ne
 function meshRow(view: View, { id, name, endpoint }: Service, networkId: string): NetworkRow | undefined {
   const vip = virtualAddress(view, id, networkId);
   if (vip === "" || endpoint === undefined) return undefined;
-  const ports = endpoint.ports.map(({ protocol, publishedPort, targetPort }) => ({
+  const ports = endpoint.ports.map(({ protocol, publishedPort, targetPort, hostIp }) => ({
     protocol,
     published: publishedPort,
     target: targetPort,
+    hostIp,
   }));
   return { row: { $case: "service", value: { id, name, aliases: [], vip, ports } } };
 }
