@@ -1,7 +1,7 @@
 // Turns a request into an answer: decides who handles it and in which API version, and makes answers of failures.
 
 import { type Histogram, httpStatusOf, InvariantError, messageOf, SwarmError } from "../base/index.js";
-import { type ApiVersion, refuseUnsupported, splitVersion, VersionTooOld, versionMax } from "../docker/index.js";
+import { type ApiVersion, refuseUnsupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { Answer, Call, Handler, Shared } from "./call.js";
 import { Query } from "./decode/query.js";
@@ -95,7 +95,7 @@ export class Api {
    */
   async answer(request: ApiRequest): Promise<ApiResponse | NotLeading> {
     try {
-      const { version = versionMax, rest } = splitVersion(request.path);
+      const { version = versionDefault, rest } = splitVersion(request.path);
       refuseUnsupported(version);
       const destination = this.#router.find(request.method, rest);
       if (destination.kind !== "route" || destination.handler.where !== "leader") return notForLeader();
@@ -112,7 +112,7 @@ export class Api {
     try {
       this.#keepEvents();
       if (request.method === "OPTIONS") return done();
-      const { version = versionMax, rest } = splitVersion(request.path);
+      const { version = versionDefault, rest } = splitVersion(request.path);
       refuseUnsupported(version);
       const destination = known ?? this.#router.find(request.method, rest);
       if (destination.kind !== "route") return errorResponse(404, "page not found");

@@ -24,7 +24,7 @@ export interface Shared {
 
 export interface Call {
   readonly request: ApiRequest;
-  /** The version in the path; the newest if there is none. */
+  /** The version in the path; `versionDefault` if there is none. */
   readonly version: ApiVersion;
   /** The text in place of `{id}` in the route's path. */
   readonly id: string;

@@ -9,6 +9,7 @@ import type { ApiRequest, ApiResponse } from "./http.js";
 import { isSame, type Reached, reach } from "./leader-watch.js";
 import type { NotLeading, SwarmNode } from "./modules.js";
 import { noLeaderText } from "./no-leader.js";
+import { leaderPath } from "./older-leader.js";
 import { isLinearizable, NotCurrent, readsOnly, untilCurrent } from "./reads.js";
 import { locked, managerStarting, notInSwarm, unavailable, workerOnly } from "./texts.js";
 
@@ -184,7 +185,7 @@ function askedOn({ id, method, path, query, headers, body }: ApiRequest, over: E
   return {
     id,
     method,
-    path,
+    path: leaderPath(path, node),
     query,
     headers: askedAt ? { ...headers, ...askedAt } : headers,
     body,

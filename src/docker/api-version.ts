@@ -5,7 +5,9 @@ import { SwarmError } from "../base/index.js";
 /** `1.41` */
 export type ApiVersion = string;
 
-export const versionMax: ApiVersion = "1.50";
+export const versionMax: ApiVersion = "1.56";
+/** For a path without a version. It stays fixed, because newer versions remove fields that such clients read. */
+export const versionDefault: ApiVersion = "1.50";
 export const versionMin: ApiVersion = "1.24";
 
 export function isBelow(version: ApiVersion, other: ApiVersion): boolean {
@@ -16,7 +18,7 @@ export function earlier(one: ApiVersion, other: ApiVersion): ApiVersion {
   return isBelow(one, other) ? one : other;
 }
 
-/** `/v1.41/services` → its version and `/services`. Without a version the newest is meant. */
+/** `/v1.41/services` → its version and `/services`. */
 export function splitVersion(path: string): { readonly version: ApiVersion | undefined; readonly rest: string } {
   const [, version, rest] = /^\/v([0-9.]{1,20})(\/.*)$/.exec(path) ?? [];
   return version === undefined ? { version: undefined, rest: path } : { version, rest: rest ?? "/" };

@@ -69,9 +69,9 @@ function keep<T extends object>(table: AnyTable, asked: T, stored: T, version: A
   const kept = { ...asked } as Record<string, unknown>;
   for (const field of Object.values(table.fields)) {
     const [sent, had] = [kept[field.at], (stored as Model)[field.at]];
-    if (isZero(had)) continue;
+    if (isUnset(field, had)) continue;
     if (field.isOurs) kept[field.at] = sent ?? had;
-    else if (isOlder(version, field)) kept[field.at] = isZero(sent) ? had : sent;
+    else if (isOlder(version, field)) kept[field.at] = isUnset(field, sent) ? had : sent;
     else if (field.table) kept[field.at] = keepPart(field, field.table, sent, had as Model, version);
   }
   return kept as T;
@@ -87,7 +87,10 @@ function keepPart(
   if (Array.isArray(had)) return keepItems(table, sent as readonly Model[], had as readonly Model[], version);
   if (sent !== undefined) return keep(table, sent as Model, had, version);
   if (isWhole) return undefined;
-  const empty = Object.fromEntries(Object.entries(had).map(([key, value]) => [key, zeroLike(value)]));
+  const pointers = Object.values(table.fields).flatMap(({ at, go }) => (go.startsWith("*") ? [at] : []));
+  const empty = Object.fromEntries(
+    Object.entries(had).map(([key, value]) => [key, pointers.includes(key) ? undefined : zeroLike(value)]),
+  );
   const kept = keep(table, empty, had, version);
   return deepEqual(kept, empty) ? undefined : kept;
 }
@@ -117,6 +120,11 @@ function isOlder(version: ApiVersion, { since }: { readonly since?: ApiVersion }
 
 function each(value: unknown, change: (part: Model) => Model): unknown {
   return Array.isArray(value) ? value.map((part: Model) => change(part)) : change(value as Model);
+}
+
+/** Behind a pointer, 0 and false are values: a swap of 0 bytes turns swapping off. */
+function isUnset({ go }: { readonly go: string }, value: unknown): boolean {
+  return go === "*int" || go === "*bool" ? value === undefined : isZero(value);
 }
 
 function isZero(value: unknown): boolean {

@@ -88,7 +88,7 @@ export const optionalFlag = pointer(
   (value) => value,
 );
 export const optionalInt = pointer(
-  "int",
+  "*int",
   (from, name) => from.optionalInt(name),
   (value) => value,
 );

@@ -101,12 +101,20 @@ export interface NetworkTask {
   readonly Info: Labels;
 }
 
+/** Shown since API 1.52. */
+export interface NetworkStatus {
+  readonly IPAM: {
+    readonly Subnets?: Readonly<Record<string, { readonly IPsInUse: number; readonly DynamicIPsAvailable: number }>>;
+  };
+}
+
 /** A row, with everything known about the network's users. */
 export interface ShownNetwork {
   readonly row: NetworkRow;
   readonly containers: Readonly<Record<string, NetworkContainer>> | null;
   readonly peers?: readonly NetworkPeer[];
   readonly services?: Readonly<Record<string, NetworkServiceInfo>>;
+  readonly status?: NetworkStatus | undefined;
 }
 
 /** The configuration from the allocator, or the requested one until there is any. */
@@ -152,6 +160,7 @@ export const network = table("network.Inspect", {
   }),
   Peers: made("[]any", ({ peers }: ShownNetwork) => peers),
   Services: made("map", ({ services }: ShownNetwork) => services),
+  Status: made("any", ({ status }: ShownNetwork) => status),
 });
 export type Network = JsonOf<typeof network>;
 export const encodeNetwork = (shown: ShownNetwork): Network => encode(network, shown);

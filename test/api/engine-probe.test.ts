@@ -43,7 +43,7 @@ test("an engine that does not answer, or answers with an error, keeps the versio
 test("one that never answered is taken for the newest: nothing that a user typed is dropped", async () => {
   const { at, says, probe, later } = probed();
   await probe.known();
-  expect(probe.advertised).toBe("1.50");
+  expect(probe.advertised).toBe("1.56");
   at.answer = says(200, { "api-version": "1.41" });
   expect(await later(600)).toBe("1.41");
 });

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { ownFlags } from "../../src/cli/commands/service/container-fields.js";
 import { accessCreateFlags, accessUpdateFlags } from "../../src/cli/commands/service/host-access.js";
+import { swapFlags } from "../../src/cli/commands/service/swap.js";
 import type { FlagTable } from "../../src/cli/flags/flag.js";
 import { runCli } from "../../src/cli/index.js";
 import { asSkep, recordings, replay } from "./support/replay.js";
@@ -104,9 +105,9 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   ],
   "service create": [
     "--plan Show what would happen, without doing it",
-    ...linesOf({ ...ownFlags, ...accessCreateFlags }),
+    ...linesOf({ ...ownFlags, ...swapFlags, ...accessCreateFlags }),
   ],
-  "service update": linesOf({ ...ownFlags, ...accessUpdateFlags }),
+  "service update": linesOf({ ...ownFlags, ...swapFlags, ...accessUpdateFlags }),
   "service rollback": [
     "--to uint Revision to go back to, as 'skep service history' shows them (default the one before)",
   ],

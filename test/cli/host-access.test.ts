@@ -158,6 +158,13 @@ test("empty fields equal missing fields, so they replace no task", async () => {
   expect(rowOf("empty").revision).toBe(1);
 });
 
+test("swap needs a memory limit, and can be set to 0 through an engine of any version", async () => {
+  await expect(create("--memory-swap 1g")).rejects.toThrow("--memory-swap needs --limit-memory");
+  const name = await create("--limit-memory 1g --memory-swap -1 --memory-swappiness 60");
+  await skep("service update -d --memory-swap 0", name);
+  expect(stored(name).task?.resources).toMatchObject({ swapBytes: 0, memorySwappiness: 60 });
+});
+
 test("a node allows nothing at first, and keeps its allowances in a stock update", async () => {
   const allowed = async () => (await fixture.ask("GET", "/nodes/h2")).at("Spec.Allow");
   expect(await allowed()).toBeUndefined();

@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test } from "vitest";
 import { Node, TaskState } from "../../src/gen/skep/v1/objects.js";
-import { HostAccess, NodeAvailability, ServiceSpec } from "../../src/gen/skep/v1/specs.js";
+import { HostAccess, NodeAvailability } from "../../src/gen/skep/v1/specs.js";
 import { isWanted, stateOf } from "../../src/model/index.js";
 import { aCluster, aNode, aService, putService } from "../support/memory.js";
 import { type Orchestration, orchestration } from "../support/orchestration.js";
@@ -16,16 +16,19 @@ afterEach(async () => {
 
 async function start(): Promise<void> {
   o = orchestration();
-  const { service, revision } = aService({ id: "web", replicas: 1 });
   const hostAccess = HostAccess.fromPartial({ privileged: true, pidMode: "host" });
-  const spec = ServiceSpec.fromPartial({ ...revision.spec, task: { container: { image: "web", hostAccess } } });
+  const spec = { task: { container: { image: "web", hostAccess } } };
   await o.writer.update((tx) => {
     tx.put("cluster", aCluster());
-    putService(tx, { service, spec, revision: { ...revision, spec } });
+    putService(tx, aService({ id: "web", replicas: 1, spec }));
   });
 }
 
-async function putNode(id: string, kinds: readonly string[], more: { level?: number; availability?: NodeAvailability } = {}) {
+async function putNode(
+  id: string,
+  kinds: readonly string[],
+  more: { level?: number; availability?: NodeAvailability } = {},
+) {
   const { level = 2, availability = NodeAvailability.ACTIVE } = more;
   await o.writer.update((tx) => {
     const node = tx.table("node").get(id) ?? aNode({ id });

@@ -1,15 +1,16 @@
 // GET /events: merges the swarm's events with the engine's, one JSON object per line.
 
 import { type Clock, messageOf } from "../../base/index.js";
-import { toJson } from "../../docker/index.js";
+import { isBelow, toJson } from "../../docker/index.js";
 import { askEngine } from "../ask-engine.js";
 import type { Answer, Call } from "../call.js";
 import { printable } from "../decode/body.js";
 import { Filters } from "../filters.js";
-import { bytesOf, errorResponse, jsonHeaders } from "../http.js";
+import { bytesOf, errorResponse } from "../http.js";
 import type { EngineResponse } from "../modules.js";
 import { within } from "../within.js";
 import { byLine } from "./lines.js";
+import { eventResponse } from "./media-type.js";
 import { merge } from "./merge.js";
 import { byTime } from "./order.js";
 import { isWithin, type Period, readPeriod } from "./period.js";
@@ -58,7 +59,7 @@ export async function swarmEventStream(call: Call): Promise<Answer> {
   ];
   const isHistory = period.since !== undefined || period.until !== undefined;
   const stream = isHistory ? byTime(sources, clock, signal) : merge(sources, signal);
-  return { status: 200, headers: jsonHeaders, body: { kind: "stream", stream } };
+  return eventResponse(stream, isBelow(call.version, "1.52") ? "" : request.headers["accept"]);
 }
 
 /** When the swarm's events end, the whole stream ends. So a client asks again, and does not miss events unknowingly. */

@@ -2,7 +2,7 @@
 // side to which the network belongs.
 
 import { SwarmError } from "../../base/index.js";
-import { decodeNetwork, type Network, toJson } from "../../docker/index.js";
+import { decodeNetwork, isBelow, type Network, toJson } from "../../docker/index.js";
 import { type Answer, type Call, type Handler, here, passOn, type RouteSpec } from "../call.js";
 import { collect } from "../collect.js";
 import { readBody } from "../decode/body.js";
@@ -91,7 +91,8 @@ async function inspect(call: Call): Promise<Answer> {
 async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Promise<ApiResponse> {
   const state = call.shared.modules.node.state();
   const nodeId = "nodeId" in state ? state.nodeId : "";
-  const answer = await atLeader(call, swarmNetworks.inspect, { id, query: `node=${nodeId}&verbose=${isVerbose}` });
+  const query = `node=${nodeId}&verbose=${isVerbose}&status=${!isBelow(call.version, "1.52")}`;
+  const answer = await atLeader(call, swarmNetworks.inspect, { id, query });
   if (answer.status !== 200) return answer;
   const network = JSON.parse(await collect(answer.body)) as Network;
   const bridge = network.Driver === "overlay" ? await bridgeOf(call, network.Id).catch(() => undefined) : undefined;

@@ -5,18 +5,19 @@ import { decodeNodeSpec, roleWords } from "../../docker/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { findNode } from "../../manager/control/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { atLeader, type Call, type LeaderCall, type RouteSpec } from "../call.js";
 import { printable, readBody } from "../decode/body.js";
 import { Filters } from "../filters.js";
 import { type ApiResponse, done } from "../http.js";
 import { listResponse, objectResponse } from "../list.js";
+import { refuseNewerNode } from "../older-leader.js";
 
 const filterKeys = ["id", "label", "membership", "name", "node.label", "role"];
 
 export const nodeRoutes: readonly RouteSpec[] = [
   atLeader("GET", "/nodes", list),
   atLeader("GET", "/nodes/{id}", inspect),
-  atLeader("POST", "/nodes/{id}/update", update),
+  { method: "POST", path: "/nodes/{id}/update", handler: { where: "leader", handle: update, prepare } },
   atLeader("DELETE", "/nodes/{id}", remove),
 ];
 
@@ -31,6 +32,11 @@ function list({ control, query, shared }: LeaderCall): ApiResponse {
 function inspect({ control, id, shared }: LeaderCall): ApiResponse {
   const node = findNode(control.view, id);
   return objectResponse(shared.rows.node(node, control.managerStatuses.all().get(node.id)));
+}
+
+async function prepare(call: Call): Promise<Call> {
+  refuseNewerNode(call);
+  return call;
 }
 
 async function update({ control, id, query, request }: LeaderCall): Promise<ApiResponse> {

@@ -5,7 +5,7 @@ import { decodeService, forClient, isBelow, keepService, withoutCleared } from "
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { atLeader, type Call, type LeaderCall, type RouteSpec } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
 import { decodeRegistryAuth } from "../decode/registry-auth.js";
@@ -13,20 +13,26 @@ import { Filters } from "../filters.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { listResponse, objectResponse } from "../list.js";
 import { byNetworkName, withNetworkNames } from "../local-networks.js";
+import { refuseNewerService } from "../older-leader.js";
 
 const filterKeys = ["id", "label", "mode", "name", "runtime"];
 
 export const serviceRoutes: readonly RouteSpec[] = [
   atLeader("GET", "/services", list),
-  { method: "POST", path: "/services/create", handler: { where: "leader", handle: create, prepare: withNetworkNames } },
+  { method: "POST", path: "/services/create", handler: { where: "leader", handle: create, prepare } },
   atLeader("GET", "/services/{id}", inspect),
   {
     method: "POST",
     path: "/services/{id}/update",
-    handler: { where: "leader", handle: update, prepare: withNetworkNames },
+    handler: { where: "leader", handle: update, prepare },
   },
   atLeader("DELETE", "/services/{id}", remove),
 ];
+
+function prepare(call: Call): Promise<Call> {
+  refuseNewerService(call);
+  return withNetworkNames(call);
+}
 
 function list({ control, query, shared, version }: LeaderCall): ApiResponse {
   const { view } = control;
@@ -68,9 +74,15 @@ async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse
 /** The credentials come in a header of their own, and are stored with the spec. */
 function specOfRequest(request: LeaderCall["request"], version: string): ServiceSpec {
   const spec = byNetworkName(forClient(decodeService(readBody(request, "ServiceSpec")), version), request);
+  if (!isBelow(version, "1.52")) refuseSwapWithoutLimit(spec);
   const registryAuth = decodeRegistryAuth(request.headers["x-registry-auth"]);
   if (registryAuth === "" || spec.task?.container === undefined) return spec;
   return { ...spec, task: { ...spec.task, container: { ...spec.task.container, registryAuth } } };
+}
+
+function refuseSwapWithoutLimit({ task }: ServiceSpec): void {
+  if (task?.resources?.swapBytes === undefined || task.resources.limits?.memoryBytes) return;
+  throw new SwarmError("InvalidArgument", "memory swap provided, but no memory-limit was set");
 }
 
 function updateOptions(query: Query, nowMs: number): UpdateOptions {

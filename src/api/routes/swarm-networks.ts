@@ -8,6 +8,7 @@ import { atLeader, type Handler, type LeaderCall, type RouteSpec } from "../call
 import { readBody } from "../decode/body.js";
 import { isBefore } from "../decode/until.js";
 import { shownNetwork } from "../encode/network.js";
+import { networkStatus } from "../encode/network-status.js";
 import { Filters } from "../filters.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { isAskedFor, networkFilterKeys } from "../network-filters.js";
@@ -61,7 +62,9 @@ function isUsed(view: View, { id, spec }: Network): boolean {
 
 function inspect({ control: { view }, id, query }: LeaderCall): ApiResponse {
   const asked = { nodeId: query.get("node"), isVerbose: query.flag("verbose") };
-  return jsonText(toJson(encodeNetwork(shownNetwork(view, findNetwork(view, id), asked))));
+  const row = findNetwork(view, id);
+  const status = query.flag("status") ? networkStatus(view, row) : undefined;
+  return jsonText(toJson(encodeNetwork({ ...shownNetwork(view, row, asked), status })));
 }
 
 async function create({ control, request }: LeaderCall): Promise<ApiResponse> {

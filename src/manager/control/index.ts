@@ -26,5 +26,6 @@ export { type AskedNetwork, predefinedNetworks } from "./networks.js";
 export type { ServiceWish } from "./services.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, runs, type ServiceCounts } from "./status.js";
+export { hasOlderManagers, requireStorableNode, requireStorableSpec } from "./storable.js";
 export type { UpdateOptions } from "./update.js";
 export { lostLeadership, noLeaderMessage } from "./write.js";

@@ -4,10 +4,11 @@ import { type Clock, rpcError, SwarmError, wallTime } from "../../base/index.js"
 import { type Node, NodeState, TaskState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole, type NodeSpec } from "../../gen/skep/v1/specs.js";
 import { isOnNode, withRemovedNode } from "../../model/index.js";
-import { levelIn, levelRefusal, requireWritable, type Store, type Transaction } from "../../store/index.js";
+import { levelIn, levelRefusal, type Store, type Transaction } from "../../store/index.js";
 import { demotionRefusal } from "./demotion.js";
 import { findNode } from "./find.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
+import { requireStorableNode } from "./storable.js";
 import { refuseStale } from "./version.js";
 import type { Writes } from "./write.js";
 
@@ -46,7 +47,7 @@ export class Nodes {
       if (node === undefined) throw new SwarmError("NotFound", `node ${id} not found`);
       this.#refuseRoleChange(tx, node, spec.desiredRole);
       refuseStale(node, version);
-      if (spec.allow?.kinds.length) requireWritable(tx, "node.spec.allow", "--allow");
+      requireStorableNode(tx, spec);
       tx.put("node", this.#changed(node, spec, tx.version + 1));
       return "";
     });

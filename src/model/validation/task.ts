@@ -26,6 +26,10 @@ function validateResources(resources: ResourceRequirements | undefined): void {
     }
   }
   if ((resources?.limits?.pids ?? 0) < 0) throw rpcError("InvalidArgument", "pids limit cannot be negative");
+  const swappiness = resources?.memorySwappiness ?? 0;
+  if (swappiness < -1 || swappiness > 100) {
+    throw rpcError("InvalidArgument", `invalid MemorySwappiness ${swappiness}: use 0 to 100, or -1 for the default`);
+  }
   for (const generic of resources?.reservations?.generic ?? []) validateGeneric(generic);
 }
 

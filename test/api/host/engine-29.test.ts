@@ -31,7 +31,7 @@ describe("with Engine 29", () => {
   }
 
   test("clients that want API 1.44 or newer, as `docker` 29.0 does, are told of one that they take", async () => {
-    expect((await fixture.ask("HEAD", "/_ping")).headers).toMatchObject({ "api-version": "1.50" });
+    expect((await fixture.ask("HEAD", "/_ping")).headers).toMatchObject({ "api-version": "1.52" });
   });
 
   test("what it refuses for another reason is refused in its words", async () => {

@@ -322,7 +322,7 @@ describe("with an engine that is gone", () => {
     expect((await fixture.ask("GET", "/services")).status).toBe(200);
     expect((await fixture.ask("GET", "/info")).at("Swarm.LocalNodeState")).toBe("active");
     // The engine's version is not known yet. With the newest version, the CLI drops no flag that a user typed.
-    expect((await fixture.ask("GET", "/_ping")).headers["api-version"]).toBe("1.50");
+    expect((await fixture.ask("GET", "/_ping")).headers["api-version"]).toBe("1.56");
     await fixture.close();
   });
 

@@ -35,6 +35,7 @@ import { accessCreateFlags } from "./host-access.js";
 import { ordered } from "./order.js";
 import { privilegesOf } from "./references.js";
 import { healthcheckOf, nonEmpty, restartPolicyOf, updateConfigOf } from "./rollout.js";
+import { swapFields } from "./swap.js";
 import { withoutZeros } from "./zeros.js";
 
 export const createFlags = {
@@ -122,6 +123,7 @@ function taskTemplate(flags: CreateValues, image: string, args: readonly string[
         MemoryBytes: flags["reserve-memory"],
         GenericResources: genericResources(flags["generic-resource"] ?? []),
       }),
+      ...swapFields(flags, flags["limit-memory"]),
     },
     ...(restart ? { RestartPolicy: restart } : {}),
     Placement: withoutZeros({

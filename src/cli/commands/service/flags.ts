@@ -5,12 +5,14 @@ import { checkPair, command, credentialSpec } from "../../flags/checks.js";
 import { bytes, decimal, duration, positiveDuration } from "../../flags/quantities.js";
 import { detach, quietProgress } from "../../flags/shared.js";
 import { fieldFlags, ownFlags } from "./container-fields.js";
+import { swapFlags } from "./swap.js";
 
 export function commonFlags(creating: boolean) {
   const shown = (value: string): { readonly shown?: string } => (creating ? { shown: value } : {});
   return {
     ...fieldFlags,
     ...ownFlags,
+    ...swapFlags,
     ...containerFlags(shown),
     ...resourceFlags(),
     ...healthFlags(),

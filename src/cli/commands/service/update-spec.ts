@@ -22,6 +22,7 @@ import { genericResources } from "./generic-resources.js";
 import { ordered } from "./order.js";
 import { privilegesOf } from "./references.js";
 import { healthcheckOf, nonEmpty, restartPolicyOf, updateConfigOf } from "./rollout.js";
+import { swapFields } from "./swap.js";
 import type { UpdateValues } from "./update-flags.js";
 import { changedPorts } from "./update-ports.js";
 import { withoutZeros } from "./zeros.js";
@@ -92,7 +93,9 @@ function resourcesOf(
   const limited = flags["limit-cpu"] ?? flags["limit-memory"] ?? flags["limit-pids"];
   const reserved =
     flags["reserve-cpu"] ?? flags["reserve-memory"] ?? flags["generic-resource-add"] ?? flags["generic-resource-rm"];
-  if ((limited ?? reserved) === undefined) return before ? { Resources: before } : {};
+  const swap = swapFields(flags, flags["limit-memory"] ?? before?.Limits?.MemoryBytes);
+  if ((limited ?? reserved ?? swap.SwapBytes ?? swap.MemorySwappiness) === undefined)
+    return before ? { Resources: before } : {};
   const limits = withoutZeros({
     NanoCPUs: flags["limit-cpu"] ?? before?.Limits?.NanoCPUs,
     MemoryBytes: flags["limit-memory"] ?? before?.Limits?.MemoryBytes,
@@ -108,6 +111,7 @@ function resourcesOf(
       ...before,
       ...(limited !== undefined || before?.Limits ? { Limits: limits } : {}),
       ...(reserved !== undefined || before?.Reservations ? { Reservations: reservations } : {}),
+      ...swap,
     },
   };
 }
