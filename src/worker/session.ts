@@ -7,6 +7,7 @@ import {
   type Assignments,
   type ManagerMessage,
   type NetworkChange,
+  NetworkPart,
   type Refusal,
   type SessionState,
   type Welcome,
@@ -75,6 +76,8 @@ export class AgentSession {
   /** Beats sent since the manager's last message: every message shows that it lives. */
   #unanswered = 0;
   #assignmentsNumber = 0;
+  /** The parts of a network change whose last message has not come yet. */
+  readonly #networkParts: NetworkPart[] = [];
 
   constructor(connection: Connection, clock: Clock, events: SessionEvents) {
     this.#connection = connection;
@@ -142,12 +145,18 @@ export class AgentSession {
       case "logs":
         return this.#events.logsWanted(message.value);
       case "networks":
-        return this.#events.networksChanged(message.value);
+        return this.#changeNetworks(message.value);
       case "refusal":
         throw new SessionRefused(message.value);
       default:
         return message satisfies never;
     }
+  }
+
+  /** Passes on only complete changes. Half of a network would take serving tasks out of the balancer. */
+  #changeNetworks(change: NetworkChange): void {
+    this.#networkParts.push(...change.parts);
+    if (!change.isContinued) this.#events.networksChanged({ ...change, parts: this.#networkParts.splice(0) });
   }
 
   #welcome(welcome: Welcome): void {

@@ -368,6 +368,8 @@ export interface NetworkChange {
   readonly number: number;
   readonly parts: readonly NetworkPart[];
   readonly wantsAnswer: boolean;
+  /** The next message has more parts of the same change. */
+  readonly isContinued?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2563,7 +2565,7 @@ export const Refusal = {
 };
 
 function createBaseNetworkChange(): NetworkChange {
-  return { number: 0, parts: [], wantsAnswer: false };
+  return { number: 0, parts: [], wantsAnswer: false, isContinued: undefined };
 }
 
 export const NetworkChange = {
@@ -2576,6 +2578,9 @@ export const NetworkChange = {
     }
     if (message.wantsAnswer !== false) {
       writer.uint32(24).bool(message.wantsAnswer);
+    }
+    if (message.isContinued !== undefined) {
+      writer.uint32(32).bool(message.isContinued);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2609,6 +2614,13 @@ export const NetworkChange = {
 
           message.wantsAnswer = reader.bool();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isContinued = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2623,6 +2635,7 @@ export const NetworkChange = {
       number: isSet(object.number) ? globalThis.Number(object.number) : 0,
       parts: globalThis.Array.isArray(object?.parts) ? object.parts.map((e: any) => NetworkPart.fromJSON(e)) : [],
       wantsAnswer: isSet(object.wantsAnswer) ? globalThis.Boolean(object.wantsAnswer) : false,
+      isContinued: isSet(object.isContinued) ? globalThis.Boolean(object.isContinued) : undefined,
     };
   },
 
@@ -2637,6 +2650,9 @@ export const NetworkChange = {
     if (message.wantsAnswer !== false) {
       obj.wantsAnswer = message.wantsAnswer;
     }
+    if (message.isContinued !== undefined) {
+      obj.isContinued = message.isContinued;
+    }
     return obj;
   },
 
@@ -2649,6 +2665,7 @@ export const NetworkChange = {
     message.number = object.number ?? 0;
     message.parts = object.parts?.map((e) => NetworkPart.fromPartial(e)) || [];
     message.wantsAnswer = object.wantsAnswer ?? false;
+    message.isContinued = object.isContinued ?? undefined;
     return message;
   },
 };

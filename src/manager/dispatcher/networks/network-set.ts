@@ -93,7 +93,8 @@ export class NetworkSet {
     const parts = this.#parts.splice(0, count);
     this.#number += 1;
     const number = this.#number;
-    const round = this.#parts.length === 0 ? this.#roundOfParts : undefined;
+    if (this.#parts.length > 0) return { number, parts, wantsAnswer: false, isContinued: true };
+    const round = this.#roundOfParts;
     if (round !== undefined) this.#questions = [...this.#questions, { number, round }].slice(-questionsMax);
     return { number, parts, wantsAnswer: round !== undefined };
   }
