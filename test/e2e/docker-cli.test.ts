@@ -147,7 +147,9 @@ async function usesANetwork(hosts: Hosts, docker: Docker): Promise<void> {
     what: "the network is removed",
     withinMs: 10_000,
   });
-  expect((await docker(manager, ["network", "ls", "--filter", "driver=overlay", "-q"])).stdout).toBe("");
+  expect((await docker(manager, ["network", "ls", "--filter", "driver=overlay", "--format", "{{.Name}}"])).stdout).toBe(
+    "ingress\n",
+  );
 }
 
 async function looksAtNodes(hosts: Hosts, docker: Docker): Promise<void> {

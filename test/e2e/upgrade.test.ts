@@ -107,6 +107,7 @@ describe.skipIf(!hasRelease(firstRelease))(`managers of ${firstRelease} and of t
     await upgrade(host(3));
     await eventually(() => levelAtLeader() === newestLevel, { what: "the level rises", withinMs: 20_000 });
     await rollOut("web:3");
+    expect((await host(1).http.ok("GET", "/networks/ingress")).json).toMatchObject({ Ingress: true });
     await load.stop();
     const { acknowledged, lost, belied } = await load.account(await all.untilHealthy(managers()));
     expect(acknowledged).toBeGreaterThan(100);

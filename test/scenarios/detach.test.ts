@@ -23,7 +23,7 @@ const busy = (cluster: SimCluster): void => {
   cluster.host("w1").connections = 3;
 };
 
-describe("a task that should stop", () => {
+describe("a task that should stop (R-1122, R-1123)", () => {
   test.each<readonly [string, number, Partial<ServiceWish>, (cluster: SimCluster) => void]>([
     ["all nodes answer", 0, {}, calm],
     ["a node is silent", 2_000, {}, (cluster) => cluster.host("w2").pauseDaemon()],

@@ -20,7 +20,7 @@ function hostsInMesh({ hosts }: SimCluster): readonly string[] {
   return hosts.filter(({ kernel }) => kernel.tables.networks.has(4096)).map(({ name }) => name);
 }
 
-describe("the ingress network", () => {
+describe("the ingress network (R-1120)", () => {
   test("is on all nodes while a port is published, and on none before and after", async () => {
     const cluster = await SimCluster.start({ hosts: 2 });
     await create(cluster, { name: "quiet", hostPort: 80 });
@@ -56,7 +56,7 @@ describe("the ingress network", () => {
   });
 });
 
-describe("an ingress port", () => {
+describe("an ingress port (R-1121)", () => {
   test("without a number gets a free one, and keeps it over updates and leaders", async () => {
     const cluster = await SimCluster.start({ hosts: 1 });
     await create(cluster, { name: "a", ports: [30_000], hostPort: 30_001 });
