@@ -1,7 +1,16 @@
 // Logs every change by a user on the leader: the kind of object, its name, and who asked. Values are never logged.
 
 import { splitVersion } from "../docker/index.js";
-import { findNetwork, findNode, findService, specChanges, specOf, type View } from "../manager/control/index.js";
+import {
+  findNetwork,
+  findNode,
+  findPayload,
+  findService,
+  specChanges,
+  specOf,
+  type View,
+} from "../manager/control/index.js";
+import { payloadName } from "../model/index.js";
 import type { Answer, LeaderCall } from "./call.js";
 import type { ApiRequest } from "./http.js";
 
@@ -22,6 +31,7 @@ const verbs: Readonly<Record<string, string>> = {
   create: "created",
   update: "changed",
   rollback: "rolled back",
+  rotate: "rotated",
   prune: "pruned",
 };
 
@@ -50,6 +60,7 @@ export function noteChange(call: LeaderCall): (answer: Answer) => void {
   const before = thingOf(view, change.noun, call.id);
   return (answer) => {
     if ("passOn" in answer || answer.status >= 400) return;
+    if (change.verb === "rotated" && call.query.flag("dryRun")) return;
     const now = thingOf(view, change.noun, before?.id ?? (call.id || createdId(answer)));
     const changes = before?.spec && now?.spec && specChanges(before.spec, now.spec).join(", ");
     const state = shared.modules.node.state();
@@ -82,6 +93,10 @@ function thingOf(view: View, noun: string, input: string): Thing | undefined {
     if (noun === "network") {
       const { id, name } = findNetwork(view, input);
       return { id, name };
+    }
+    if (noun === "secret" || noun === "config") {
+      const payload = findPayload(view, noun, input);
+      return { id: payload.id, name: payloadName(payload) };
     }
     if (noun !== "node") return undefined;
     const node = findNode(view, input);

@@ -8,6 +8,7 @@ import { SwarmError } from "../base/index.js";
 
 export interface DaemonOptions {
   readonly dataDir: string;
+  readonly secretsDir: string | undefined;
   readonly hosts: readonly ListenAddress[];
   /** unix:///…, tcp://… or embedded:?… */
   readonly engine: string;
@@ -57,6 +58,7 @@ export class UsageExit extends Error {
 
 interface RawFlags {
   dataDir: string;
+  secretsDir?: string;
   host?: string[];
   engine: string;
   name: string;
@@ -86,6 +88,7 @@ export function parseDaemonFlags(argv: readonly string[], inherited: readonly nu
   }
   return {
     dataDir: raw.dataDir,
+    secretsDir: raw.secretsDir,
     hosts,
     engine: raw.engine,
     name: raw.name,
@@ -137,6 +140,7 @@ function daemonCommand(): Command {
   return new Command("skep daemon")
     .description("Run this host's node: a worker always, a manager when the swarm gave it that role")
     .option("--data-dir <dir>", "where all state of this node is kept", defaults.dataDir)
+    .option("--secrets-dir <dir>", "a tmpfs for the secrets and configs of tasks (default: /run, else /dev/shm)")
     .option("-H, --host <address>", "address of the API; repeatable", collect)
     .option("--engine <address>", "the Docker Engine to drive, or embedded: for one in memory", defaults.engine)
     .option("--name <name>", "the node's name in the swarm", hostname())

@@ -9,7 +9,7 @@ import { NodeRole } from "../gen/skep/v1/specs.js";
 import type { Control } from "../manager/control/index.js";
 import type { Manager } from "../manager/index.js";
 import { newestLevel } from "../store/index.js";
-import { type DataPath, type HostNetwork, type LocalState, Worker } from "../worker/index.js";
+import { type DataPath, type HostNetwork, type LocalState, type PayloadFolder, Worker } from "../worker/index.js";
 import { hostOf } from "./address.js";
 import type { Connector } from "./connector.js";
 import type { Issuers, NodeIdentity } from "./identity/index.js";
@@ -42,6 +42,7 @@ export interface MemberModules {
   readonly part: ManagerPart;
   readonly engine: Engine;
   readonly network?: HostNetwork;
+  readonly payloadFolder?: PayloadFolder | undefined;
   readonly workerState: LocalState & { close(): Promise<void> };
   readonly clock: Clock;
   readonly random: Random;
@@ -209,6 +210,7 @@ export class Member {
         log,
         metrics,
         ...network,
+        payloadFolder: this.#modules.payloadFolder,
         dataPath: () => this.#dataPath,
         connect: (signal, patience) => connector.connect(signal, patience),
         daemonFacts: () => ({

@@ -15,6 +15,7 @@ import { inheritedSockets } from "./inherited.js";
 import { type LoopLag, lagMaxMs, watchLoopLag } from "./lag.js";
 import { LocalNode } from "./node.js";
 import { machineIsStopping, notifySystemd } from "./notify.js";
+import { openPayloadFolder } from "./payload-folder.js";
 import { writePidfile } from "./pidfile.js";
 import { untilPlaced } from "./placed.js";
 import { makePrivate } from "./private.js";
@@ -146,6 +147,7 @@ class Daemon {
           metrics,
           // An engine behind a TCP address may belong to another host.
           ...(address.kind === "unix" && { network: openHostNetwork() }),
+          payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),
           pki: createPki(),
           random: systemRandom,

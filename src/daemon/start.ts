@@ -9,7 +9,7 @@ import { readBackup, restoredSnapshot } from "../manager/index.js";
 import { seedMember } from "../raft/index.js";
 import type { ForwardHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
-import type { HostNetwork } from "../worker/index.js";
+import type { HostNetwork, PayloadFolder } from "../worker/index.js";
 import { hostOf } from "./address.js";
 import { Connector } from "./connector.js";
 import { sha256 } from "./digest.js";
@@ -46,6 +46,8 @@ export interface MemberStarterModules {
   readonly engine: Engine;
   /** The network of the engine's host; absent: the node takes no part in overlay networks. */
   readonly network?: HostNetwork;
+  /** Absent: the engine has no real containers, so secrets and configs need no real files. */
+  readonly payloadFolder?: PayloadFolder | undefined;
   readonly pki: Pki;
   readonly clock: Clock;
   readonly random: Random;

@@ -13,7 +13,6 @@ import {
   optionalDuration,
   optionalFlag,
   ours,
-  refused,
   smallInt,
   special,
   text,
@@ -25,10 +24,9 @@ import { hostAccess } from "./host-access.js";
 import { decodeBase64, encodeBase64 } from "./json/base64.js";
 import type { Reader } from "./json/reader.js";
 import { mount } from "./mount.js";
+import { configReference, secretReference } from "./references.js";
 import { encode, type JsonOf, table } from "./table.js";
 import { apparmorWords, seccompWords } from "./words.js";
-
-const meanwhile = "not built yet: give the data as an environment variable, or mount a file that every node has";
 
 const credentialSpec = table("swarm.CredentialSpec", {
   Config: text("config"),
@@ -125,8 +123,8 @@ export const containerSpec = table(
     /** `IP name alias…` */
     Hosts: texts("hosts", { since: "1.25" }),
     DNSConfig: object("dns", dnsConfig, { since: "1.25" }),
-    Secrets: refused<SecretReference>("[]any", `secrets are ${meanwhile}`),
-    Configs: refused<ConfigReference>("[]any", `configs are ${meanwhile}`),
+    Secrets: objects("secrets", secretReference, { since: "1.25" }),
+    Configs: objects("configs", configReference, { since: "1.30" }),
     /** A missing value is shown as `default`. A client that sends that back changes nothing. */
     Isolation: special(
       "isolation",
@@ -158,27 +156,6 @@ export type Privileges = JsonOf<typeof privileges>;
 export type HealthConfig = JsonOf<typeof healthConfig>;
 export type Ulimit = JsonOf<typeof ulimit>;
 
-/** The file in the container for a secret or config. `Mode` is a plain integer of permission bits (0444 = 292). */
-export interface FileTarget {
-  readonly Name: string;
-  readonly UID: string;
-  readonly GID: string;
-  readonly Mode: number;
-}
-
-export interface SecretReference {
-  readonly File: FileTarget | null;
-  readonly SecretID: string;
-  readonly SecretName: string;
-}
-
-export interface ConfigReference {
-  readonly File?: FileTarget | null;
-  readonly Runtime?: Readonly<Record<string, never>> | null;
-  readonly ConfigID: string;
-  readonly ConfigName: string;
-}
-
 export type Isolation = "" | "default" | "process" | "hyperv";
 
 const isolations: readonly string[] = ["", "default", "process", "hyperv"];
@@ -206,11 +183,5 @@ function decodeCredentials(from: Reader, name: string): CredentialModel | undefi
       `invalid CredentialSpec: must either provide "file", "registry", or "config" for credential spec`,
     );
   }
-  if (given[0] === "Config") {
-    throw new SwarmError(
-      "Unimplemented",
-      "credential specs from configs are not built yet: use a file or registry one",
-    );
-  }
-  return { config: "", file: spec.text("File"), registry: spec.text("Registry") };
+  return { config: spec.text("Config"), file: spec.text("File"), registry: spec.text("Registry") };
 }

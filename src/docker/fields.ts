@@ -231,17 +231,6 @@ export const made = <Row, Json, const O extends SpecialOptions = SpecialOptions>
   options?: O,
 ): Field<"*", undefined, Json, Row> & O => ({ ...(options as O), at: "*", go, read: () => undefined, write });
 
-/** A list that Docker supports and Skep does not: any entry is refused with the text `why`. */
-export const refused = <Json>(go: string, why: string): Field<"", undefined, readonly Json[] | null | undefined> =>
-  special(
-    "",
-    go,
-    (from, name) => {
-      if (from.objects(name).length > 0) throw new SwarmError("Unimplemented", why);
-    },
-    () => undefined,
-  );
-
 /** A field that clients know, but which this table does not write. */
 export const unused = <Json>(go: string, table?: AnyTable): Field<"", undefined, Json | undefined> =>
   special(

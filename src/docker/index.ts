@@ -27,6 +27,15 @@ export type { Meta, TLSInfo, Version } from "./meta.js";
 export type * from "./mount.js";
 export * from "./network.js";
 export * from "./node.js";
+export {
+  decodePayloadSpec,
+  encodePayload,
+  type Payload,
+  type PayloadKind,
+  type PayloadVersion,
+  type Rotation,
+} from "./payload.js";
+export type { ConfigReference, FileTarget, SecretReference } from "./references.js";
 export * from "./service.js";
 export * from "./service-spec.js";
 export { type Shape, shapeOf } from "./shapes.js";

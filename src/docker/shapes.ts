@@ -4,6 +4,7 @@
 import { clusterInfo } from "./cluster.js";
 import { network } from "./network.js";
 import { node } from "./node.js";
+import { config, secret } from "./payload.js";
 import { service } from "./service.js";
 import type { AnyTable } from "./table.js";
 import { task } from "./task.js";
@@ -44,6 +45,6 @@ function collect(): Map<string, Shape> {
     shapes.set(go, new Map(Object.entries(fields).map(([name, field]) => [name, field.go])));
     for (const { table } of Object.values(fields)) if (table) add(table);
   };
-  for (const table of [service, task, node, network, clusterInfo]) add(table);
+  for (const table of [service, task, node, network, clusterInfo, secret, config]) add(table);
   return shapes;
 }

@@ -5,7 +5,7 @@ import { Scheduler } from "../scheduler/index.js";
 import type { Store, Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
 import { Ca, type Pki } from "./ca/index.js";
-import { Control, type ManagerStatuses } from "./control/index.js";
+import { Control, type ManagerStatuses, VersionReaper } from "./control/index.js";
 import { Dispatcher } from "./dispatcher/index.js";
 import { LogBroker } from "./logs/index.js";
 import {
@@ -66,6 +66,7 @@ export class Leading {
       dispatcher: this.dispatcher,
       enforcer: new Enforcer({}, modulesOf("enforcer")),
       reaper: new Reaper({}, modulesOf("reaper")),
+      versions: new VersionReaper({}, modulesOf("versions")),
       roles: new RoleManager({}, modulesOf("roles")),
       ca: this.ca,
       logs: this.logs,

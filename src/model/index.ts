@@ -28,6 +28,8 @@ export { type LevelNeed, levelNeedOf } from "./level-needs.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
+export { expandPayload, type PayloadSources } from "./payload-template.js";
+export * from "./payloads.js";
 export { architectureOf, runsAny } from "./platform.js";
 export * from "./policy.js";
 export { dynamicPorts, ingressPortsOf, type PortHolder, portKey, refusePortConflicts } from "./port-conflicts.js";
@@ -52,4 +54,5 @@ export {
   validateNetwork,
   vxlanIdAsked,
 } from "./validation/network.js";
+export { validatePayload } from "./validation/payload.js";
 export { validateService } from "./validation/service.js";

@@ -1,6 +1,7 @@
 // Parts of a spec that the agents of older releases silently ignore. Such an agent gets no task with these parts.
 
 import { PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
+import { usesPayloads } from "./payloads.js";
 
 export interface LevelNeed {
   /** The lowest level of the stored format that a node must announce. */
@@ -12,6 +13,7 @@ export interface LevelNeed {
 /** Sorted by level. */
 const needs: readonly (LevelNeed & { readonly isAsked: (spec: ServiceSpec) => boolean })[] = [
   { level: 2, part: "--shm-size", isAsked: ({ task }) => Boolean(task?.container?.shmSize) },
+  { level: 2, part: "a secret or config", isAsked: ({ task }) => usesPayloads(task?.container) },
   { level: 2, part: "host access", isAsked: ({ task }) => task?.container?.hostAccess !== undefined },
   {
     level: 2,

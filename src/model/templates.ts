@@ -45,7 +45,7 @@ export function expandContainer(container: ContainerSpec, facts: TemplateFacts, 
 }
 
 /** The separator comes first, then the parts. */
-const join = fn(["string"], (separator: string, ...parts: readonly string[]) => parts.join(separator), "string");
+export const join = fn(["string"], (separator: string, ...parts: readonly string[]) => parts.join(separator), "string");
 
 /** Only the text after the `=` is a template. */
 function expandEnv(entry: string, expand: Expand): string {
@@ -100,7 +100,7 @@ function during<T>(what: string, work: () => T): T {
   }
 }
 
-function contextOf({ service, node, task }: TemplateFacts): Struct {
+export function contextOf({ service, node, task }: TemplateFacts): TemplateObject {
   const platform = new Struct("template.Platform", { Architecture: node.architecture, OS: node.os });
   return new Struct("*template.Context", {
     Service: new Struct("struct { ID string; Name string; Labels map[string]string }", {

@@ -21,6 +21,8 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   network: TableCode.NETWORK,
   request: TableCode.REQUEST,
   address: TableCode.ADDRESS,
+  secret: TableCode.SECRET,
+  config: TableCode.CONFIG,
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));
 

@@ -23,12 +23,16 @@ export const additions = {
   "service.endpoint.ports.hostIp": 2,
   "revision.spec.task.container.shmSize": 2,
   "revision.spec.task.container.hostAccess": 2,
+  "revision.spec.task.container.secrets": 2,
+  "revision.spec.task.container.configs": 2,
   "revision.spec.endpoint.ports.hostIp": 2,
   "task.status.ports.hostIp": 2,
   "network.spec": 2,
   "network.allocation": 2,
   "network.removedAt": 2,
   address: 2,
+  secret: 2,
+  config: 2,
 } as const satisfies Levels;
 
 export type Addition = keyof typeof additions;
@@ -129,7 +133,7 @@ function without(value: unknown, [field = "", ...rest]: readonly string[]): unkn
     return inner === value.value ? value : { ...value, value: inner };
   }
   const before = (value as Readonly<Record<string, unknown>>)[field];
-  if (before === undefined) return value;
+  if (before === undefined || (Array.isArray(before) && before.length === 0)) return value;
   const after = rest.length > 0 ? without(before, rest) : Array.isArray(before) ? [] : undefined;
   return after === before ? value : { ...value, [field]: after };
 }

@@ -1,8 +1,19 @@
 // The tables of the store and their indexes. Every look-up by another key than the id uses one of these indexes, or
 // scans.
 
-import type { Address, Cluster, Network, Node, Request, Revision, Service, Task } from "../gen/skep/v1/objects.js";
+import type {
+  Address,
+  Cluster,
+  Network,
+  Node,
+  Payload,
+  Request,
+  Revision,
+  Service,
+  Task,
+} from "../gen/skep/v1/objects.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
+import { payloadName } from "../model/index.js";
 
 /** Row type per table. */
 export interface Rows {
@@ -14,6 +25,8 @@ export interface Rows {
   network: Network;
   request: Request;
   address: Address;
+  secret: Payload;
+  config: Payload;
 }
 
 export type TableName = keyof Rows;
@@ -32,6 +45,9 @@ export interface Indexes {
   request: never;
   /** `owner`: the id of the task, service or node that has the address. */
   address: "network" | "owner";
+  /** All versions with this name, through `nameKey`. */
+  secret: "name";
+  config: "name";
 }
 
 /** One index of a table. */
@@ -80,6 +96,8 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
     network: byField((address) => address.networkId),
     owner: byField((address) => address.owner?.value ?? ""),
   },
+  secret: { name: byField((secret) => nameKey(payloadName(secret))) },
+  config: { name: byField((config) => nameKey(payloadName(config))) },
 };
 
 function byField<Row>(key: (row: Row) => string): IndexRule<Row> {

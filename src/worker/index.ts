@@ -9,6 +9,7 @@
  * W4  after a leader's first whole set, containers of tasks that are not in it are stopped and removed. Nothing else on
  *     the engine is touched.
  * W5  a stop never waits for a start, and a heartbeat waits for neither.
+ * W6  secrets and configs never reach the disk, and they leave the node when their task ends.
  *
  * Start at step.ts (the next step of a task, pure) and container/config.ts (a task's container, pure). task-run.ts
  * carries the steps out, tasks.ts holds all tasks, agent.ts talks to the leader, and worker.ts puts everything
@@ -19,6 +20,7 @@ export type { Balancer, BalancerChange, BalancerRules, Leg } from "./network/bal
 export type { Change, DataPath, Fence, Guard, Kernel, NetworkTable, Tables, VxlanPort } from "./network/kernel.js";
 export { bridgeName } from "./network/kernel.js";
 export type { HostNetwork } from "./network/names.js";
+export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 export { type Connection, SessionRefused } from "./session.js";
 export { type LocalChange, type LocalContent, type LocalState, type LocalTask, MemoryState } from "./state.js";
 export { Worker, type WorkerModules, type WorkerOptions } from "./worker.js";

@@ -4,11 +4,13 @@ import { backoffMs, messageOf, SwarmError, type Timer, Wake } from "../base/inde
 import type { ContainerSummary, PullProgress } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
-import { engineDiedTwice, stateText } from "../model/index.js";
+import { engineDiedTwice, isTerminal, stateText, withoutPayloads } from "../model/index.js";
 import { containerConfig, graceSecondsOf } from "./container/config.js";
 import { taskName } from "./container/names.js";
 import { drain } from "./drain/drain.js";
 import { macOf } from "./network/address.js";
+import type { Given } from "./payloads/files.js";
+import type { TaskPayloads } from "./payloads/task-payloads.js";
 import { failure, hasEnded, messages, nextStep, type Observed, type Report, type Step } from "./step.js";
 import { type Sighting, TaskContainer } from "./task-container.js";
 import type { TaskModules } from "./task-modules.js";
@@ -33,6 +35,8 @@ export interface TaskRunOptions {
   readonly isConfirmed: boolean;
   /** Whether the machine restarted since the container ran. */
   readonly isRebooted: boolean;
+  /** Undefined: the task has no secret and no config. */
+  readonly payloads: TaskPayloads | undefined;
 }
 
 export class TaskRun {
@@ -40,6 +44,7 @@ export class TaskRun {
   readonly #modules: TaskModules;
   readonly #order: number;
   readonly #container: TaskContainer;
+  readonly #payloads: TaskPayloads | undefined;
   readonly #wake = new Wake();
   /** Aborted when the task is told to stop: ends its waits for an image or a place. */
   readonly #waits = new AbortController();
@@ -74,6 +79,7 @@ export class TaskRun {
     this.#assignment = assignment;
     this.#status = status;
     this.#order = order;
+    this.#payloads = options.payloads;
     this.#isConfirmed = options.isConfirmed;
     this.#isInterrupted = options.isRebooted;
     // Nobody watched the engine before this process began.
@@ -90,6 +96,16 @@ export class TaskRun {
 
   get isRemoved(): boolean {
     return this.#isRemoved;
+  }
+
+  /** The version that a new session reports. */
+  get heldVersion(): number {
+    return this.#payloads?.areMissing(this.#status.state) ? withoutPayloads : this.#assignment.version;
+  }
+
+  /** Offers the secrets and configs that came with the assignment. */
+  offer(delivered: Given): void {
+    if (this.#payloads?.areMissing(this.#status.state)) this.#payloads.take(delivered);
   }
 
   /** Takes a newer version of the assignment. Only the desired state can differ, and only forward. */
@@ -169,8 +185,9 @@ export class TaskRun {
 
   async #drive(signal: AbortSignal): Promise<void> {
     for (let failures = 0; ; ) {
+      if (this.#payloads && isTerminal(this.#status.state)) await this.#payloads.release();
       const step = this.#next();
-      if (step.kind === "forget") return;
+      if (step.kind === "forget") return this.#payloads?.release();
       if (step.kind === "wait") {
         await this.#wake.wait(signal);
         continue;
@@ -276,12 +293,14 @@ export class TaskRun {
     const config = containerConfig(this.#assignment, this.#modules.node(), joining);
     const onProgress = (progress: PullProgress): void => this.#progress(config.Image, progress);
     await this.#modules.images.ensure(this.#assignment, this.#order, onProgress, waits);
-    await this.#container.create(config, waits, this.#calls.signal);
+    const whole = this.#payloads ? await this.#payloads.mountedIn(config, waits) : config;
+    await this.#container.create(whole, waits, this.#calls.signal);
   }
 
   async #start(signal: AbortSignal): Promise<void> {
     // After a reboot the kernel has none of the networks' entries yet.
     await this.#modules.joining(this.#assignment.addresses, this.#waits.signal);
+    if (this.#payloads) await this.#payloads.beforeStart(this.#waits.signal);
     await this.#container.start(this.#waits.signal, this.#calls.signal);
     this.#isInterrupted = false;
     this.#startedMs = this.#modules.clock.monotonic();

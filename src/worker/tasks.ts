@@ -19,6 +19,9 @@ import { ContainerWatch } from "./container-watch.js";
 import type { EngineWatch } from "./engine-watch.js";
 import { Images } from "./images.js";
 import { Journal } from "./journal.js";
+import type { Given } from "./payloads/files.js";
+import { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
+import { NodePayloads } from "./payloads/node-payloads.js";
 import type { Reporter } from "./reporter.js";
 import { Semaphore } from "./semaphore.js";
 import type { LocalContent, LocalState, LocalTask } from "./state.js";
@@ -52,6 +55,8 @@ export interface TasksModules {
   readonly connections?: TaskModules["connections"];
   readonly engineWatch: EngineWatch;
   readonly state: LocalState;
+  /** Absent: the engine has no real containers, so secrets and configs need no real files. */
+  readonly payloadFolder?: PayloadFolder | undefined;
   readonly reporter: Reporter;
   readonly clock: Clock;
   readonly random: Random;
@@ -65,6 +70,7 @@ export class Tasks {
   readonly #taskModules: TaskModules;
   /** Writes to the node's memory, those of others included: there is one such writer. */
   readonly journal: Journal;
+  readonly payloads: NodePayloads;
   readonly #containers: ContainerWatch;
   readonly #runs = new Map<string, TaskRun>();
   /** Containers of no task that are being removed, by id. */
@@ -99,6 +105,7 @@ export class Tasks {
     this.#broken.catch(() => undefined);
     this.journal = new Journal({ ...modules, onBug: (error) => this.#break(error) });
     this.#taskModules = this.#makeTaskModules();
+    this.payloads = new NodePayloads({ ...this.#taskModules, folder: modules.payloadFolder ?? new MemoryFolder() });
     this.#containers = new ContainerWatch(ownLabels(options), {
       ...modules,
       onEvent: (event) => this.#heard(event),
@@ -116,7 +123,7 @@ export class Tasks {
   get held(): readonly HeldAssignment[] {
     const held: HeldAssignment[] = [];
     for (const run of this.#runs.values()) {
-      if (!run.isRemoved) held.push({ id: run.id, version: run.assignment.version });
+      if (!run.isRemoved) held.push({ id: run.id, version: run.heldVersion });
     }
     return held;
   }
@@ -140,7 +147,8 @@ export class Tasks {
 
   /** Takes in a part of the assigned set. After the last part of the first set, the node knows all its tasks. */
   apply(assignments: Assignments): void {
-    if (!this.#isGoing) for (const assignment of assignments.update) this.#assign(assignment);
+    const delivered = this.payloads.receive(assignments.delivery);
+    if (!this.#isGoing) for (const assignment of assignments.update) this.#assign(assignment, delivered);
     for (const taskId of assignments.remove) this.#remove(taskId);
     if (assignments.firstSetComplete) this.#confirm();
     this.#count.set(this.#runs.size);
@@ -164,6 +172,7 @@ export class Tasks {
       run.remove();
     }
     this.#containers.refresh();
+    await this.payloads.removeStrays();
     while (this.#runs.size > 0) await sleep(this.#modules.clock, 50, signal);
     await this.flushed();
   }
@@ -213,17 +222,20 @@ export class Tasks {
     this.#modules.reporter.report(run.id, status);
   }
 
-  #assign(assignment: TaskAssignment): void {
+  #assign(assignment: TaskAssignment, delivered: Given): void {
     const run = this.#runs.get(assignment.id);
     if (run?.isRemoved) return;
     this.journal.write({ kind: "assignment", assignment });
     if (run) {
+      run.offer(delivered);
       run.update(assignment);
       run.confirm();
       return;
     }
     const status = assignment.status ?? noStatus;
-    this.#drive(this.#make(assignment, status, { isConfirmed: true, isRebooted: false }));
+    const made = this.#make(assignment, status, { isConfirmed: true, isRebooted: false });
+    made.offer(delivered);
+    this.#drive(made);
   }
 
   #make(
@@ -232,7 +244,8 @@ export class Tasks {
     flags: { readonly isConfirmed: boolean; readonly isRebooted: boolean },
   ): TaskRun {
     this.#order += 1;
-    const run = new TaskRun({ assignment, status, order: this.#order, ...flags }, this.#taskModules);
+    const payloads = this.payloads.of(assignment);
+    const run = new TaskRun({ assignment, status, payloads, order: this.#order, ...flags }, this.#taskModules);
     this.#runs.set(run.id, run);
     return run;
   }
@@ -264,6 +277,7 @@ export class Tasks {
   #confirm(): void {
     this.#hasFirstSet = true;
     for (const run of this.#runs.values()) run.confirm();
+    void this.payloads.removeStrays();
     this.#startRebooted();
     this.#containers.refresh();
   }

@@ -12,6 +12,7 @@ import { LogReadings } from "./logs/index.js";
 import type { DataPath, Kernel } from "./network/kernel.js";
 import type { NameHost } from "./network/names.js";
 import { Networks } from "./network/networks.js";
+import type { PayloadFolder } from "./payloads/folder.js";
 import { Reporter } from "./reporter.js";
 import type { Connection } from "./session.js";
 import type { LocalState } from "./state.js";
@@ -38,6 +39,8 @@ export interface WorkerModules {
   readonly connections?: CountConnections;
   readonly dataPath?: () => DataPath;
   readonly state: LocalState;
+  /** Absent: the engine has no real containers, so secrets and configs need no real files. */
+  readonly payloadFolder?: PayloadFolder | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -126,6 +129,7 @@ export class Worker {
    */
   async run(signal: AbortSignal): Promise<void> {
     this.#life = signal;
+    await this.#tasks.payloads.recall();
     const content = await this.#modules.state.load();
     this.#networks.recall(content.networks);
     this.#tasks.recall(content);

@@ -190,8 +190,6 @@ describe.each(binaries)("docker $version", ({ path }) => {
     const published = await docker("service", "create", "-d", "--publish", "80:80", "--no-resolve-image", "busybox");
     expect(published).toMatchObject({ code: 1 });
     expect(published.err).toContain("publish with mode=host");
-    expect(await docker("secret", "ls", "-q")).toEqual({ code: 0, out: "", err: "" });
-    expect((await docker("secret", "create", "a", "/etc/hostname")).err).toContain("secrets are not built yet");
   });
 
   test("swarm join-token, update, leave; info", async () => {

@@ -98,23 +98,3 @@ describe("docker ps --filter is-task", () => {
     expect(await ask("GET", `/containers/json?${filters({ "is-task": ["maybe"] })}`)).toMatchObject({ status: 400 });
   });
 });
-
-describe("secrets and configs: there are none", () => {
-  test.each(["secret", "config"])("%ss", async (noun) => {
-    expect(await ask("GET", `/${noun}s`)).toMatchObject({ status: 200, text: "[]\n" });
-    const ofStack = filters({ label: { "com.docker.stack.namespace=x": true } });
-    expect(await ask("GET", `/v1.41/${noun}s?${ofStack}`)).toMatchObject({ status: 200, text: "[]\n" });
-    expect(await ask("GET", `/${noun}s?${filters({ x: ["1"] })}`)).toMatchObject({ status: 400 });
-    for (const [method, path] of [
-      ["GET", ""],
-      ["DELETE", ""],
-      ["POST", "/update?version=1"],
-    ] as const) {
-      const reply = await ask(method, `/${noun}s/nosuch${path}`);
-      expect(reply).toMatchObject({ status: 404, json: { message: `${noun} nosuch not found` } });
-    }
-    const created = await ask("POST", `/${noun}s/create`, { Name: "a", Data: "YQ==" });
-    expect(created.status).toBe(501);
-    expect(created.at("message")).toContain(`${noun}s are not built yet: `);
-  });
-});

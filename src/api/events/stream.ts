@@ -157,11 +157,10 @@ function matches(event: SwarmEvent, filters: Filters): boolean {
     filters.some("type", (value) => value === event.type) &&
     filters.some("event", (value) => value === event.action) &&
     filters.labels("label", event.attributes) &&
-    filters.some("node", (value) => event.type === "node" && isNamed(value)) &&
-    filters.some("service", (value) => event.type === "service" && isNamed(value)) &&
-    filters.some("network", (value) => event.type === "network" && isNamed(value)) &&
+    ownKinds.every((kind) => filters.some(kind, (value) => event.type === kind && isNamed(value))) &&
     othersKinds.every((kind) => filters.get(kind) === undefined)
   );
 }
 
-const othersKinds = ["container", "image", "volume", "plugin", "daemon", "secret", "config"];
+const ownKinds = ["node", "service", "network", "secret", "config"];
+const othersKinds = ["container", "image", "volume", "plugin", "daemon"];

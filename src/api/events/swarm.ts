@@ -1,12 +1,13 @@
 // Turns a change of a row into the event that Docker would send.
 
 import { availabilityWords, nodeStateWords, roleWords, updateStateWords, wordOf } from "../../docker/index.js";
-import type { Network, Node, Service } from "../../gen/skep/v1/objects.js";
+import type { Network, Node, Payload, Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole } from "../../gen/skep/v1/specs.js";
 import { type RowChange, revisionId, type View } from "../../manager/control/index.js";
+import { type PayloadKind, payloadName } from "../../model/index.js";
 
 export interface SwarmEvent {
-  readonly type: "node" | "service" | "network";
+  readonly type: "node" | "service" | "network" | PayloadKind;
   readonly action: "create" | "update" | "remove";
   readonly id: string;
   readonly attributes: Readonly<Record<string, string>>;
@@ -17,6 +18,9 @@ export interface SwarmEvent {
 /** Undefined for changes that have no event. `now`: the time of a removal. */
 export function eventOf(change: RowChange, view: View, now: SwarmEvent["time"]): SwarmEvent | undefined {
   if (change.table === "network") return networkEvent(change.previous, change.row, now);
+  if (change.table === "secret" || change.table === "config") {
+    return payloadEvent(change.table, change.previous, change.row, now);
+  }
   if (change.table !== "service" && change.table !== "node") return undefined;
   const { table: type, id, row, previous } = change;
   if (row === undefined) {
@@ -31,6 +35,20 @@ export function eventOf(change: RowChange, view: View, now: SwarmEvent["time"]):
       : nodeDifferences(change.previous, change.row);
   const attributes = { name: nameOf(row), ...differences };
   return { type, action: "update", id, attributes, time: row.meta?.updatedAt ?? now };
+}
+
+/** Each version of a secret or config has its own id, and its own events. */
+function payloadEvent(
+  type: PayloadKind,
+  previous: Payload | undefined,
+  row: Payload | undefined,
+  now: SwarmEvent["time"],
+): SwarmEvent | undefined {
+  const known = row ?? previous;
+  if (known === undefined) return undefined;
+  const event = { type, id: known.id, attributes: { name: payloadName(known) } };
+  if (row === undefined) return { ...event, action: "remove", time: now };
+  return { ...event, action: previous ? "update" : "create", time: row.meta?.updatedAt ?? now };
 }
 
 /** A removed network keeps its row while containers in it stop. */

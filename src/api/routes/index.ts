@@ -8,7 +8,8 @@ import { insightRoutes } from "./insight.js";
 import { logRoutes } from "./logs.js";
 import { networkRoutes } from "./networks.js";
 import { nodeRoutes } from "./nodes.js";
-import { unbuiltRoutes } from "./not-yet.js";
+import { payloadRoutes } from "./payloads.js";
+import { rotationRoutes } from "./rotations.js";
 import { serviceRoutes } from "./services.js";
 import { swarmRoutes } from "./swarm.js";
 import { swarmNetworkRoutes } from "./swarm-networks.js";
@@ -30,5 +31,6 @@ export const routes: readonly RouteSpec[] = [
   ...volumeRoutes,
   ...insightRoutes,
   ...backupRoutes,
-  ...unbuiltRoutes,
+  ...payloadRoutes,
+  ...rotationRoutes,
 ];

@@ -7,6 +7,8 @@ import { History } from "./history.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
 import { Networks } from "./networks.js";
 import { Nodes } from "./nodes.js";
+import { Payloads } from "./payloads/payloads.js";
+import { Rotations } from "./payloads/rotations.js";
 import { Services } from "./services.js";
 import { Writes } from "./write.js";
 
@@ -29,6 +31,8 @@ export class Control {
   readonly history: History;
   readonly nodes: Nodes;
   readonly networks: Networks;
+  readonly payloads: Payloads;
+  readonly rotations: Rotations;
   readonly cluster: ClusterControl;
   readonly managerStatuses: ManagerStatuses;
   /** Aborts when this leadership ends, and everything made for this control ends with it. */
@@ -45,6 +49,8 @@ export class Control {
     this.history = new History({}, { store, writes, clock: modules.clock });
     this.nodes = new Nodes({}, { store, writes, managerStatuses, clock: modules.clock });
     this.networks = new Networks({}, { writes, random, clock: modules.clock });
+    this.payloads = new Payloads({}, { writes, random });
+    this.rotations = new Rotations({}, { store, writes, random, clock: modules.clock });
     this.cluster = new ClusterControl({}, { writes, ca: modules.ca });
     this.#store = store;
     this.#random = random;
@@ -57,7 +63,10 @@ export class Control {
 
   /** Everything committed from now on in the tables that users see. */
   watch(signal: AbortSignal): AsyncIterable<Batch> {
-    return this.#store.watch({ tables: ["service", "node", "network"] }, AbortSignal.any([signal, this.signal]));
+    return this.#store.watch(
+      { tables: ["service", "node", "network", "secret", "config"] },
+      AbortSignal.any([signal, this.signal]),
+    );
   }
 
   /** An id for a request that came without one. */

@@ -53,7 +53,7 @@ function taskNamed(view: View, name: string): readonly Task[] {
   return task && service && taskName(service.name, task) === name ? [task] : [];
 }
 
-function find<Row>(
+export function find<Row>(
   kind: string,
   input: string,
   exact: Row | undefined,

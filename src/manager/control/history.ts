@@ -6,6 +6,7 @@ import type { Store, Transaction, View } from "../../store/index.js";
 import { findService } from "./find.js";
 import { refusePorts } from "./ingress.js";
 import { refuseRemovedNetworks } from "./networks.js";
+import { refuseRemovedPayloads } from "./payloads/users.js";
 import { specChanges } from "./spec-changes.js";
 import { rollbackStarted } from "./update.js";
 import { refuseStale } from "./version.js";
@@ -73,6 +74,7 @@ function rollBackTo(tx: Transaction, service: Service, to: number, now: WallTime
       `service ${service.name} is a job: there is nothing to roll back, start it anew`,
     );
   }
+  refuseRemovedPayloads(tx, target.spec);
   refuseRemovedNetworks(tx, target.spec);
   refusePorts(tx, service.id, target.spec);
   tx.put("service", {

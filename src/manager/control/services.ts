@@ -8,6 +8,7 @@ import { nameKey, type Store, type Transaction, type View } from "../../store/in
 import { findService } from "./find.js";
 import { refusePorts } from "./ingress.js";
 import { withNetworkIds } from "./networks.js";
+import { refuseUnknownPayloads } from "./payloads/users.js";
 import { putRevision } from "./revisions.js";
 import { refuseFullSwarm } from "./room.js";
 import { type UpdateOptions, updateService } from "./update.js";
@@ -119,6 +120,7 @@ function createService(tx: Transaction, id: string, asked: ServiceSpec, now: Wal
   }
   refuseExcess(asked);
   refuseFullSwarm(tx, asked);
+  refuseUnknownPayloads(tx, asked);
   const spec = withNetworkIds(tx, asked);
   refusePorts(tx, id, spec);
   putRevision(tx, id, 1, spec);

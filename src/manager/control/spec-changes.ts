@@ -10,6 +10,8 @@ const parts: readonly Part[] = [
   ["command", ({ task }) => [task?.container?.command, task?.container?.args]],
   ["env", ({ task }) => task?.container?.env],
   ["mounts", ({ task }) => task?.container?.mounts],
+  ["secrets", ({ task }) => task?.container?.secrets],
+  ["configs", ({ task }) => task?.container?.configs],
   ["healthcheck", ({ task }) => task?.container?.healthcheck],
   ["container labels", ({ task }) => task?.container?.labels],
   ["registry credentials", ({ task }) => task?.container?.registryAuth],
@@ -37,7 +39,19 @@ export function specChanges(before: ServiceSpec, after: ServiceSpec): readonly s
 
 /** Fields that are listed as parts of their own. */
 const namedFields: ReadonlySet<string> = new Set([
-  ...["image", "command", "args", "env", "mounts", "healthcheck", "labels", "registryAuth", "hostAccess"],
+  ...[
+    "image",
+    "command",
+    "args",
+    "env",
+    "mounts",
+    "secrets",
+    "configs",
+    "healthcheck",
+    "labels",
+    "registryAuth",
+    "hostAccess",
+  ],
 ]);
 
 function otherContainerFields({ task }: ServiceSpec): unknown {

@@ -7,6 +7,7 @@ import { deepEqual, isJob, refuseExcess, validateHealthTest } from "../../model/
 import { specOf, type Transaction } from "../../store/index.js";
 import { refusePorts } from "./ingress.js";
 import { refuseRemovedNetworks, withNetworkIds } from "./networks.js";
+import { refuseRemovedPayloads, refuseUnknownPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { refuseFullSwarm } from "./room.js";
 import { refuseStale } from "./version.js";
@@ -35,6 +36,7 @@ export function updateService(
   if (options.rollback) return rollBack(tx, service, wallTime(options.nowMs));
   refuseExcess(asked, current);
   refuseFullSwarm(tx, asked, current);
+  refuseUnknownPayloads(tx, asked);
   validateHealthTest(asked, current);
   const spec = withRegistryAuth(tx, service, withNetworkIds(tx, asked), options);
   refusePorts(tx, id, spec);
@@ -60,8 +62,14 @@ function refuseOtherService(current: ServiceSpec, asked: ServiceSpec): void {
  * An equal spec makes no new revision, so history and rollback stay as they were. It is still an update, so a paused
  * one goes on. A job has no earlier spec to go back to.
  */
-function putSpec(tx: Transaction, service: Service, current: ServiceSpec, spec: ServiceSpec): void {
-  const touched = { ...service, specVersion: tx.version + 1, updateStatus: undefined };
+export function putSpec(
+  tx: Transaction,
+  service: Service,
+  current: ServiceSpec,
+  spec: ServiceSpec,
+  updateStatus?: UpdateStatus,
+): void {
+  const touched = { ...service, specVersion: tx.version + 1, updateStatus };
   if (deepEqual(current, spec)) return tx.put("service", touched);
   const revision = service.lastRevision + 1;
   putRevision(tx, service.id, revision, spec);
@@ -75,6 +83,7 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
     throw rpcError("FailedPrecondition", `service ${service.id} does not have a previous spec`);
   }
   const previous = previousSpecOf(tx, service);
+  refuseRemovedPayloads(tx, previousSpecOf(tx, service));
   refuseRemovedNetworks(tx, previous);
   if (previous) refusePorts(tx, service.id, previous);
   tx.put("service", {

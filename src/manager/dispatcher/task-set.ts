@@ -3,11 +3,15 @@
 
 import { type Assignments, type HeldAssignment, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
-import { isWanted } from "../../model/index.js";
+import { isWanted, withoutPayloads } from "../../model/index.js";
 import type { View } from "../../store/index.js";
+import { Deliveries } from "./deliveries.js";
 import { isAssigned, taskAssignment, versionOf } from "./task-assignment.js";
 
-/** A message has at most 64 kB, and the rest is room for its frame. A single larger task is sent alone. */
+/**
+ * A message has at most 64 kB of tasks, and the rest is room for its frame. A single larger task is sent alone. Secrets
+ * and configs come on top, until they have reached the same size.
+ */
 const partBytesMax = 60_000;
 /** Tasks in one part, even if they are small: more would hold the event loop. */
 const partIdsMax = 1_000;
@@ -32,6 +36,7 @@ export class TaskSet {
   readonly #touched = new Set<string>();
   /** How many of these belong to the first whole set; undefined once that is complete. */
   #firstLeft: number | undefined;
+  readonly #deliveries = new Deliveries();
   #number = 0;
 
   constructor(
@@ -84,6 +89,7 @@ export class TaskSet {
       if (found.kind === "update") {
         const size = TaskAssignment.encode(found.assignment).finish().length;
         if (bytes > 0 && bytes + size > partBytesMax) break;
+        if (!this.#deliver(view, taskId)) break;
         bytes += size;
         update.push(found.assignment);
         this.#held.set(taskId, found.assignment.version);
@@ -97,9 +103,17 @@ export class TaskSet {
     }
     const firstSetComplete = this.#firstLeft === 0;
     if (firstSetComplete) this.#firstLeft = undefined;
-    if (update.length === 0 && remove.length === 0 && !firstSetComplete) return undefined;
+    const delivery = this.#deliveries.take(this.#touched.size === 0);
+    if (update.length === 0 && remove.length === 0 && !firstSetComplete && !delivery) return undefined;
     this.#number += 1;
-    return { number: this.#number, update, remove, firstSetComplete };
+    return { number: this.#number, update, remove, firstSetComplete, ...(delivery && { delivery }) };
+  }
+
+  /** False: the task's secrets and configs need another part. */
+  #deliver(view: View, taskId: string): boolean {
+    const task = view.table("task").get(taskId);
+    const hasThem = (this.#held.get(taskId) ?? withoutPayloads) !== withoutPayloads;
+    return hasThem || task === undefined || this.#deliveries.add(view, task, partBytesMax);
   }
 
   #look(view: View, taskId: string): Found {

@@ -6,6 +6,7 @@ import type { ContainerSpec, HealthConfig, Mount } from "../../gen/skep/v1/specs
 import { isNegative, nanosecondsOf } from "../duration.js";
 import { parseImage } from "../image.js";
 import { validateHostAccess } from "./host-access.js";
+import { validateReferences } from "./payload.js";
 
 /** The shortest time in a healthcheck, in ns: 1 ms. */
 const healthTimeMin = 1_000_000n;
@@ -15,6 +16,7 @@ export function validateContainer(container: ContainerSpec | undefined): void {
   if (container.image === "") throw invalid("image reference must be provided");
   if (parseImage(container.image) === undefined) throw invalid(`"${container.image}" is not a valid repository/tag`);
   validateMounts(container.mounts);
+  validateReferences(container);
   if (container.healthcheck) validateHealth(container.healthcheck);
   if (container.hostAccess) validateHostAccess(container.hostAccess);
   if (isNegative(container.stopGracePeriod)) throw invalid("StopGracePeriod cannot be negative");

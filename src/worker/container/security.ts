@@ -1,6 +1,5 @@
 // Turns a task's privileges into the engine's security options.
 
-import { SwarmError } from "../../base/index.js";
 import {
   ApparmorMode,
   type CredentialSpec,
@@ -22,15 +21,10 @@ export function securityOptions(privileges: Privileges | undefined): readonly st
   ];
 }
 
+/** payloads/files.ts adds a credential spec that comes from a config. */
 function credentialOptions(spec: CredentialSpec | undefined): readonly string[] {
   if (spec?.file) return [`credentialspec=file://${spec.file}`];
   if (spec?.registry) return [`credentialspec=registry://${spec.registry}`];
-  if (spec?.config) {
-    throw new SwarmError(
-      "Unimplemented",
-      "credential specs from configs are not built yet; use file:// or registry://",
-    );
-  }
   return [];
 }
 

@@ -1,3 +1,4 @@
 /** The node's memory on a real disk, and the host's part in overlay networks. */
 export { openHostNetwork } from "../network/host/index.js";
 export { LevelState } from "./level.js";
+export { isWritableMemory, TmpfsFolder } from "./payload-folder.js";

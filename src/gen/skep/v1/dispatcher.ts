@@ -219,6 +219,7 @@ export interface HeldNetwork {
 
 export interface HeldAssignment {
   readonly id: string;
+  /** 0: the node has lost the task's secrets and configs, and needs the whole task again. */
   readonly version: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -300,6 +301,23 @@ export interface Assignments {
   readonly remove: readonly string[];
   /** The last part of the session's first set. Tasks that are not in the set do not belong to the node any more. */
   readonly firstSetComplete: boolean;
+  /** Secrets and configs for new tasks of this part or of later parts. */
+  readonly delivery?: PayloadDelivery | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface PayloadDelivery {
+  readonly payloads: readonly AssignedPayload[];
+  /** Later parts do not count on the payloads sent so far. The agent drops the payloads that no task took. */
+  readonly last: boolean;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Never logged, and never written to a disk. */
+export interface AssignedPayload {
+  readonly id: string;
+  readonly data: Buffer;
+  readonly isTemplate: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1791,7 +1809,7 @@ export const ManagerPeer = {
 };
 
 function createBaseAssignments(): Assignments {
-  return { number: 0, update: [], remove: [], firstSetComplete: false };
+  return { number: 0, update: [], remove: [], firstSetComplete: false, delivery: undefined };
 }
 
 export const Assignments = {
@@ -1807,6 +1825,9 @@ export const Assignments = {
     }
     if (message.firstSetComplete !== false) {
       writer.uint32(32).bool(message.firstSetComplete);
+    }
+    if (message.delivery !== undefined) {
+      PayloadDelivery.encode(message.delivery, writer.uint32(82).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1847,6 +1868,13 @@ export const Assignments = {
 
           message.firstSetComplete = reader.bool();
           continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.delivery = PayloadDelivery.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1862,6 +1890,7 @@ export const Assignments = {
       update: globalThis.Array.isArray(object?.update) ? object.update.map((e: any) => TaskAssignment.fromJSON(e)) : [],
       remove: globalThis.Array.isArray(object?.remove) ? object.remove.map((e: any) => globalThis.String(e)) : [],
       firstSetComplete: isSet(object.firstSetComplete) ? globalThis.Boolean(object.firstSetComplete) : false,
+      delivery: isSet(object.delivery) ? PayloadDelivery.fromJSON(object.delivery) : undefined,
     };
   },
 
@@ -1879,6 +1908,9 @@ export const Assignments = {
     if (message.firstSetComplete !== false) {
       obj.firstSetComplete = message.firstSetComplete;
     }
+    if (message.delivery !== undefined) {
+      obj.delivery = PayloadDelivery.toJSON(message.delivery);
+    }
     return obj;
   },
 
@@ -1892,6 +1924,178 @@ export const Assignments = {
     message.update = object.update?.map((e) => TaskAssignment.fromPartial(e)) || [];
     message.remove = object.remove?.map((e) => e) || [];
     message.firstSetComplete = object.firstSetComplete ?? false;
+    message.delivery = (object.delivery !== undefined && object.delivery !== null)
+      ? PayloadDelivery.fromPartial(object.delivery)
+      : undefined;
+    return message;
+  },
+};
+
+function createBasePayloadDelivery(): PayloadDelivery {
+  return { payloads: [], last: false };
+}
+
+export const PayloadDelivery = {
+  encode(message: PayloadDelivery, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.payloads) {
+      AssignedPayload.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.last !== false) {
+      writer.uint32(16).bool(message.last);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PayloadDelivery {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePayloadDelivery() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.payloads.push(AssignedPayload.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.last = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): PayloadDelivery {
+    return {
+      payloads: globalThis.Array.isArray(object?.payloads)
+        ? object.payloads.map((e: any) => AssignedPayload.fromJSON(e))
+        : [],
+      last: isSet(object.last) ? globalThis.Boolean(object.last) : false,
+    };
+  },
+
+  toJSON(message: PayloadDelivery): unknown {
+    const obj: any = {};
+    if (message.payloads?.length) {
+      obj.payloads = message.payloads.map((e) => AssignedPayload.toJSON(e));
+    }
+    if (message.last !== false) {
+      obj.last = message.last;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<PayloadDelivery>, I>>(base?: I): PayloadDelivery {
+    return PayloadDelivery.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<PayloadDelivery>, I>>(object: I): PayloadDelivery {
+    const message = createBasePayloadDelivery() as any;
+    copyUnknown(object, message);
+    message.payloads = object.payloads?.map((e) => AssignedPayload.fromPartial(e)) || [];
+    message.last = object.last ?? false;
+    return message;
+  },
+};
+
+function createBaseAssignedPayload(): AssignedPayload {
+  return { id: "", data: Buffer.alloc(0), isTemplate: false };
+}
+
+export const AssignedPayload = {
+  encode(message: AssignedPayload, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.data.length !== 0) {
+      writer.uint32(18).bytes(message.data);
+    }
+    if (message.isTemplate !== false) {
+      writer.uint32(24).bool(message.isTemplate);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AssignedPayload {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAssignedPayload() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.data = reader.bytes() as Buffer;
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isTemplate = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): AssignedPayload {
+    return {
+      id: isSet(object.id) ? globalThis.String(object.id) : "",
+      data: isSet(object.data) ? Buffer.from(bytesFromBase64(object.data)) : Buffer.alloc(0),
+      isTemplate: isSet(object.isTemplate) ? globalThis.Boolean(object.isTemplate) : false,
+    };
+  },
+
+  toJSON(message: AssignedPayload): unknown {
+    const obj: any = {};
+    if (message.id !== "") {
+      obj.id = message.id;
+    }
+    if (message.data.length !== 0) {
+      obj.data = base64FromBytes(message.data);
+    }
+    if (message.isTemplate !== false) {
+      obj.isTemplate = message.isTemplate;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<AssignedPayload>, I>>(base?: I): AssignedPayload {
+    return AssignedPayload.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AssignedPayload>, I>>(object: I): AssignedPayload {
+    const message = createBaseAssignedPayload() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.data = object.data ?? Buffer.alloc(0);
+    message.isTemplate = object.isTemplate ?? false;
     return message;
   },
 };

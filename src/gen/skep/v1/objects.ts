@@ -17,6 +17,7 @@ import {
   nodeRoleFromJSON,
   nodeRoleToJSON,
   NodeSpec,
+  PayloadSpec,
   Platform,
   PortConfig,
   Resources,
@@ -616,6 +617,18 @@ export interface Address {
     | undefined;
   /** The last node of its task, because the task's row may be deleted before the address. */
   readonly endedOn: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** One version of a secret or config. All versions have the same name. The data of a version never changes. */
+export interface Payload {
+  readonly id: string;
+  readonly meta: Meta | undefined;
+  readonly spec:
+    | PayloadSpec
+    | undefined;
+  /** The version with the highest number is the current version. A rollback gives an old version the next number. */
+  readonly number: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4049,6 +4062,114 @@ export const Address = {
       ? Timestamp.fromPartial(object.endedAt)
       : undefined;
     message.endedOn = object.endedOn ?? "";
+    return message;
+  },
+};
+
+function createBasePayload(): Payload {
+  return { id: "", meta: undefined, spec: undefined, number: 0 };
+}
+
+export const Payload = {
+  encode(message: Payload, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.meta !== undefined) {
+      Meta.encode(message.meta, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.spec !== undefined) {
+      PayloadSpec.encode(message.spec, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.number !== 0) {
+      writer.uint32(32).uint64(message.number);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Payload {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePayload() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.meta = Meta.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.spec = PayloadSpec.decode(reader, reader.uint32());
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): Payload {
+    return {
+      id: isSet(object.id) ? globalThis.String(object.id) : "",
+      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
+      spec: isSet(object.spec) ? PayloadSpec.fromJSON(object.spec) : undefined,
+      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
+    };
+  },
+
+  toJSON(message: Payload): unknown {
+    const obj: any = {};
+    if (message.id !== "") {
+      obj.id = message.id;
+    }
+    if (message.meta !== undefined) {
+      obj.meta = Meta.toJSON(message.meta);
+    }
+    if (message.spec !== undefined) {
+      obj.spec = PayloadSpec.toJSON(message.spec);
+    }
+    if (message.number !== 0) {
+      obj.number = Math.round(message.number);
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<Payload>, I>>(base?: I): Payload {
+    return Payload.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Payload>, I>>(object: I): Payload {
+    const message = createBasePayload() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.meta = (object.meta !== undefined && object.meta !== null) ? Meta.fromPartial(object.meta) : undefined;
+    message.spec = (object.spec !== undefined && object.spec !== null)
+      ? PayloadSpec.fromPartial(object.spec)
+      : undefined;
+    message.number = object.number ?? 0;
     return message;
   },
 };

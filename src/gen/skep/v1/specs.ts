@@ -699,6 +699,8 @@ export interface ContainerSpec {
   /** Bytes of /dev/shm. Absent or 0: the engine's default. */
   readonly shmSize?: number | undefined;
   readonly hostAccess?: HostAccess | undefined;
+  readonly secrets: readonly PayloadReference[];
+  readonly configs: readonly PayloadReference[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -709,6 +711,47 @@ export interface ContainerSpec_LabelsEntry {
 }
 
 export interface ContainerSpec_SysctlsEntry {
+  readonly key: string;
+  readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A container's use of one version of a secret or config. */
+export interface PayloadReference {
+  readonly id: string;
+  readonly name: string;
+  /** Absent: the config is a credential spec, and becomes no file. */
+  readonly file: FileTarget | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface FileTarget {
+  readonly name: string;
+  readonly uid: string;
+  readonly gid: string;
+  readonly mode: number;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A secret or config. */
+export interface PayloadSpec {
+  readonly annotations:
+    | Annotations
+    | undefined;
+  /** The data of a secret is never listed and never logged. */
+  readonly data: Buffer;
+  /** Absent: the data is no template. */
+  readonly templating: TemplateDriver | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TemplateDriver {
+  readonly name: string;
+  readonly options: { [key: string]: string };
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TemplateDriver_OptionsEntry {
   readonly key: string;
   readonly value: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -4014,6 +4057,8 @@ function createBaseContainerSpec(): ContainerSpec {
     isolation: "",
     shmSize: undefined,
     hostAccess: undefined,
+    secrets: [],
+    configs: [],
   };
 }
 
@@ -4105,6 +4150,12 @@ export const ContainerSpec = {
     }
     if (message.hostAccess !== undefined) {
       HostAccess.encode(message.hostAccess, writer.uint32(282).fork()).ldelim();
+    }
+    for (const v of message.secrets) {
+      PayloadReference.encode(v!, writer.uint32(402).fork()).ldelim();
+    }
+    for (const v of message.configs) {
+      PayloadReference.encode(v!, writer.uint32(410).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4326,6 +4377,20 @@ export const ContainerSpec = {
 
           message.hostAccess = HostAccess.decode(reader, reader.uint32());
           continue;
+        case 50:
+          if (tag !== 402) {
+            break;
+          }
+
+          message.secrets.push(PayloadReference.decode(reader, reader.uint32()));
+          continue;
+        case 51:
+          if (tag !== 410) {
+            break;
+          }
+
+          message.configs.push(PayloadReference.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4380,6 +4445,12 @@ export const ContainerSpec = {
       isolation: isSet(object.isolation) ? globalThis.String(object.isolation) : "",
       shmSize: isSet(object.shmSize) ? globalThis.Number(object.shmSize) : undefined,
       hostAccess: isSet(object.hostAccess) ? HostAccess.fromJSON(object.hostAccess) : undefined,
+      secrets: globalThis.Array.isArray(object?.secrets)
+        ? object.secrets.map((e: any) => PayloadReference.fromJSON(e))
+        : [],
+      configs: globalThis.Array.isArray(object?.configs)
+        ? object.configs.map((e: any) => PayloadReference.fromJSON(e))
+        : [],
     };
   },
 
@@ -4484,6 +4555,12 @@ export const ContainerSpec = {
     if (message.hostAccess !== undefined) {
       obj.hostAccess = HostAccess.toJSON(message.hostAccess);
     }
+    if (message.secrets?.length) {
+      obj.secrets = message.secrets.map((e) => PayloadReference.toJSON(e));
+    }
+    if (message.configs?.length) {
+      obj.configs = message.configs.map((e) => PayloadReference.toJSON(e));
+    }
     return obj;
   },
 
@@ -4540,6 +4617,8 @@ export const ContainerSpec = {
     message.hostAccess = (object.hostAccess !== undefined && object.hostAccess !== null)
       ? HostAccess.fromPartial(object.hostAccess)
       : undefined;
+    message.secrets = object.secrets?.map((e) => PayloadReference.fromPartial(e)) || [];
+    message.configs = object.configs?.map((e) => PayloadReference.fromPartial(e)) || [];
     return message;
   },
 };
@@ -4689,6 +4768,471 @@ export const ContainerSpec_SysctlsEntry = {
   },
   fromPartial<I extends Exact<DeepPartial<ContainerSpec_SysctlsEntry>, I>>(object: I): ContainerSpec_SysctlsEntry {
     const message = createBaseContainerSpec_SysctlsEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBasePayloadReference(): PayloadReference {
+  return { id: "", name: "", file: undefined };
+}
+
+export const PayloadReference = {
+  encode(message: PayloadReference, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.file !== undefined) {
+      FileTarget.encode(message.file, writer.uint32(26).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PayloadReference {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePayloadReference() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.file = FileTarget.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): PayloadReference {
+    return {
+      id: isSet(object.id) ? globalThis.String(object.id) : "",
+      name: isSet(object.name) ? globalThis.String(object.name) : "",
+      file: isSet(object.file) ? FileTarget.fromJSON(object.file) : undefined,
+    };
+  },
+
+  toJSON(message: PayloadReference): unknown {
+    const obj: any = {};
+    if (message.id !== "") {
+      obj.id = message.id;
+    }
+    if (message.name !== "") {
+      obj.name = message.name;
+    }
+    if (message.file !== undefined) {
+      obj.file = FileTarget.toJSON(message.file);
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<PayloadReference>, I>>(base?: I): PayloadReference {
+    return PayloadReference.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<PayloadReference>, I>>(object: I): PayloadReference {
+    const message = createBasePayloadReference() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.name = object.name ?? "";
+    message.file = (object.file !== undefined && object.file !== null)
+      ? FileTarget.fromPartial(object.file)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseFileTarget(): FileTarget {
+  return { name: "", uid: "", gid: "", mode: 0 };
+}
+
+export const FileTarget = {
+  encode(message: FileTarget, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.uid !== "") {
+      writer.uint32(18).string(message.uid);
+    }
+    if (message.gid !== "") {
+      writer.uint32(26).string(message.gid);
+    }
+    if (message.mode !== 0) {
+      writer.uint32(32).uint32(message.mode);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): FileTarget {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseFileTarget() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.uid = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.gid = reader.string();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.mode = reader.uint32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): FileTarget {
+    return {
+      name: isSet(object.name) ? globalThis.String(object.name) : "",
+      uid: isSet(object.uid) ? globalThis.String(object.uid) : "",
+      gid: isSet(object.gid) ? globalThis.String(object.gid) : "",
+      mode: isSet(object.mode) ? globalThis.Number(object.mode) : 0,
+    };
+  },
+
+  toJSON(message: FileTarget): unknown {
+    const obj: any = {};
+    if (message.name !== "") {
+      obj.name = message.name;
+    }
+    if (message.uid !== "") {
+      obj.uid = message.uid;
+    }
+    if (message.gid !== "") {
+      obj.gid = message.gid;
+    }
+    if (message.mode !== 0) {
+      obj.mode = Math.round(message.mode);
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<FileTarget>, I>>(base?: I): FileTarget {
+    return FileTarget.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<FileTarget>, I>>(object: I): FileTarget {
+    const message = createBaseFileTarget() as any;
+    copyUnknown(object, message);
+    message.name = object.name ?? "";
+    message.uid = object.uid ?? "";
+    message.gid = object.gid ?? "";
+    message.mode = object.mode ?? 0;
+    return message;
+  },
+};
+
+function createBasePayloadSpec(): PayloadSpec {
+  return { annotations: undefined, data: Buffer.alloc(0), templating: undefined };
+}
+
+export const PayloadSpec = {
+  encode(message: PayloadSpec, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.annotations !== undefined) {
+      Annotations.encode(message.annotations, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.data.length !== 0) {
+      writer.uint32(18).bytes(message.data);
+    }
+    if (message.templating !== undefined) {
+      TemplateDriver.encode(message.templating, writer.uint32(26).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PayloadSpec {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePayloadSpec() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.annotations = Annotations.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.data = reader.bytes() as Buffer;
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.templating = TemplateDriver.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): PayloadSpec {
+    return {
+      annotations: isSet(object.annotations) ? Annotations.fromJSON(object.annotations) : undefined,
+      data: isSet(object.data) ? Buffer.from(bytesFromBase64(object.data)) : Buffer.alloc(0),
+      templating: isSet(object.templating) ? TemplateDriver.fromJSON(object.templating) : undefined,
+    };
+  },
+
+  toJSON(message: PayloadSpec): unknown {
+    const obj: any = {};
+    if (message.annotations !== undefined) {
+      obj.annotations = Annotations.toJSON(message.annotations);
+    }
+    if (message.data.length !== 0) {
+      obj.data = base64FromBytes(message.data);
+    }
+    if (message.templating !== undefined) {
+      obj.templating = TemplateDriver.toJSON(message.templating);
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<PayloadSpec>, I>>(base?: I): PayloadSpec {
+    return PayloadSpec.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<PayloadSpec>, I>>(object: I): PayloadSpec {
+    const message = createBasePayloadSpec() as any;
+    copyUnknown(object, message);
+    message.annotations = (object.annotations !== undefined && object.annotations !== null)
+      ? Annotations.fromPartial(object.annotations)
+      : undefined;
+    message.data = object.data ?? Buffer.alloc(0);
+    message.templating = (object.templating !== undefined && object.templating !== null)
+      ? TemplateDriver.fromPartial(object.templating)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseTemplateDriver(): TemplateDriver {
+  return { name: "", options: {} };
+}
+
+export const TemplateDriver = {
+  encode(message: TemplateDriver, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    Object.entries(message.options).forEach(([key, value]) => {
+      TemplateDriver_OptionsEntry.encode({ key: key as any, value }, writer.uint32(18).fork()).ldelim();
+    });
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TemplateDriver {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTemplateDriver() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          const entry2 = TemplateDriver_OptionsEntry.decode(reader, reader.uint32());
+          if (entry2.value !== undefined) {
+            message.options[entry2.key] = entry2.value;
+          }
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): TemplateDriver {
+    return {
+      name: isSet(object.name) ? globalThis.String(object.name) : "",
+      options: isObject(object.options)
+        ? Object.entries(object.options).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+          acc[key] = String(value);
+          return acc;
+        }, {})
+        : {},
+    };
+  },
+
+  toJSON(message: TemplateDriver): unknown {
+    const obj: any = {};
+    if (message.name !== "") {
+      obj.name = message.name;
+    }
+    if (message.options) {
+      const entries = Object.entries(message.options);
+      if (entries.length > 0) {
+        obj.options = {};
+        entries.forEach(([k, v]) => {
+          obj.options[k] = v;
+        });
+      }
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<TemplateDriver>, I>>(base?: I): TemplateDriver {
+    return TemplateDriver.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TemplateDriver>, I>>(object: I): TemplateDriver {
+    const message = createBaseTemplateDriver() as any;
+    copyUnknown(object, message);
+    message.name = object.name ?? "";
+    message.options = Object.entries(object.options ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
+    return message;
+  },
+};
+
+function createBaseTemplateDriver_OptionsEntry(): TemplateDriver_OptionsEntry {
+  return { key: "", value: "" };
+}
+
+export const TemplateDriver_OptionsEntry = {
+  encode(message: TemplateDriver_OptionsEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TemplateDriver_OptionsEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTemplateDriver_OptionsEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): TemplateDriver_OptionsEntry {
+    return {
+      key: isSet(object.key) ? globalThis.String(object.key) : "",
+      value: isSet(object.value) ? globalThis.String(object.value) : "",
+    };
+  },
+
+  toJSON(message: TemplateDriver_OptionsEntry): unknown {
+    const obj: any = {};
+    if (message.key !== "") {
+      obj.key = message.key;
+    }
+    if (message.value !== "") {
+      obj.value = message.value;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<TemplateDriver_OptionsEntry>, I>>(base?: I): TemplateDriver_OptionsEntry {
+    return TemplateDriver_OptionsEntry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TemplateDriver_OptionsEntry>, I>>(object: I): TemplateDriver_OptionsEntry {
+    const message = createBaseTemplateDriver_OptionsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";

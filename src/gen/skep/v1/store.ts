@@ -7,7 +7,7 @@
 /* eslint-disable */
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
-import { Address, Cluster, Network, Node, Request, Revision, Service, Task, TaskStatus } from "./objects.js";
+import { Address, Cluster, Network, Node, Payload, Request, Revision, Service, Task, TaskStatus } from "./objects.js";
 
 export const protobufPackage = "skep.v1";
 
@@ -21,6 +21,8 @@ export const Table = {
   NETWORK: 6,
   REQUEST: 7,
   ADDRESS: 8,
+  SECRET: 12,
+  CONFIG: 13,
 } as const;
 
 export type Table = typeof Table[keyof typeof Table];
@@ -35,6 +37,8 @@ export namespace Table {
   export type NETWORK = typeof Table.NETWORK;
   export type REQUEST = typeof Table.REQUEST;
   export type ADDRESS = typeof Table.ADDRESS;
+  export type SECRET = typeof Table.SECRET;
+  export type CONFIG = typeof Table.CONFIG;
 }
 
 export function tableFromJSON(object: any): Table {
@@ -66,6 +70,12 @@ export function tableFromJSON(object: any): Table {
     case 8:
     case "TABLE_ADDRESS":
       return Table.ADDRESS;
+    case 12:
+    case "TABLE_SECRET":
+      return Table.SECRET;
+    case 13:
+    case "TABLE_CONFIG":
+      return Table.CONFIG;
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum Table");
   }
@@ -91,6 +101,10 @@ export function tableToJSON(object: Table): string {
       return "TABLE_REQUEST";
     case Table.ADDRESS:
       return "TABLE_ADDRESS";
+    case Table.SECRET:
+      return "TABLE_SECRET";
+    case Table.CONFIG:
+      return "TABLE_CONFIG";
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum Table");
   }
@@ -129,6 +143,8 @@ export interface Row {
     | { readonly $case: "network"; readonly value: Network }
     | { readonly $case: "request"; readonly value: Request }
     | { readonly $case: "address"; readonly value: Address }
+    | { readonly $case: "secret"; readonly value: Payload }
+    | { readonly $case: "config"; readonly value: Payload }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -453,6 +469,12 @@ export const Row = {
       case "address":
         Address.encode(message.row.value, writer.uint32(66).fork()).ldelim();
         break;
+      case "secret":
+        Payload.encode(message.row.value, writer.uint32(98).fork()).ldelim();
+        break;
+      case "config":
+        Payload.encode(message.row.value, writer.uint32(106).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -521,6 +543,20 @@ export const Row = {
 
           message.row = { $case: "address", value: Address.decode(reader, reader.uint32()) };
           continue;
+        case 12:
+          if (tag !== 98) {
+            break;
+          }
+
+          message.row = { $case: "secret", value: Payload.decode(reader, reader.uint32()) };
+          continue;
+        case 13:
+          if (tag !== 106) {
+            break;
+          }
+
+          message.row = { $case: "config", value: Payload.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -548,6 +584,10 @@ export const Row = {
         ? { $case: "request", value: Request.fromJSON(object.request) }
         : isSet(object.address)
         ? { $case: "address", value: Address.fromJSON(object.address) }
+        : isSet(object.secret)
+        ? { $case: "secret", value: Payload.fromJSON(object.secret) }
+        : isSet(object.config)
+        ? { $case: "config", value: Payload.fromJSON(object.config) }
         : undefined,
     };
   },
@@ -577,6 +617,12 @@ export const Row = {
     }
     if (message.row?.$case === "address") {
       obj.address = Address.toJSON(message.row.value);
+    }
+    if (message.row?.$case === "secret") {
+      obj.secret = Payload.toJSON(message.row.value);
+    }
+    if (message.row?.$case === "config") {
+      obj.config = Payload.toJSON(message.row.value);
     }
     return obj;
   },
@@ -610,6 +656,12 @@ export const Row = {
     }
     if (object.row?.$case === "address" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "address", value: Address.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "secret" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "secret", value: Payload.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "config" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "config", value: Payload.fromPartial(object.row.value) };
     }
     return message;
   },

@@ -79,6 +79,16 @@ const owners: Readonly<
     deletes: ["allocator"],
     fields: { removedAt: ["control"], allocation: ["allocator"] },
   },
+  secret: {
+    creates: ["control"],
+    deletes: ["control", "versions"],
+    fields: { spec: ["control"], number: ["control"] },
+  },
+  config: {
+    creates: ["control"],
+    deletes: ["control", "versions"],
+    fields: { spec: ["control"], number: ["control"] },
+  },
   request: { creates: [], deletes: [], fields: {} },
   address: {
     creates: ["allocator"],

@@ -1,0 +1,68 @@
+// /secrets and /configs
+
+import { SwarmError } from "../../base/index.js";
+import { decodePayloadSpec, encodePayload, isBelow, type Reader, toJson } from "../../docker/index.js";
+import type { Payload } from "../../gen/skep/v1/objects.js";
+import { currentPayloads, findPayload } from "../../manager/control/index.js";
+import { type PayloadKind, payloadKinds, payloadName } from "../../model/index.js";
+import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { readBody } from "../decode/body.js";
+import { Filters } from "../filters.js";
+import { type ApiRequest, type ApiResponse, bytesOf, done, jsonText } from "../http.js";
+import { listResponse } from "../list.js";
+
+const filterKeys = { secret: ["id", "label", "name", "names"], config: ["id", "label", "name"] };
+
+export const payloadRoutes: readonly RouteSpec[] = payloadKinds.flatMap((kind) => [
+  atLeader("GET", `/${kind}s`, (call) => list(kind, call)),
+  atLeader("POST", `/${kind}s/create`, (call) => create(kind, call)),
+  atLeader("GET", `/${kind}s/{id}`, (call) => inspect(kind, call)),
+  atLeader("POST", `/${kind}s/{id}/update`, (call) => update(kind, call)),
+  atLeader("DELETE", `/${kind}s/{id}`, (call) => remove(kind, call)),
+]);
+
+function list(kind: PayloadKind, { control, query }: LeaderCall): ApiResponse {
+  const filters = Filters.parse(query.get("filters"), filterKeys[kind]);
+  const rows = currentPayloads(control.view, kind).filter((row) => matches(row, filters));
+  return listResponse(rows, (row) => [bytesOf(toJson(encodePayload(kind, row)))]);
+}
+
+async function create(kind: PayloadKind, { control, request, version }: LeaderCall): Promise<ApiResponse> {
+  const spec = decodePayloadSpec(kind, specBody(kind, request));
+  const templating = spec.templating?.name ? spec.templating : undefined;
+  if (templating && isBelow(version, "1.37")) {
+    throw new SwarmError(
+      "InvalidArgument",
+      `${kind} templating is not supported on the specified API version: ${version}`,
+    );
+  }
+  return jsonText(toJson({ ID: await control.payloads.create(request.id, kind, { ...spec, templating }) }), 201);
+}
+
+function inspect(kind: PayloadKind, { control, id }: LeaderCall): ApiResponse {
+  return jsonText(toJson(encodePayload(kind, findPayload(control.view, kind, id))));
+}
+
+async function update(kind: PayloadKind, { control, id, query, request }: LeaderCall): Promise<ApiResponse> {
+  const spec = decodePayloadSpec(kind, specBody(kind, request));
+  await control.payloads.update(request.id, kind, id, query.version(kind), spec);
+  return done();
+}
+
+async function remove(kind: PayloadKind, { control, id, request }: LeaderCall): Promise<ApiResponse> {
+  await control.payloads.remove(request.id, kind, id);
+  return done(204);
+}
+
+export function specBody(kind: PayloadKind, request: ApiRequest): Reader {
+  return readBody(request, kind === "secret" ? "SecretSpec" : "ConfigSpec");
+}
+
+function matches(row: Payload, filters: Filters): boolean {
+  return (
+    filters.some("id", (value) => row.id.startsWith(value)) &&
+    filters.some("name", (value) => payloadName(row).startsWith(value)) &&
+    filters.some("names", (value) => payloadName(row) === value) &&
+    filters.labels("label", row.spec?.annotations?.labels)
+  );
+}

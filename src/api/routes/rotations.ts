@@ -1,0 +1,55 @@
+// /skep/v1/secrets and /skep/v1/configs: the versions of a secret or config. Docker has no such calls.
+
+import { decodePayloadSpec, type PayloadVersion, type Rotation, timeText, toJson } from "../../docker/index.js";
+import { findPayload, type Rotated, usersOf, versionsOf } from "../../manager/control/index.js";
+import { type PayloadKind, payloadKinds, payloadName } from "../../model/index.js";
+import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { type ApiResponse, jsonText } from "../http.js";
+import { specBody } from "./payloads.js";
+
+export const rotationRoutes: readonly RouteSpec[] = payloadKinds.flatMap((kind) => [
+  atLeader("GET", `/skep/v1/${kind}s/{id}/history`, (call) => history(kind, call)),
+  atLeader("POST", `/skep/v1/${kind}s/{id}/rotate`, (call) => rotate(kind, call)),
+  atLeader("POST", `/skep/v1/${kind}s/{id}/rollback`, (call) => rollback(kind, call)),
+  atLeader("POST", `/skep/v1/${kind}s/{id}/prune`, (call) => prune(kind, call)),
+]);
+
+function history(kind: PayloadKind, { control: { view }, id }: LeaderCall): ApiResponse {
+  const versions = versionsOf(view, kind, payloadName(findPayload(view, kind, id))).map(
+    (row): PayloadVersion => ({
+      ID: row.id,
+      Number: row.number,
+      CreatedAt: timeText(row.meta?.createdAt),
+      Services: usersOf(view, kind, [row]).map(({ name }) => name),
+    }),
+  );
+  return jsonText(toJson(versions));
+}
+
+/** `?dryRun=true` writes nothing. `?except=a,b` names services that the caller updates itself. */
+async function rotate(kind: PayloadKind, { control, id, query, request }: LeaderCall): Promise<ApiResponse> {
+  const body = specBody(kind, request);
+  const { data, annotations, templating } = decodePayloadSpec(kind, body);
+  const labels = body.has("Labels") ? annotations?.labels : undefined;
+  const wish = { data, labels, templating, except: new Set(query.get("except").split(",")) };
+  if (query.flag("dryRun")) return answer(control.rotations.rehearse(kind, id, wish));
+  return answer(await control.rotations.rotate(request.id, kind, id, wish));
+}
+
+async function rollback(kind: PayloadKind, { control, id, request }: LeaderCall): Promise<ApiResponse> {
+  return answer(await control.rotations.rollBack(request.id, kind, id));
+}
+
+async function prune(kind: PayloadKind, { control, id, request }: LeaderCall): Promise<ApiResponse> {
+  return jsonText(toJson({ VersionsDeleted: await control.payloads.prune(request.id, kind, id) }));
+}
+
+function answer({ current, isChanged, services }: Rotated): ApiResponse {
+  const rotation: Rotation = {
+    ID: current.id,
+    Number: current.number,
+    Changed: isChanged,
+    Services: services.map(({ id, name, jobStatus }) => ({ ID: id, Name: name, ...(jobStatus && { Job: true }) })),
+  };
+  return jsonText(toJson(rotation));
+}

@@ -1,0 +1,101 @@
+// Secrets or configs: create, update, remove, prune.
+
+import { newId, type Random, rpcError } from "../../../base/index.js";
+import type { Payload } from "../../../gen/skep/v1/objects.js";
+import { PayloadSpec } from "../../../gen/skep/v1/specs.js";
+import { type PayloadKind, payloadKinds, payloadName, validatePayload } from "../../../model/index.js";
+import { requireWritable, type Transaction } from "../../../store/index.js";
+import { outOfSequence } from "../version.js";
+import type { Writes } from "../write.js";
+import { unusedAmong, usersOf } from "./users.js";
+import { findPayload, versionsOf } from "./versions.js";
+
+/** The data of all secrets and configs together. Every manager holds it in memory. */
+const payloadsBytesMax = 256 * 1024 * 1024;
+
+export class Payloads {
+  readonly #writes: Writes;
+  readonly #random: Random;
+
+  constructor(_options: Record<string, never>, modules: { readonly writes: Writes; readonly random: Random }) {
+    this.#writes = modules.writes;
+    this.#random = modules.random;
+  }
+
+  /** Returns the new id. */
+  async create(requestId: string, kind: PayloadKind, spec: PayloadSpec): Promise<string> {
+    validatePayload(kind, spec);
+    const row = { id: newId(this.#random), meta: undefined, spec, number: 1 };
+    const name = payloadName(row);
+    return this.#writes.once(requestId, (tx) => {
+      requireWritable(tx, kind, `a ${kind}`);
+      if (versionsOf(tx, kind, name).length > 0) throw rpcError("AlreadyExists", `${kind} ${name} already exists`);
+      putVersion(tx, kind, row);
+      return row.id;
+    });
+  }
+
+  /** Changes the labels. The request may repeat the data, as `docker stack deploy` does. */
+  async update(
+    requestId: string,
+    kind: PayloadKind,
+    input: string,
+    version: number,
+    asked: PayloadSpec,
+  ): Promise<void> {
+    await this.#writes.once(requestId, (tx) => {
+      const row = findPayload(tx, kind, input);
+      if (asked.annotations?.name !== payloadName(row) || (asked.data.length > 0 && !hasData(row, asked.data))) {
+        const hint =
+          row.number > 1 ? `: ${payloadName(row)} was rotated, so send its present content or rotate it again` : "";
+        throw rpcError("InvalidArgument", `only updates to Labels are allowed${hint}`);
+      }
+      if (version !== row.meta?.version) throw outOfSequence();
+      tx.put(kind, { ...row, spec: PayloadSpec.fromPartial({ ...row.spec, annotations: asked.annotations }) });
+      return "";
+    });
+  }
+
+  /** Removes all versions. The id of an old version removes only that version. Running tasks keep their files. */
+  async remove(requestId: string, kind: PayloadKind, input: string): Promise<void> {
+    await this.#writes.once(requestId, (tx) => {
+      const row = findPayload(tx, kind, input);
+      const versions = versionsOf(tx, kind, payloadName(row));
+      const removed = versions[0]?.id === row.id ? versions : [row];
+      const users = usersOf(tx, kind, removed).map(({ name }) => name);
+      if (users.length > 0) {
+        const services = `service${users.length > 1 ? "s" : ""}: ${users.join(", ")}`;
+        throw rpcError("InvalidArgument", `${kind} '${payloadName(row)}' is in use by the following ${services}`);
+      }
+      for (const { id } of removed) tx.delete(kind, id);
+      return "";
+    });
+  }
+
+  /** Removes the old versions that are kept only for a rollback. Returns their ids. */
+  async prune(requestId: string, kind: PayloadKind, input: string): Promise<readonly string[]> {
+    const removed = await this.#writes.once(requestId, (tx) => {
+      const old = versionsOf(tx, kind, payloadName(findPayload(tx, kind, input))).slice(1);
+      const ids = unusedAmong(tx, kind, old, { keepsRollback: false }).map(({ id }) => id);
+      for (const id of ids) tx.delete(kind, id);
+      return ids.join(" ");
+    });
+    return removed === "" ? [] : removed.split(" ");
+  }
+}
+
+export function hasData({ spec }: Payload, data: Uint8Array): boolean {
+  return spec !== undefined && Buffer.compare(spec.data, data) === 0;
+}
+
+/** Stores new data, if the managers have room for it. */
+export function putVersion(tx: Transaction, kind: PayloadKind, row: Payload): void {
+  tx.put(kind, row);
+  let bytes = 0;
+  for (const table of payloadKinds) for (const { spec } of tx.table(table).all()) bytes += spec?.data.length ?? 0;
+  if (bytes <= payloadsBytesMax) return;
+  throw rpcError(
+    "FailedPrecondition",
+    `all secrets and configs together may have ${payloadsBytesMax} bytes: remove some that are not used`,
+  );
+}

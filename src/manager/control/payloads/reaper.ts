@@ -1,0 +1,80 @@
+// Deletes old versions of secrets and configs that nothing uses. The version before the current one stays for a rollback.
+
+import { type Clock, sleep, Wake } from "../../../base/index.js";
+import type { Payload } from "../../../gen/skep/v1/objects.js";
+import { type PayloadKind, payloadKinds, payloadName } from "../../../model/index.js";
+import {
+  type ControlLoop,
+  type RowChange,
+  runControlLoop,
+  type Store,
+  type View,
+  type Writer,
+} from "../../../store/index.js";
+import { unusedAmong } from "./users.js";
+import { versionsOf } from "./versions.js";
+
+const versionsKept = 2;
+/** Time between two looks at old versions that are still in use. Watching every task would cost more. */
+const recheckMs = 5_000;
+const deletedMax = 500;
+
+interface VersionReaperModules {
+  readonly store: Store;
+  readonly writer: Writer;
+  readonly clock: Clock;
+}
+
+export class VersionReaper implements ControlLoop {
+  readonly tables = payloadKinds;
+  readonly bell = new Wake();
+  readonly #modules: VersionReaperModules;
+  /** Names that may have more versions than are kept. */
+  readonly #names = { secret: new Set<string>(), config: new Set<string>() };
+
+  constructor(_options: Record<string, never>, modules: VersionReaperModules) {
+    this.#modules = modules;
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+  }
+
+  *rebuild(): Iterable<unknown> {
+    for (const kind of payloadKinds)
+      for (const row of this.#modules.store.table(kind).all()) yield this.#note(kind, row);
+  }
+
+  onChanges(changes: readonly RowChange[]): void {
+    for (const { table, row } of changes) if (row && (table === "secret" || table === "config")) this.#note(table, row);
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    for (const kind of payloadKinds) await this.#reap(kind);
+    if (payloadKinds.every((kind) => this.#names[kind].size === 0)) return;
+    await sleep(this.#modules.clock, recheckMs, signal);
+    this.bell.ring();
+  }
+
+  #note(kind: PayloadKind, row: Payload): void {
+    if (row.number <= versionsKept) return;
+    this.#names[kind].add(payloadName(row));
+    this.bell.ring();
+  }
+
+  async #reap(kind: PayloadKind): Promise<void> {
+    const { store, writer } = this.#modules;
+    if (this.#unused(store, kind).length > 0) {
+      await writer.update((tx) => {
+        for (const { id } of this.#unused(tx, kind).slice(0, deletedMax)) tx.delete(kind, id);
+      });
+    }
+    const names = this.#names[kind];
+    for (const name of names) if (versionsOf(store, kind, name).length <= versionsKept) names.delete(name);
+  }
+
+  #unused(view: View, kind: PayloadKind): readonly Payload[] {
+    const old = [...this.#names[kind]].flatMap((name) => versionsOf(view, kind, name).slice(versionsKept));
+    return unusedAmong(view, kind, old, { keepsRollback: true });
+  }
+}

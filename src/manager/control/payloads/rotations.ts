@@ -1,0 +1,112 @@
+// Makes another version of a secret or config the current version, and updates the services that use it.
+
+import { type Clock, newId, type Random, rpcError, wallTime } from "../../../base/index.js";
+import type { Payload, Service } from "../../../gen/skep/v1/objects.js";
+import { PayloadSpec, type TemplateDriver } from "../../../gen/skep/v1/specs.js";
+import { deepEqual, type PayloadKind, payloadName, validatePayload } from "../../../model/index.js";
+import type { Store, Transaction } from "../../../store/index.js";
+import { rollbackStarted } from "../update.js";
+import type { Writes } from "../write.js";
+import { type Move, moveUsers, usersBehind } from "./move.js";
+import { hasData, putVersion } from "./payloads.js";
+import { usersOf } from "./users.js";
+import { findCurrent, versionsOf } from "./versions.js";
+
+export interface RotationWish {
+  readonly data: Buffer;
+  /** Undefined keeps the labels. */
+  readonly labels: Readonly<Record<string, string>> | undefined;
+  /** Undefined keeps the driver. A driver without a name turns templates off. */
+  readonly templating: TemplateDriver | undefined;
+  /** Names of services that the caller updates itself. */
+  readonly except: ReadonlySet<string>;
+}
+
+export interface Rotated {
+  readonly current: Payload;
+  /** False: the current version had this content already. */
+  readonly isChanged: boolean;
+  /** The services that get a new spec. */
+  readonly services: readonly Service[];
+}
+
+interface RotationsModules {
+  readonly store: Store;
+  readonly writes: Writes;
+  readonly random: Random;
+  readonly clock: Clock;
+}
+
+export class Rotations {
+  readonly #modules: RotationsModules;
+
+  constructor(_options: Record<string, never>, modules: RotationsModules) {
+    this.#modules = modules;
+  }
+
+  /** Equal content makes no new version. Services with an older version are still updated. */
+  async rotate(requestId: string, kind: PayloadKind, input: string, wish: RotationWish): Promise<Rotated> {
+    const id = newId(this.#modules.random);
+    const move = this.#moveOf(kind, input, wish.except);
+    return this.#change(requestId, move, (tx) => putContent(tx, move, id, wish));
+  }
+
+  /** The answer of `rotate`, with the version that is current now. Nothing is written. */
+  rehearse(kind: PayloadKind, input: string, wish: RotationWish): Rotated {
+    const { store, random } = this.#modules;
+    const move = this.#moveOf(kind, input, wish.except);
+    const current = findCurrent(store, kind, input);
+    return store.rehearse((tx) => {
+      const isChanged = putContent(tx, move, newId(random), wish);
+      return { current, isChanged, services: usersBehind(tx, move) };
+    });
+  }
+
+  /** Goes back to the version before. Services follow by their rollback settings. */
+  async rollBack(requestId: string, kind: PayloadKind, input: string): Promise<Rotated> {
+    const status = rollbackStarted(wallTime(this.#modules.clock.now()));
+    const move = { ...this.#moveOf(kind, input, new Set()), status };
+    return this.#change(requestId, move, (tx) => {
+      const [current, previous] = versionsOf(tx, kind, move.name);
+      if (current === undefined || previous === undefined) {
+        throw rpcError("FailedPrecondition", `${kind} ${move.name} does not have a previous version`);
+      }
+      const spec = PayloadSpec.fromPartial({ ...previous.spec, annotations: current.spec?.annotations });
+      tx.put(kind, { ...previous, spec, number: current.number + 1 });
+      return true;
+    });
+  }
+
+  #moveOf(kind: PayloadKind, input: string, except: ReadonlySet<string>): Move {
+    return { kind, name: payloadName(findCurrent(this.#modules.store, kind, input)), except };
+  }
+
+  /** Services that do not fit into the first transaction follow in more transactions, also in a repeated request. */
+  async #change(requestId: string, move: Move, makeCurrent: (tx: Transaction) => boolean): Promise<Rotated> {
+    const { store, writes } = this.#modules;
+    const { kind, name } = move;
+    const behind = usersBehind(store, move);
+    const changedTo = await writes.once(requestId, (tx) => {
+      const isChanged = makeCurrent(tx);
+      const current = findCurrent(tx, kind, name);
+      moveUsers(tx, move, current.spec?.data.length);
+      return isChanged ? current.id : "";
+    });
+    while (usersBehind(store, move).length > 0) await writes.step((tx) => moveUsers(tx, move));
+    const current = findCurrent(store, kind, name);
+    const isChanged = changedTo !== "";
+    return { current, isChanged, services: isChanged ? usersOf(store, kind, [current]) : behind };
+  }
+}
+
+/** Returns whether the content is new. */
+function putContent(tx: Transaction, { kind, name }: Move, id: string, wish: RotationWish): boolean {
+  const current = findCurrent(tx, kind, name);
+  const { data, labels = current.spec?.annotations?.labels ?? {}, templating = current.spec?.templating } = wish;
+  const spec = { annotations: { name, labels }, data, templating: templating?.name ? templating : undefined };
+  validatePayload(kind, spec);
+  const isChanged = !hasData(current, data) || !deepEqual(current.spec?.templating, spec.templating);
+  if (isChanged) putVersion(tx, kind, { id, meta: undefined, spec, number: current.number + 1 });
+  else if (!deepEqual(current.spec?.annotations, spec.annotations)) tx.put(kind, { ...current, spec });
+  return isChanged;
+}

@@ -1,0 +1,81 @@
+// The links between services and their secrets and configs, in both directions.
+
+import { rpcError } from "../../../base/index.js";
+import { type Payload, type Revision, type Service, UpdateState } from "../../../gen/skep/v1/objects.js";
+import type { PayloadReference, ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  isTerminal,
+  isWanted,
+  type PayloadKind,
+  payloadKinds,
+  payloadName,
+  referencesOf,
+  stateOf,
+} from "../../../model/index.js";
+import { specOf, type View } from "../../../store/index.js";
+
+/** The services whose present spec names one of these versions, sorted by name. */
+export function usersOf(view: View, kind: PayloadKind, versions: readonly Payload[]): readonly Service[] {
+  const ids = new Set(versions.map(({ id }) => id));
+  return [...view.table("service").all()]
+    .filter((service) => referencesOf(specOf(view, service).task?.container, kind).some(({ id }) => ids.has(id)))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** Each reference must match a stored version by id and by name. */
+export function refuseUnknownPayloads(view: View, spec: ServiceSpec): void {
+  for (const kind of payloadKinds) {
+    const names = unknownIn(view, kind, spec).map(({ name }) => name);
+    if (names.length === 0) continue;
+    throw rpcError("InvalidArgument", `${kind}${names.length > 1 ? "s" : ""} not found: ${names.join(", ")}`);
+  }
+}
+
+/** Refuses a rollback to a spec whose tasks could not start. */
+export function refuseRemovedPayloads(view: View, spec: ServiceSpec | undefined): void {
+  for (const kind of payloadKinds) {
+    const [gone] = unknownIn(view, kind, spec);
+    if (gone === undefined) continue;
+    throw rpcError(
+      "FailedPrecondition",
+      `that spec uses a version of ${kind} ${gone.name} that was removed: update the service instead`,
+    );
+  }
+}
+
+function unknownIn(view: View, kind: PayloadKind, spec: ServiceSpec | undefined): readonly PayloadReference[] {
+  return referencesOf(spec?.task?.container, kind).filter(({ id, name }) => {
+    const row = view.table(kind).get(id);
+    return row === undefined || payloadName(row) !== name;
+  });
+}
+
+/**
+ * The versions among `old` that no service, running update or task needs. With `keepsRollback` the previous spec of a
+ * service keeps its versions, too.
+ */
+export function unusedAmong(
+  view: View,
+  kind: PayloadKind,
+  old: readonly Payload[],
+  { keepsRollback }: { readonly keepsRollback: boolean },
+): readonly Payload[] {
+  const unused = new Map(old.map((row) => [row.id, row]));
+  for (const revision of view.table("revision").all()) {
+    if (unused.size === 0) break;
+    const used = referencesOf(revision.spec?.task?.container, kind).filter(({ id }) => unused.has(id));
+    if (used.length > 0 && isNeeded(view, revision, keepsRollback)) for (const { id } of used) unused.delete(id);
+  }
+  return [...unused.values()];
+}
+
+function isNeeded(view: View, { id, serviceId, number }: Revision, keepsRollback: boolean): boolean {
+  const service = view.table("service").get(serviceId);
+  if (number === service?.revision) return true;
+  const mayRollBack = keepsRollback || service?.updateStatus?.state === UpdateState.UPDATING;
+  if (mayRollBack && number === service?.previousRevision) return true;
+  for (const task of view.table("task").by("revision", id)) {
+    if (isWanted(task) && !isTerminal(stateOf(task))) return true;
+  }
+  return false;
+}

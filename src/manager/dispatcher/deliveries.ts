@@ -1,0 +1,42 @@
+// Chooses the secrets and configs that one agent gets. They travel only with a task of its node that is to run. Tasks
+// that are sent in a row share one copy.
+
+import type { AssignedPayload, PayloadDelivery } from "../../gen/skep/v1/dispatcher.js";
+import type { Task } from "../../gen/skep/v1/objects.js";
+import { isOnNode, isWanted, payloadUses, usesPayloads } from "../../model/index.js";
+import { taskSpecOf, type View } from "../../store/index.js";
+
+export class Deliveries {
+  /** Ids of the payloads that the agent keeps for tasks still to come. */
+  readonly #sent = new Set<string>();
+  #part: AssignedPayload[] = [];
+  #bytes = 0;
+
+  /**
+   * Adds the task's payloads until they fill `roomBytes`. False: some must follow in the next part, and the task after
+   * them. A removed payload is left out, so the agent rejects the task.
+   */
+  add(view: View, task: Task, roomBytes: number): boolean {
+    const container = taskSpecOf(view, task).task?.container;
+    if (!usesPayloads(container) || !isWanted(task) || !isOnNode(task)) return true;
+    for (const { kind, id } of payloadUses(container)) {
+      const spec = view.table(kind).get(id)?.spec;
+      if (spec === undefined || this.#sent.has(id)) continue;
+      if (this.#bytes >= roomBytes) return false;
+      this.#sent.add(id);
+      this.#part.push({ id, data: spec.data, isTemplate: spec.templating !== undefined });
+      this.#bytes += spec.data.length;
+    }
+    return true;
+  }
+
+  /** Ends the present part. `last`: no more tasks wait to be sent. */
+  take(last: boolean): PayloadDelivery | undefined {
+    const payloads = this.#part;
+    if (last ? this.#sent.size === 0 : payloads.length === 0) return undefined;
+    this.#part = [];
+    this.#bytes = 0;
+    if (last) this.#sent.clear();
+    return { payloads, last };
+  }
+}

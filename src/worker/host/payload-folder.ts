@@ -1,0 +1,113 @@
+// Keeps the secrets and configs of tasks on a file system in memory. Only the daemon's user can enter the folder.
+
+import {
+  access,
+  chmod,
+  chown,
+  constants,
+  lstat,
+  mkdir,
+  readdir,
+  rename,
+  rm,
+  statfs,
+  writeFile,
+} from "node:fs/promises";
+import { join } from "node:path";
+import { messageOf, SwarmError } from "../../base/index.js";
+import type { PayloadFolder, TaskFile } from "../payloads/folder.js";
+
+/** In a container /run is usually on disk. */
+const usualPlaces = ["/run", "/dev/shm"];
+/** The numbers of tmpfs and ramfs in statfs(2). */
+const memoryTypes: ReadonlySet<number> = new Set([0x01021994, 0x858458f6]);
+const unfinished = ".part";
+
+export interface TmpfsFolderOptions {
+  /** Tells apart the daemons of one host. */
+  readonly name: string;
+  /** The value of `--secrets-dir`; undefined: the first usual place that is in memory. */
+  readonly place: string | undefined;
+}
+
+export class TmpfsFolder implements PayloadFolder {
+  readonly #options: TmpfsFolderOptions;
+
+  constructor(options: TmpfsFolderOptions) {
+    this.#options = options;
+  }
+
+  /** A node without a usable folder still runs other tasks. `write` names the reason. */
+  async tasks(): Promise<readonly string[]> {
+    const root = await this.#root()
+      .then(checkedPrivate)
+      .catch(() => undefined);
+    if (root === undefined) return [];
+    const names = await readdir(root);
+    for (const name of names) if (name.endsWith(unfinished)) await removeFolder(join(root, name));
+    return names.filter((name) => !name.endsWith(unfinished));
+  }
+
+  async write(taskId: string, files: readonly TaskFile[]): Promise<readonly string[]> {
+    try {
+      const root = await this.#root();
+      await mkdir(root, { recursive: true, mode: 0o700 });
+      const folder = join(await checkedPrivate(root), taskId);
+      await writeFolder(folder, files);
+      return files.map((_, at) => join(folder, String(at)));
+    } catch (cause) {
+      throw new SwarmError("FailedPrecondition", `secrets and configs cannot be written: ${messageOf(cause)}`, {
+        cause,
+      });
+    }
+  }
+
+  async remove(taskId: string): Promise<void> {
+    await removeFolder(join(await this.#root(), taskId));
+  }
+
+  async #root(): Promise<string> {
+    const { name, place } = this.#options;
+    const places = place === undefined ? usualPlaces : [place];
+    for (const each of places) if (await isWritableMemory(each)) return join(each, `skep-secrets-${name}`);
+    throw new Error(`no writable tmpfs at ${places.join(" or ")}: name one with 'skep daemon --secrets-dir'`);
+  }
+}
+
+export async function isWritableMemory(path: string): Promise<boolean> {
+  try {
+    await access(`${path}/`, constants.W_OK);
+    return memoryTypes.has((await statfs(path)).type);
+  } catch {
+    return false;
+  }
+}
+
+/** Every user can make a folder or a link in /dev/shm. */
+async function checkedPrivate(root: string): Promise<string> {
+  const found = await lstat(root);
+  if (found.isDirectory() && found.uid === process.geteuid?.() && (found.mode & 0o077) === 0) return root;
+  throw new Error(`${root} is open to other users: remove it`);
+}
+
+async function writeFolder(folder: string, files: readonly TaskFile[]): Promise<void> {
+  const beside = folder + unfinished;
+  try {
+    await mkdir(beside, { mode: 0o700 });
+    for (const [at, { data, uid, gid, mode }] of files.entries()) {
+      const path = join(beside, String(at));
+      await writeFile(path, data);
+      await chmod(path, mode);
+      await chown(path, uid, gid);
+    }
+    await removeFolder(folder);
+    await rename(beside, folder);
+  } catch (error) {
+    await removeFolder(beside);
+    throw error;
+  }
+}
+
+function removeFolder(path: string): Promise<void> {
+  return rm(path, { recursive: true, force: true });
+}

@@ -1,0 +1,85 @@
+// The secrets and configs of one task. They are in this process until the task starts, and in files until it ends.
+
+import { type Log, messageOf, Wake } from "../../base/index.js";
+import type { CreateContainer } from "../../engine/index.js";
+import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { isTerminal, payloadUses } from "../../model/index.js";
+import type { NodeFacts } from "../container/facts.js";
+import { contentOf, type Given, type TaskContent, withContent } from "./files.js";
+import type { PayloadFolder } from "./folder.js";
+
+export interface PayloadModules {
+  readonly folder: PayloadFolder;
+  readonly node: () => NodeFacts;
+  readonly log: Log;
+}
+
+export class TaskPayloads {
+  readonly #task: TaskAssignment;
+  readonly #modules: PayloadModules;
+  readonly #arrival = new Wake();
+  #given: Given | undefined;
+  #hasFiles: boolean;
+
+  constructor(options: { readonly task: TaskAssignment; readonly hasFiles: boolean }, modules: PayloadModules) {
+    this.#task = options.task;
+    this.#hasFiles = options.hasFiles;
+    this.#modules = modules;
+  }
+
+  /** Whether a leader must send the payloads before a task in this state can go on. */
+  areMissing(state: TaskState): boolean {
+    if (isTerminal(state) || this.#given) return false;
+    return state < TaskState.READY || !this.#hasFiles;
+  }
+
+  /** Takes the task's own payloads out of those that came with its assignment. */
+  take(delivered: Given): void {
+    const own = payloadUses(this.#task.spec?.container).flatMap(({ id }) => delivered.get(id) ?? []);
+    this.#given = new Map(own.map((payload) => [payload.id, payload]));
+    this.#arrival.ring();
+  }
+
+  /** Writes the files, and returns the container with them. */
+  async mountedIn(config: CreateContainer, signal: AbortSignal): Promise<CreateContainer> {
+    const content = await this.#content(signal);
+    return withContent(config, content, await this.#write(content));
+  }
+
+  /** Resolves when the files exist. After a reboot that needs a leader. */
+  async beforeStart(signal: AbortSignal): Promise<void> {
+    if (!this.#hasFiles) await this.#write(await this.#content(signal));
+    this.#given = undefined;
+  }
+
+  /** The task has ended. Never rejects. */
+  async release(): Promise<void> {
+    this.#given = undefined;
+    if (!this.#hasFiles) return;
+    this.#hasFiles = false;
+    await removeFiles(this.#task.id, this.#modules);
+  }
+
+  async #content(signal: AbortSignal): Promise<TaskContent> {
+    const { log, node } = this.#modules;
+    const { id, serviceName } = this.#task;
+    if (!this.#given)
+      log.warn("task waits for a manager to send its secrets and configs", { service: serviceName, id });
+    while (!this.#given) await this.#arrival.wait(signal);
+    return contentOf(this.#task, node(), this.#given);
+  }
+
+  async #write({ files }: TaskContent): Promise<readonly string[]> {
+    const paths = await this.#modules.folder.write(this.#task.id, files);
+    this.#hasFiles = true;
+    return paths;
+  }
+}
+
+/** Never rejects. The next start of the daemon tries again. */
+export async function removeFiles(taskId: string, { folder, log }: PayloadModules): Promise<void> {
+  await folder.remove(taskId).catch((error: unknown) => {
+    log.warn("secrets and configs of an ended task stay for now", { id: taskId, error: messageOf(error) });
+  });
+}
