@@ -35,6 +35,8 @@ export interface Verb {
   readonly args: Arity;
   /** For tab completion of its arguments. */
   readonly offers?: Offers;
+  /** Replaces `offers` from the second argument on. */
+  readonly laterOffers?: Offers;
   readonly flags: FlagTable;
   readonly stopAtArgument?: boolean;
   /** All spellings of a verb that exists in two places, for the help. */

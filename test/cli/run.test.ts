@@ -47,7 +47,7 @@ describe("only Skep", () => {
 });
 
 describe("what is not there yet says so, and what works meanwhile", () => {
-  it.each(["config", "secret", "stack", "volume"])("%s", async (noun) => {
+  it.each(["stack", "volume"])("%s", async (noun) => {
     for (const argv of [[noun], [noun, "ls"], [noun, "deploy", "-c", "x", "y"]]) {
       const { exit, out, err } = await run(argv);
       expect({ exit, out }).toEqual({ exit: 1, out: "" });

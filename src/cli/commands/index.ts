@@ -1,16 +1,28 @@
 // All nouns, and the verbs without a noun.
+
 import type { Noun, Verb } from "../command.js";
 import { completion } from "./completion.js";
 import { daemon } from "./daemon.js";
 import { laterNouns } from "./later.js";
 import { network } from "./network/index.js";
 import { node } from "./node/index.js";
+import { config, secret } from "./payload/index.js";
 import { service } from "./service/index.js";
 import { swarm } from "./swarm/index.js";
 import { system } from "./system/index.js";
 import { info } from "./system/info.js";
 import { version } from "./system/version.js";
 
-export const nouns: readonly Noun[] = [completion, network, node, service, swarm, system, ...laterNouns];
+export const nouns: readonly Noun[] = [
+  completion,
+  config,
+  network,
+  node,
+  secret,
+  service,
+  swarm,
+  system,
+  ...laterNouns,
+];
 
 export const topVerbs: readonly Verb[] = [daemon, info, version];

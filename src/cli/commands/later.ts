@@ -6,16 +6,6 @@ const stock =
 
 export const laterNouns: readonly Noun[] = [
   later(
-    "config",
-    "Manage Swarm configs",
-    "cluster configs are not built yet. Meanwhile: bake the file into the image, or --mount type=bind",
-  ),
-  later(
-    "secret",
-    "Manage Swarm secrets",
-    "cluster secrets are not built yet. Meanwhile: --mount type=bind of a file on the hosts",
-  ),
-  later(
     "stack",
     "Manage Swarm stacks",
     "stacks are not built yet. Meanwhile: one 'skep service create' per service of the file",

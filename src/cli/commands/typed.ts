@@ -14,6 +14,8 @@ export function typedValue(type: string, json: unknown): unknown {
   switch (type) {
     case "string":
       return json ?? "";
+    case "bytes":
+      return new GoBytes(typeof json === "string" ? json : "");
     case "int":
       return json ?? 0;
     case "bool":
@@ -97,6 +99,33 @@ class NilPointer extends TemplateObject {
 
   override get truth(): boolean {
     return false;
+  }
+}
+
+/** Prints as text, so that `{{printf "%s" .Spec.Data}}` shows a config. As JSON it is base64. */
+class GoBytes extends TemplateObject {
+  readonly typeName = "[]uint8";
+  private readonly base64: string;
+
+  constructor(base64: string) {
+    super();
+    this.base64 = base64;
+  }
+
+  field(): unknown {
+    return noField;
+  }
+
+  toString(): string {
+    return Buffer.from(this.base64, "base64").toString();
+  }
+
+  toJSON(): unknown {
+    return this.base64 || null;
+  }
+
+  override get truth(): boolean {
+    return this.base64 !== "";
   }
 }
 

@@ -53,7 +53,8 @@ function nextOfVerb(verbs: readonly Verb[], [name = "", ...words]: readonly stri
   if ("next" in line) return line.next;
   const taken = line.args.slice(0, -1);
   const isOver = taken.length >= (verb.stopAtArgument === true ? 1 : (verb.args.max ?? Number.POSITIVE_INFINITY));
-  return verb.offers === undefined || isOver ? nothing : { offers: verb.offers, before: "", taken };
+  const offers = taken.length === 0 ? verb.offers : (verb.laterOffers ?? verb.offers);
+  return offers === undefined || isOver ? nothing : { offers, before: "", taken };
 }
 
 function commandsIn(commands: readonly (Noun | Verb)[]): readonly Candidate[] {

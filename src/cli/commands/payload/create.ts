@@ -1,0 +1,39 @@
+// `skep secret create` and `skep config create`
+import type { PayloadKind } from "../../../docker/index.js";
+import { type Verb, verb } from "../../command.js";
+import { CliError } from "../../errors.js";
+import { list, oneOf, text } from "../../flags/basic.js";
+import { checkLabel } from "../../flags/checks.js";
+import { keyValues } from "../../flags/pairs.js";
+import { capital } from "../../words.js";
+import { readContent } from "./content.js";
+
+export function create(kind: PayloadKind): Verb {
+  const isSecret = kind === "secret";
+  return verb({
+    name: "create",
+    use: isSecret ? "[OPTIONS] SECRET [file|-]" : "[OPTIONS] CONFIG file|-",
+    about: `Create a ${kind} from a file or STDIN${isSecret ? " as content" : ""}`,
+    args: { min: isSecret ? 1 : 2, max: 2 },
+    laterOffers: "files",
+    flags: {
+      ...(isSecret && { driver: text("Secret driver", { short: "d" }) }),
+      label: list(`${capital(kind)} labels`, { short: "l" }, checkLabel),
+      "template-driver": oneOf(["golang"], "Template driver"),
+    },
+    async run({ flags, args: [name, file], client, world }) {
+      const { driver, label = [], "template-driver": templating } = flags;
+      if (file === undefined && !driver) throw new CliError("secret file is required: name a file, or - for STDIN");
+      const body = {
+        Name: name,
+        Labels: keyValues(label),
+        Data: file === undefined ? undefined : await readContent(file, world),
+        Driver: driver ? { Name: driver } : undefined,
+        Templating: templating ? { Name: templating } : undefined,
+      };
+      const { ID } = await client.post<{ readonly ID: string }>(`/${kind}s/create`, { body });
+      world.stdout.write(`${ID}\n`);
+      return undefined;
+    },
+  });
+}

@@ -1,0 +1,43 @@
+// `skep secret history` and `skep config history`: the kept versions, newest first.
+import type { PayloadKind, PayloadVersion } from "../../../docker/index.js";
+import { type Client, segment } from "../../client.js";
+import { oneArgument, type Verb, verb } from "../../command.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { humanDuration, timeOf } from "../../words.js";
+
+export function history(kind: PayloadKind): Verb {
+  return verb({
+    name: "history",
+    use: `[OPTIONS] ${kind.toUpperCase()}`,
+    about: `Show the kept versions of a ${kind}`,
+    args: oneArgument,
+    offers: { names: [kind] },
+    flags: { format: listFormat },
+    async run({ flags: { format }, args: [name = ""], client, world }) {
+      const versions = await fetchVersions(kind, name, client);
+      world.stdout.write(renderListing(listingOf(kind, versions, world.now()), versions, { format, quiet: false }));
+      return undefined;
+    },
+  });
+}
+
+export function fetchVersions(kind: PayloadKind, name: string, client: Client): Promise<readonly PayloadVersion[]> {
+  return client.getOwn(`/skep/v1/${kind}s/${segment(name)}/history`);
+}
+
+function listingOf(kind: PayloadKind, versions: readonly PayloadVersion[], nowMs: number): Listing<PayloadVersion> {
+  return {
+    typeName: `*${kind}.versionContext`,
+    headers: { Version: "VERSION", ID: "ID", Created: "CREATED", Services: "SERVICES", Mark: "MARK" },
+    table: "{{.Version}}\t{{.ID}}\t{{.Created}}\t{{.Services}}\t{{.Mark}}",
+    quiet: "{{.ID}}",
+    columns: (version) => ({
+      Version: () => version.Number,
+      ID: () => version.ID,
+      Created: () => `${humanDuration(nowMs - timeOf(version.CreatedAt)).toLowerCase()} ago`,
+      Services: () => version.Services.join(", ") || "-",
+      Mark: () => ["CURRENT", "PREVIOUS"][versions.indexOf(version)] ?? "",
+    }),
+  };
+}

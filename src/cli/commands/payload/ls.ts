@@ -1,0 +1,51 @@
+// `skep secret ls` and `skep config ls`
+import type { Payload, PayloadKind } from "../../../docker/index.js";
+import { filtersParam } from "../../client.js";
+import { noArguments, type Verb, verb } from "../../command.js";
+import { toggle } from "../../flags/basic.js";
+import { filter } from "../../flags/filter.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { compareNatural, humanDuration, timeOf } from "../../words.js";
+
+export function ls(kind: PayloadKind): Verb {
+  return verb({
+    name: "ls",
+    aliases: ["list"],
+    use: "[OPTIONS]",
+    about: `List ${kind}s`,
+    args: noArguments,
+    flags: {
+      filter: filter("Filter output based on conditions provided"),
+      format: listFormat,
+      quiet: toggle("Only display IDs", { short: "q" }),
+    },
+    async run({ flags: { filter: filters = {}, format, quiet = false }, client, world }) {
+      const all = await client.get<readonly Payload[]>(`/${kind}s`, { query: { filters: filtersParam(filters) } });
+      const sorted = all.toSorted((a, b) => compareNatural(a.Spec.Name ?? "", b.Spec.Name ?? ""));
+      world.stdout.write(renderListing(listingOf(kind, world.now()), sorted, { format, quiet }));
+      return undefined;
+    },
+  });
+}
+
+function listingOf(kind: PayloadKind, nowMs: number): Listing<Payload> {
+  const hasDriver = kind === "secret";
+  return {
+    typeName: `*${kind}.${kind}Context`,
+    headers: { ID: "ID", Name: "NAME", Driver: "DRIVER", CreatedAt: "CREATED", UpdatedAt: "UPDATED", Labels: "LABELS" },
+    table: `{{.ID}}\t{{.Name}}\t${hasDriver ? "{{.Driver}}\t" : ""}{{.CreatedAt}}\t{{.UpdatedAt}}`,
+    quiet: "{{.ID}}",
+    columns: ({ ID, Spec, CreatedAt, UpdatedAt }) => ({
+      ID: () => ID,
+      Name: () => Spec.Name,
+      ...(hasDriver && { Driver: () => Spec.Driver?.Name ?? "" }),
+      CreatedAt: () => `${humanDuration(nowMs - timeOf(CreatedAt))} ago`,
+      UpdatedAt: () => `${humanDuration(nowMs - timeOf(UpdatedAt))} ago`,
+      Labels: () =>
+        Object.entries(Spec.Labels ?? {})
+          .map(([key, value]) => `${key}=${value}`)
+          .join(","),
+    }),
+  };
+}

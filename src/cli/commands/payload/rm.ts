@@ -1,0 +1,49 @@
+// `rm` and `prune` of secrets and configs: removes all versions, or the old versions.
+import type { PayloadKind } from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { someArguments, type Verb, verb } from "../../command.js";
+import { forEach } from "../../errors.js";
+import { fetchVersions } from "./history.js";
+
+export function rm(kind: PayloadKind): Verb {
+  return verb({
+    name: "rm",
+    aliases: ["remove"],
+    use: `${kind} [${kind}...]`.toUpperCase(),
+    about: `Remove one or more ${kind}s`,
+    args: someArguments,
+    offers: { names: [kind] },
+    flags: {},
+    async run({ args, client, world }) {
+      await forEach(args, async (name) => {
+        await client.delete(`/${kind}s/${segment(name)}`);
+        world.stdout.write(`${name}\n`);
+      });
+      return undefined;
+    },
+  });
+}
+
+export function prune(kind: PayloadKind): Verb {
+  return verb({
+    name: "prune",
+    use: `${kind} [${kind}...]`.toUpperCase(),
+    about: `Remove the unused old versions of one or more ${kind}s`,
+    args: someArguments,
+    offers: { names: [kind] },
+    flags: {},
+    async run({ args, client, world }) {
+      await forEach(args, async (name) => {
+        const old = (await fetchVersions(kind, name, client)).slice(1);
+        const path = `/skep/v1/${kind}s/${segment(name)}/prune`;
+        const { VersionsDeleted } = await client.postOwn<{ readonly VersionsDeleted: readonly string[] }>(path);
+        for (const id of VersionsDeleted) world.stdout.write(`${id}\n`);
+        for (const kept of old.filter(({ ID }) => !VersionsDeleted.includes(ID))) {
+          const users = kept.Services.join(", ") || "an update that has not ended";
+          world.stderr.write(`version ${kept.Number} of ${name} stays: it is in use by ${users}\n`);
+        }
+      });
+      return undefined;
+    },
+  });
+}

@@ -1,0 +1,101 @@
+// `rotate` and `rollback` of secrets and configs: changes the current version, then waits for the services.
+import type { PayloadKind, Rotation } from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { type Invocation, oneArgument, type Verb, verb } from "../../command.js";
+import { CliError } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { quietProgress } from "../../flags/shared.js";
+import { waitOnService } from "../../progress/wait.js";
+import { readContent } from "./content.js";
+import { fetchVersions } from "./history.js";
+
+const flags = {
+  detach: toggle("Exit immediately instead of waiting for the services to converge", { short: "d" }),
+  quiet: quietProgress,
+};
+
+export function rotate(kind: PayloadKind): Verb {
+  return verb({
+    name: "rotate",
+    use: `[OPTIONS] ${kind.toUpperCase()} file|-`,
+    about: `Give a ${kind} new content and update the services that use it`,
+    args: { min: 2, max: 2 },
+    offers: { names: [kind] },
+    laterOffers: "files",
+    flags,
+    async run(invocation) {
+      const {
+        args: [name = "", file = ""],
+        client,
+        world,
+      } = invocation;
+      const body = { Data: await readContent(file, world) };
+      const rotation = await client.postOwn<Rotation>(`/skep/v1/${kind}s/${segment(name)}/rotate`, { body });
+      const failures = await follow(kind, rotation, invocation);
+      if (failures.length === 0) return undefined;
+      throw new CliError(`${failures.join("\n")}\nUse \`skep ${kind} rollback ${name}\` to go back.`);
+    },
+  });
+}
+
+export function rollback(kind: PayloadKind): Verb {
+  return verb({
+    name: "rollback",
+    use: `[OPTIONS] ${kind.toUpperCase()}`,
+    about: `Revert a ${kind} and its services to the previous version`,
+    args: oneArgument,
+    offers: { names: [kind] },
+    flags,
+    async run(invocation) {
+      const path = `/skep/v1/${kind}s/${segment(invocation.args[0] ?? "")}/rollback`;
+      const failures = await follow(kind, await invocation.client.postOwn<Rotation>(path), invocation);
+      if (failures.length > 0) throw new CliError(failures.join("\n"));
+      return undefined;
+    },
+  });
+}
+
+/** Returns a line for each service that did not reach the version. */
+async function follow(
+  kind: PayloadKind,
+  rotation: Rotation,
+  invocation: Invocation<typeof flags>,
+): Promise<readonly string[]> {
+  const {
+    flags: { detach = false, quiet = false },
+    args: [name],
+    client,
+    world,
+  } = invocation;
+  const say = (line: string): void => (quiet ? undefined : world.stdout.write(`${line}\n`));
+  world.stdout.write(`${rotation.ID}\n`);
+  if (!rotation.Changed) world.stderr.write(`${kind} ${name} has this content already\n`);
+  if (detach) return [];
+  const failures: string[] = [];
+  let isInterrupted = false;
+  const forget = world.onInterrupt(() => {
+    isInterrupted = true;
+  });
+  try {
+    for (const { ID, Name, Job } of rotation.Services) {
+      say(
+        Job
+          ? `job ${Name} gets version ${rotation.Number} in its next run`
+          : `updating ${Name} to version ${rotation.Number}`,
+      );
+      if (Job) continue;
+      await waitOnService({ id: ID, name: Name, quiet }, invocation).catch((error: unknown) => {
+        if (!(error instanceof CliError)) throw error;
+        failures.push(`${Name}: ${error.message}`);
+      });
+      if (isInterrupted) return failures;
+    }
+  } finally {
+    forget();
+  }
+  const old = (await fetchVersions(kind, rotation.ID, client)).slice(1);
+  const behind = old.flatMap((version) =>
+    version.Services.map((user) => `${user}: rolled back to version ${version.Number}`),
+  );
+  return [...failures, ...behind];
+}
