@@ -101,7 +101,7 @@ export interface SwarmNode {
   /** The key's form was checked. Rejects with Unauthenticated if it is the wrong key. */
   unlock(key: string): Promise<void>;
   /** The swarm's state as a backup file, from this manager's own store. Rejects before the first byte or not at all. */
-  backup?(signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
+  backup?(signal: AbortSignal, key?: string): Promise<AsyncIterable<Uint8Array>>;
   /** Creates a swarm with one manager from a backup, on a node without a swarm. Resolves with the node's id. */
   restore?(options: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<string>;
 }

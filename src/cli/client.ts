@@ -75,8 +75,8 @@ export class Client {
   }
 
   /** Returns an answer of any length, to be read as it comes. */
-  async streamOwn(path: string): Promise<HttpResponse> {
-    const response = await this.send("GET", path, {});
+  async streamOwn(path: string, options: CallOptions = {}): Promise<HttpResponse> {
+    const response = await this.send("GET", path, options);
     await this.refuseFailure(response);
     return response;
   }

@@ -1,7 +1,8 @@
 // Makes a backup of this manager's own store. If there is a leader, the store is brought up to date first.
 
+import { randomBytes } from "node:crypto";
 import { type Clock, type Log, messageOf } from "../base/index.js";
-import { unlockKeyOf } from "../manager/ca/index.js";
+import { parseUnlockKey, unlockKeyOf } from "../manager/ca/index.js";
 import { type Manager, makeBackup } from "../manager/index.js";
 import { nextTurn } from "../raft/host/index.js";
 import { sha256 } from "./digest.js";
@@ -17,6 +18,8 @@ const readMs = 3_000;
 export interface BackupOptions {
   readonly nodeId: string;
   readonly skepVersion: string;
+  /** `SWMKEY-1-…` from the user. It replaces the swarm's unlock key. */
+  readonly key: string | undefined;
 }
 
 export interface BackupModules {
@@ -38,7 +41,10 @@ export async function backupOf(options: BackupOptions, modules: BackupModules): 
   );
   await settledWithin(clock, readMs, read);
   if (!isCurrent) log.warn("a backup was made without a leader: it may miss the last writes");
-  const unlockKey = unlockKeyOf(manager.store.cluster);
-  const sealer = unlockKey && sealerFor("backup", unlockKey);
-  return makeBackup({ ...options, nowMs: clock.now() }, { store: manager.store, newDigest: sha256, sealer, nextTurn });
+  const { store } = manager;
+  const ownersKey = options.key === undefined ? unlockKeyOf(store.cluster) : parseUnlockKey(options.key);
+  const enclosedKey = ownersKey === undefined && store.table("secret").size > 0 ? randomBytes(32) : undefined;
+  const key = ownersKey ?? enclosedKey;
+  const sealer = key && sealerFor("backup", key);
+  return makeBackup({ ...options, enclosedKey, nowMs: clock.now() }, { store, newDigest: sha256, sealer, nextTurn });
 }

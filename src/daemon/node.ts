@@ -168,12 +168,12 @@ export class LocalNode implements SwarmNode {
   }
 
   /** This manager's own store as a backup file. */
-  async backup(): Promise<AsyncIterable<Uint8Array>> {
+  async backup(_signal?: AbortSignal, key?: string): Promise<AsyncIterable<Uint8Array>> {
     const { member } = this;
     const manager = member?.manager;
     if (member === undefined || manager === undefined) throw new SwarmError("Unavailable", managerStarting);
     const { clock, log, version } = this.#modules;
-    return backupOf({ nodeId: member.membership.nodeId, skepVersion: version }, { manager, clock, log });
+    return backupOf({ nodeId: member.membership.nodeId, skepVersion: version, key }, { manager, clock, log });
   }
 
   /** active or error → active, as the only manager of its swarm. After a failure the node is what it was before. */

@@ -119,8 +119,9 @@ export class MemberStarter {
   async restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<Member> {
     const { disk, log, random } = this.#modules;
     const { unlockKey, listenAddr, advertiseAddr, dataPathAddr } = options;
-    const sealer = unlockKey === undefined ? undefined : sealerFor("backup", parseUnlockKey(unlockKey));
-    const read = await readBackup(backup, { ...this.#modules, newDigest: sha256, sealer });
+    const sealerOf = (key: Uint8Array) => sealerFor("backup", key);
+    const sealer = unlockKey === undefined ? undefined : sealerOf(parseUnlockKey(unlockKey));
+    const read = await readBackup(backup, { ...this.#modules, newDigest: sha256, sealer, sealerOf });
     const { clusterId, nodeId } = read.header;
     const cluster = await recreateCluster(read.cluster, nodeId, this.#modules);
     signal.throwIfAborted();

@@ -21,8 +21,11 @@ async function backup({ request, shared }: Call): Promise<ApiResponse> {
   const { node } = shared.modules;
   refuseNonManager(node);
   if (node.backup === undefined) throw notBuilt("backups are", "stop the daemon and copy its data folder");
-  const stream = await node.backup(request.closed());
-  return { status: 200, headers: { "Content-Type": "application/octet-stream" }, body: { kind: "stream", stream } };
+  const key = unlockKeyIn(request.headers[unlockKeyHeader]);
+  const stream = await node.backup(request.closed(), key);
+  // An older daemon ignores the key, so the client needs a confirmation.
+  const headers = { "Content-Type": "application/octet-stream", ...(key && { "Skep-Key-Used": "true" }) };
+  return { status: 200, headers, body: { kind: "stream", stream } };
 }
 
 async function restore(call: Call): Promise<ApiResponse> {

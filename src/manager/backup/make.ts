@@ -14,12 +14,14 @@ export interface BackupOptions {
   readonly skepVersion: string;
   /** Wall time. */
   readonly nowMs: number;
+  /** The sealer's key, if the file must open without another key. */
+  readonly enclosedKey?: Buffer | undefined;
 }
 
 export interface BackupModules {
   readonly store: Store;
   readonly newDigest: NewDigest;
-  /** Present on a locked swarm: seals everything but the header. */
+  /** Seals everything but the header. */
   readonly sealer: Sealer | undefined;
   readonly nextTurn: (fn: () => void) => void;
 }
@@ -34,14 +36,26 @@ export function makeBackup(options: BackupOptions, modules: BackupModules): Asyn
   return encodeBackupFile(framesOf(header, chunks, modules), modules.newDigest);
 }
 
-function headerOf({ nodeId, skepVersion, nowMs }: BackupOptions, { store, sealer }: BackupModules): BackupHeader {
+function headerOf(
+  { nodeId, skepVersion, nowMs, enclosedKey }: BackupOptions,
+  { store, sealer }: BackupModules,
+): BackupHeader {
   const { cluster, version: revision } = store;
   if (cluster === undefined) throw new SwarmError("Unavailable", "this manager has nothing of its swarm yet");
   const members = [...store.table("node").all()].flatMap(({ id, manager }) =>
     manager ? [{ raftId: manager.raftId, nodeId: id, addr: manager.addr }] : [],
   );
   const sealed = sealer !== undefined;
-  return { clusterId: cluster.id, nodeId, revision, madeAt: wallTime(nowMs), skepVersion, members, sealed };
+  return {
+    clusterId: cluster.id,
+    nodeId,
+    revision,
+    madeAt: wallTime(nowMs),
+    skepVersion,
+    members,
+    sealed,
+    enclosedKey,
+  };
 }
 
 async function* framesOf(

@@ -25,6 +25,8 @@ export interface ReadBackupModules {
   readonly newDigest: NewDigest;
   /** Opens sealed frames; undefined: nobody gave the unlock key. */
   readonly sealer: Sealer | undefined;
+  /** Makes the sealer for a key that the backup encloses. */
+  readonly sealerOf?: (key: Uint8Array) => Sealer;
 }
 
 export interface ReadBackup {
@@ -47,11 +49,12 @@ export async function readBackup(bytes: AsyncIterable<Uint8Array>, modules: Read
   const frames = decodeBackupFile(bytes, modules.newDigest);
   const head = await headFrom(frames);
   const header = BackupHeader.decode(head);
-  const sealer = header.sealed ? modules.sealer : undefined;
+  const given = header.sealed ? modules.sealer : undefined;
+  const sealer = header.enclosedKey ? modules.sealerOf?.(header.enclosedKey) : given;
   if (header.sealed && sealer === undefined) {
     throw new SwarmError(
       "FailedPrecondition",
-      "the backup is of a locked swarm: its unlock key, of when the backup was made, is needed to restore it",
+      "the backup is of a locked swarm: its unlock key, of when the backup was made, is needed to restore it (or its --key-file, if it was made with one)",
     );
   }
   const store = scratchStore(modules.clock);

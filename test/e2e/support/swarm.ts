@@ -6,8 +6,11 @@ import type { Host, RunningContainer } from "./host.js";
 import type { Hosts } from "./hosts.js";
 
 /** Starts a daemon on every host. h1 makes a swarm, the next hosts join as managers, and the others as workers. */
-export async function startSwarm(hosts: Hosts, { managers = 1 }: { readonly managers?: number } = {}): Promise<void> {
-  await Promise.all(hosts.all.map((host) => host.startDaemon()));
+export async function startSwarm(
+  hosts: Hosts,
+  { managers = 1, flags = [] }: { readonly managers?: number; readonly flags?: readonly string[] } = {},
+): Promise<void> {
+  await Promise.all(hosts.all.map((host) => host.startDaemon({ extra: flags })));
   const first = hosts.host(1);
   await first.skep(["swarm", "init", "--advertise-addr", first.address]);
   for (const host of hosts.all.slice(1)) await join(host, first, host.number <= managers ? "manager" : "worker");

@@ -1,5 +1,6 @@
 // `skep system backup` and `skep system restore`: writes a swarm's state to a file, and makes a swarm from one.
 
+import { resolve } from "node:path";
 import type { Client } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
 import { CliError, DaemonError } from "../../errors.js";
@@ -10,22 +11,36 @@ import { patiently } from "../../patience.js";
 import { fileFault } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { readKey } from "../swarm/unlock.js";
+import { readKeyFile, readOrMakeKeyFile } from "./key-file.js";
+
+const keyHeader = "Skep-Unlock-Key";
 
 export const backup = verb({
   name: "backup",
-  use: "FILE",
+  use: "[OPTIONS] FILE",
   about: "Write the swarm's state, keys included, to a file only you can read",
   args: oneArgument,
   offers: "files",
-  flags: {},
-  async run({ args: [file = ""], client, world }) {
-    const { body } = await client.streamOwn("/skep/v1/backup");
+  flags: { "key-file": text("Encrypt with the key in this file; a missing file gets a new key", { offers: "files" }) },
+  async run({ flags: { "key-file": keyFile }, args: [file = ""], client, world }) {
+    if (keyFile !== undefined && resolve(keyFile) === resolve(file))
+      throw new CliError("the backup would replace its --key-file: name two files");
+    const sent = keyFile === undefined ? {} : { [keyHeader]: await readOrMakeKeyFile(keyFile, world) };
+    const { body, headers } = await client.streamOwn("/skep/v1/backup", { headers: sent });
+    if (keyFile !== undefined && headers["skep-key-used"] === undefined) {
+      for await (const _ of body) break;
+      throw new CliError("--key-file needs a newer Skep on this manager: nothing was written");
+    }
     const written = world.writeSecretFile(file, whole(body)).catch((error: unknown) => {
       throw error instanceof CliError ? error : new CliError(fileFault(file, error));
     });
     const bytes = await patiently("the manager to send its state", written, world);
     world.stdout.write(`Swarm state written to ${file} (${showBytes(bytes)}).\n`);
-    world.stderr.write("It holds the swarm's keys: whoever reads it can become a manager.\n");
+    world.stderr.write(
+      keyFile !== undefined
+        ? `Only the key in ${keyFile} opens it. Keep a copy of the key in another place.\n`
+        : "It holds the swarm's keys: whoever reads it can become a manager.\n",
+    );
     return undefined;
   },
 });
@@ -42,6 +57,7 @@ async function* whole(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arra
 const restoreFlags = {
   "advertise-addr": text('Advertised address (format: "<ip|interface>[:port]")'),
   "data-path-addr": text('Address or interface to use for data path traffic (format: "<ip|interface>")'),
+  "key-file": text("File with the key of the backup", { offers: "files" }),
   "listen-addr": listenAddress('Listen address (format: "<ip|interface>[:port]")'),
 };
 
@@ -59,9 +75,11 @@ export const restore = verb({
       listenAddr: flags["listen-addr"],
     };
     const send = (headers: Readonly<Record<string, string>>) => upload({ file, client, world, query, headers });
-    const nodeId = await send({}).catch(async (error: unknown) => {
+    const keyFile = flags["key-file"];
+    const known = keyFile === undefined ? {} : { [keyHeader]: await readKeyFile(keyFile, world) };
+    const nodeId = await send(known).catch(async (error: unknown) => {
       if (!wantsKey(error)) throw error;
-      return send({ "Skep-Unlock-Key": await readKey(world) });
+      return send({ [keyHeader]: await readKey(world) });
     });
     world.stdout.write(
       `Swarm restored: current node (${nodeId}) is now its only manager.\n\n` +

@@ -11,7 +11,7 @@ import { Timestamp } from "../../google/protobuf/timestamp.js";
 
 export const protobufPackage = "skep.v1";
 
-/** Not encrypted, even in a backup of a locked swarm: it contains no secret. */
+/** Never encrypted. */
 export interface BackupHeader {
   readonly clusterId: string;
   /** The manager that made the backup. The node that restores it gets this id. */
@@ -22,8 +22,13 @@ export interface BackupHeader {
   readonly skepVersion: string;
   /** The members of the consensus. */
   readonly members: readonly BackupMember[];
-  /** Whether the chunks are encrypted with the swarm's unlock key. */
+  /** Whether the chunks are encrypted. */
   readonly sealed: boolean;
+  /**
+   * The key of the chunks, if the swarm has secrets and its owner has chosen no key. Like the key in the data folder of an
+   * unlocked manager, it hides the secrets from a search, but not from a reader of the whole file.
+   */
+  readonly enclosedKey?: Buffer | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -43,6 +48,7 @@ function createBaseBackupHeader(): BackupHeader {
     skepVersion: "",
     members: [],
     sealed: false,
+    enclosedKey: undefined,
   };
 }
 
@@ -68,6 +74,9 @@ export const BackupHeader = {
     }
     if (message.sealed !== false) {
       writer.uint32(56).bool(message.sealed);
+    }
+    if (message.enclosedKey !== undefined) {
+      writer.uint32(66).bytes(message.enclosedKey);
     }
     writeUnknown(message, writer);
     return writer;
@@ -129,6 +138,13 @@ export const BackupHeader = {
 
           message.sealed = reader.bool();
           continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.enclosedKey = reader.bytes() as Buffer;
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -149,6 +165,7 @@ export const BackupHeader = {
         ? object.members.map((e: any) => BackupMember.fromJSON(e))
         : [],
       sealed: isSet(object.sealed) ? globalThis.Boolean(object.sealed) : false,
+      enclosedKey: isSet(object.enclosedKey) ? Buffer.from(bytesFromBase64(object.enclosedKey)) : undefined,
     };
   },
 
@@ -175,6 +192,9 @@ export const BackupHeader = {
     if (message.sealed !== false) {
       obj.sealed = message.sealed;
     }
+    if (message.enclosedKey !== undefined) {
+      obj.enclosedKey = base64FromBytes(message.enclosedKey);
+    }
     return obj;
   },
 
@@ -193,6 +213,7 @@ export const BackupHeader = {
     message.skepVersion = object.skepVersion ?? "";
     message.members = object.members?.map((e) => BackupMember.fromPartial(e)) || [];
     message.sealed = object.sealed ?? false;
+    message.enclosedKey = object.enclosedKey ?? undefined;
     return message;
   },
 };
@@ -287,6 +308,14 @@ export const BackupMember = {
     return message;
   },
 };
+
+function bytesFromBase64(b64: string): Uint8Array {
+  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
+}
+
+function base64FromBytes(arr: Uint8Array): string {
+  return globalThis.Buffer.from(arr).toString("base64");
+}
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
