@@ -93,7 +93,8 @@ export class Connector {
         clock,
         patienceMs: patience * patienceMs,
         signal,
-        open: (each, until) => open({ addr: each, credentials: credentials() }, { clock, signal: until }),
+        open: (each, until) =>
+          open({ addr: each, credentials: credentials() }, { clock, signal: until, present: credentials }),
         failed: (each, error) => {
           isLeaderless ||= error instanceof NotTheLeader && error.leaderAddr === "";
           return this.#failed(each, error);

@@ -12,7 +12,7 @@ import { newestLevel } from "../store/index.js";
 import { type DataPath, type HostNetwork, type LocalState, type PayloadFolder, Worker } from "../worker/index.js";
 import { hostOf } from "./address.js";
 import type { Connector } from "./connector.js";
-import type { Issuers, NodeIdentity } from "./identity/index.js";
+import { type Issuers, type NodeIdentity, RootFollower } from "./identity/index.js";
 import type { ManagerPart } from "./managing/index.js";
 import type { MembershipRecord } from "./record.js";
 import { RoleWish } from "./role-wish.js";
@@ -54,6 +54,7 @@ export class Member {
   readonly #modules: MemberModules;
   readonly #worker: Worker;
   readonly #roleWish: RoleWish;
+  readonly #roots: RootFollower;
   readonly #scope: Scope;
   readonly #endListeners: ((error: Error) => void)[] = [];
   #state: SessionState | undefined;
@@ -70,6 +71,7 @@ export class Member {
     this.#scope = new Scope(log, (component, error) => this.#ended(new Error(`${component}: ${messageOf(error)}`)));
     this.#worker = this.#newWorker(options);
     this.#roleWish = this.#newRoleWish();
+    this.#roots = new RootFollower(modules);
     part.onFailure(() => this.#worker.factsChanged());
     identity.onChange(() => {
       this.#worker.factsChanged();
@@ -83,6 +85,7 @@ export class Member {
     const { identity, part } = this.#modules;
     this.#scope.start("worker", (signal) => this.#worker.run(signal));
     this.#scope.start("certificate renewal", (signal) => identity.run(this.#issuers, signal));
+    this.#scope.start("root certificates", (signal) => this.#roots.run(signal));
     this.#scope.start("manager part", (signal) => part.run(signal));
   }
 
@@ -244,6 +247,7 @@ export class Member {
   #stateChanged(state: SessionState): void {
     this.#state = state;
     this.#modules.connector.managersAre(state.managers);
+    this.#roots.follow(state);
     this.#connected();
     this.#roleWish.look();
   }

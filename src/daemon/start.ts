@@ -77,7 +77,11 @@ export class MemberStarter {
     const { random, clock, pki } = this.#modules;
     const expiry = options.spec.ca?.nodeCertExpiry;
     const cluster = await createCluster(
-      { ...(expiry && { nodeExpiryMs: expiry.seconds * 1000 }), autoLock: options.spec.encryption?.autoLockManagers },
+      {
+        ...(expiry && { nodeExpiryMs: expiry.seconds * 1000 }),
+        ca: options.spec.ca,
+        autoLock: options.spec.encryption?.autoLockManagers,
+      },
       { clock, random, pki },
     );
     const ring = this.#newRing();

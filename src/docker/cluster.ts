@@ -77,8 +77,14 @@ export type ExternalCA = JsonOf<typeof externalCa>;
 const caConfig = table("swarm.CAConfig", {
   NodeCertExpiry: duration("nodeCertExpiry"),
   ExternalCAs: objects("externalCas", externalCa),
-  /** As PEM. The key can be sent, but is never shown. */
-  SigningCACert: text("signingCaCert", { since: "1.30" }),
+  /** As PEM. Certificate and key can be sent, but are never shown. */
+  SigningCACert: special(
+    "signingCaCert",
+    "string",
+    (from, name) => from.text(name),
+    (): string | undefined => undefined,
+    { since: "1.30" },
+  ),
   SigningCAKey: special(
     "signingCaKey",
     "string",
@@ -140,7 +146,7 @@ export const clusterInfo = table("swarm.ClusterInfo", {
   Meta: meta,
   Spec: struct("spec", swarmSpec),
   TLSInfo: made("swarm.TLSInfo", ({ rootCa }: Cluster) => encodeRoot(rootCa), { table: tlsInfo }),
-  RootRotationInProgress: made("bool", (): boolean => false),
+  RootRotationInProgress: made("bool", ({ rootCa }: Cluster): boolean => rootCa?.rotation !== undefined),
   DefaultAddrPool: made("[]string", ({ defaultAddressPool: pool }: Cluster): readonly string[] | null =>
     pool.length > 0 ? pool : defaultAddressPool,
   ),
@@ -208,7 +214,8 @@ function decodeProtocol(from: Reader, name: string): string {
 
 function encodeRoot(root: RootCa | undefined): TLSInfo {
   if (root === undefined) return {};
-  const issuer = issuerOf(root.certificate);
+  // Clients measure a rotation by the nodes whose issuer equals this issuer.
+  const issuer = issuerOf(root.rotation?.nextCertificate || root.certificate);
   if (issuer === undefined) return { TrustRoot: root.certificate };
   return {
     TrustRoot: root.certificate,

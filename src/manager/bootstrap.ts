@@ -31,7 +31,7 @@ export async function bootstrapSwarm(
       "cluster",
       Cluster.fromPartial({
         id: cluster.clusterId,
-        spec,
+        spec: { ...spec, ca: cluster.ca ?? spec.ca },
         rootCa: cluster.rootCa,
         level: newestLevel,
         defaultAddressPool,

@@ -4,7 +4,7 @@ import { type Clock, type Log, type Metrics, type Random, Scope } from "../base/
 import { Scheduler } from "../scheduler/index.js";
 import type { Store, Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
-import { Ca, type Pki } from "./ca/index.js";
+import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { Control, type ManagerStatuses, VersionReaper } from "./control/index.js";
 import { Dispatcher } from "./dispatcher/index.js";
 import { LogBroker } from "./logs/index.js";
@@ -69,6 +69,7 @@ export class Leading {
       versions: new VersionReaper({}, modulesOf("versions")),
       roles: new RoleManager({}, modulesOf("roles")),
       ca: this.ca,
+      rotator: new RootRotator({}, modulesOf("ca")),
       logs: this.logs,
     };
   }

@@ -25,7 +25,7 @@ import {
 } from "../raft/index.js";
 import { NotLeader, Store, UnknownOutcome, type Writer } from "../store/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
-import type { Pki } from "./ca/index.js";
+import type { KeyPair, Pki } from "./ca/index.js";
 import { type Control, type ManagerStatuses } from "./control/index.js";
 import { Leading } from "./leading.js";
 import { localControl } from "./local-control.js";
@@ -74,6 +74,8 @@ export interface ManagerModules {
   readonly disk: Disk;
   readonly sealer: Sealer;
   readonly pki: Pki;
+  /** This manager's certificate while it is valid, for external CAs. */
+  readonly ownCertificate?: () => KeyPair | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

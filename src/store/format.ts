@@ -17,6 +17,7 @@ export const newestLevel = 2;
  * `test/store/format.test.ts` compares this with proto/.
  */
 export const additions = {
+  "cluster.rootCa.rotation": 2,
   "node.spec.allow": 2,
   "node.description.overlay": 2,
   "service.endpoint.spec.ports.hostIp": 2,

@@ -185,7 +185,12 @@ export async function swarmOfTwo(signal: AbortSignal) {
       writer,
       clock: systemClock,
       random: systemRandom,
-      ca: { rotateTokens: () => undefined, settleUnlockKey: () => undefined, unlockKey: () => "" },
+      ca: {
+        settingsFor: async (config) => ({ config }),
+        rotateTokens: () => undefined,
+        settleUnlockKey: () => undefined,
+        unlockKey: () => "",
+      },
       managerStatuses: {
         all: () => new Map([[managerId, { addr: "10.0.0.1:2377", leader: true, reachability: "reachable" as const }]]),
       },

@@ -89,7 +89,12 @@ export class Managers {
 
   controlOver(writer: Writer): Control {
     const { store, clock, random } = this;
-    const ca = { rotateTokens: () => undefined, settleUnlockKey: () => undefined, unlockKey: () => "" };
+    const ca = {
+      settingsFor: async <Config>(config: Config) => ({ config }),
+      rotateTokens: () => undefined,
+      settleUnlockKey: () => undefined,
+      unlockKey: () => "",
+    };
     const managerStatuses = { all: () => new Map() };
     return new Control({ signal: new AbortController().signal }, { store, writer, clock, random, ca, managerStatuses });
   }

@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { systemClock } from "../../src/base/host/index.js";
 import { sha256 } from "../../src/daemon/digest.js";
+import type { Swarm } from "../../src/docker/index.js";
 import { readBackup } from "../../src/manager/index.js";
 import { newestLevel, type Store, type TableName } from "../../src/store/index.js";
 import { skepProgram } from "./support/daemon.js";
@@ -130,6 +131,15 @@ describe.skipIf(!hasRelease(firstRelease))(`managers of ${firstRelease} and of t
     };
     // A write may fall between the backups. Only a lasting difference is a fault.
     await eventually(look, { what: "all hold the same", withinMs: 30_000 });
+  });
+
+  test("a new root certificate is refused while a worker is too old to follow", async () => {
+    const { Version, Spec } = (await host(1).http.ok("GET", "/swarm")).json as Swarm;
+    const refused = await host(1).http.post(`/swarm/update?version=${Version.Index}`, {
+      ...Spec,
+      CAConfig: { ForceRotate: 1 },
+    });
+    expect([refused.status, refused.text]).toEqual([400, expect.stringContaining("on every node: upgrade h5 first")]);
   });
 
   test("an older manager is refused and says why; the others go on, and it comes back whole", async () => {

@@ -106,7 +106,7 @@ function givenUp(name: string, ms: number): Verdict {
 }
 
 /** Whether the failure may pass: the daemon restarts, or the managers have no leader. */
-function isPassing(error: unknown): boolean {
+export function isPassing(error: unknown): boolean {
   if (error instanceof DaemonError) return error.status === 500 || error.status === 503;
   return error instanceof CliError && /^(Cannot connect|error during connect)/.test(error.message);
 }

@@ -22,6 +22,8 @@ export interface TimedCredentials extends Credentials {
   readonly notAfterMs: number;
   /** The certificate's fingerprint, as in the node's row. */
   readonly fingerprint: string;
+  /** The trusted root that signed the certificate. */
+  readonly issuer: string;
 }
 
 /** Also false before the certificate becomes valid: the clock may have been wrong when it was made. */
@@ -49,7 +51,7 @@ export function heldFrom(
   if (expected.clusterId !== undefined && expected.clusterId !== clusterId) {
     throw unfit(what, `it is of swarm ${clusterId}`);
   }
-  return { ...facts, root, certificate, key };
+  return { ...facts, root, certificate, key, issuer: pki.rootOf(certificate, root) };
 }
 
 function inspected<T>(read: () => T, what: string): T {

@@ -70,7 +70,7 @@ export class NodeIdentity implements CredentialSource {
 
   /** For the node's description, in Docker's form. */
   get tlsInfo(): TlsInfo {
-    const { subject, publicKey } = this.#modules.pki.issuerOf(this.#held.root);
+    const { subject, publicKey } = this.#modules.pki.issuerOf(this.#held.issuer);
     return {
       trustRoot: this.#held.root,
       certIssuerSubject: Buffer.from(subject),
@@ -81,6 +81,17 @@ export class NodeIdentity implements CredentialSource {
   onChange(fn: (credentials: Credentials) => void): () => void {
     this.#listeners.add(fn);
     return () => this.#listeners.delete(fn);
+  }
+
+  /** False when another root signs now than the root that signed the present certificate. */
+  get hasCurrentIssuer(): boolean {
+    return this.#held.root.startsWith(this.#held.issuer);
+  }
+
+  /** Trusts these roots from now on. Rejects if none of them signed the present certificate (I3). */
+  async trust(roots: string): Promise<void> {
+    await this.#store(() => heldFrom({ ...this.#held, root: roots }, this.#modules.pki, "the node's certificate"));
+    this.#notify();
   }
 
   /** Renews as soon as possible, because the role or the root has changed. Needs `run`. */
@@ -146,10 +157,14 @@ export class NodeIdentity implements CredentialSource {
 
   async #take(held: TimedCredentials): Promise<void> {
     const { random, log } = this.#modules;
-    await this.#store(() => held);
+    await this.#store(() => withRoots(held, this.#held.root));
     this.#dueMs = renewalAtMs(held, random.next());
     log.info("the node's certificate was renewed", { validUntil: new Date(held.notAfterMs).toISOString() });
-    for (const fn of this.#listeners) fn(held);
+    this.#notify();
+  }
+
+  #notify(): void {
+    for (const fn of this.#listeners) fn(this.#held);
   }
 
   /** Writes the present identity again, because the key must be stored in another form. */
@@ -201,6 +216,12 @@ export class NodeIdentity implements CredentialSource {
       signal.addEventListener("abort", settle, { once: true });
     });
   }
+}
+
+/** The roots may change during a renewal. The leader may drop a retired root at once, so its certificate is refused. */
+function withRoots(renewal: TimedCredentials, roots: string): TimedCredentials {
+  if (roots === renewal.root || roots.startsWith(renewal.issuer)) return { ...renewal, root: roots };
+  throw new SwarmError("Unavailable", "the root certificate changed during the renewal");
 }
 
 /**

@@ -14,3 +14,4 @@ export type { KeyAtRest } from "./files.js";
 export { adopt, loadIdentity, NodeIdentity } from "./identity.js";
 export { type Joined, type JoinOptions, joinSwarm } from "./join.js";
 export type { Issuers } from "./renew.js";
+export { RootFollower } from "./root-follower.js";

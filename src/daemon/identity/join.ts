@@ -65,11 +65,17 @@ async function joinAt(addr: string, { token, request, options, modules }: Joinin
   const root = await fetchRoot(addr, signal);
   checkDigest(addr, token, modules.pki.digest(root));
   const asked = IssueRequest.fromPartial({ csr: request.csr, joinToken: options.token, hostname, availability });
-  const { certificate, nodeId, clusterId } = await issueCertificate(addr, { root }, asked, signal);
-  const held = heldFrom({ root, certificate, key: request.key }, modules.pki, `the certificate from ${addr}`, {
-    nodeId,
-    clusterId,
-  });
+  // During a rotation the verified answer names more roots than the token.
+  const { certificate, rootCertificate, nodeId, clusterId } = await issueCertificate(addr, { root }, asked, signal);
+  const held = heldFrom(
+    { root: rootCertificate, certificate, key: request.key },
+    modules.pki,
+    `the certificate from ${addr}`,
+    {
+      nodeId,
+      clusterId,
+    },
+  );
   await storePems(modules.disk, held);
   return { identity: new NodeIdentity(held, modules), managerAddr: addr };
 }

@@ -46,7 +46,7 @@ export async function renewedAlone(
 }
 
 function heldWith({ certificate }: IssueResponse, held: TimedCredentials, key: string, pki: Pki): TimedCredentials {
-  // The node keeps the root with which it joined: rotating the root is not built yet.
+  // The roots come only with the session. A root signs only after this node has reported that it trusts the root.
   return heldFrom({ root: held.root, certificate, key }, pki, "the renewed certificate", held);
 }
 

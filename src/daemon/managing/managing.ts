@@ -175,6 +175,7 @@ export class Managing {
 
   #newManager({ beginning, onFatal }: ManagingOptions): Manager {
     const { nodeId, advertiseAddr, isJoining = false, isForcing = false, peers = [] } = this.#modules.record.current;
+    const { identity } = this.#modules;
     return new Manager(
       {
         nodeId,
@@ -187,7 +188,14 @@ export class Managing {
         join: isJoining,
         forceNewCluster: isForcing,
       },
-      { ...this.#modules, nextTurn, atOnce, transport: this.#links, sealer: this.#modules.keys.newSealer() },
+      {
+        ...this.#modules,
+        ownCertificate: () => (identity.isInForce ? identity.current : undefined),
+        nextTurn,
+        atOnce,
+        transport: this.#links,
+        sealer: this.#modules.keys.newSealer(),
+      },
     );
   }
 

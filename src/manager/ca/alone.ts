@@ -5,11 +5,13 @@
 import { type Clock, millis, SwarmError } from "../../base/index.js";
 import type { IssueResponse } from "../../gen/skep/v1/ca.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
+import { trustedRoots } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import type { Pki } from "./pki.js";
 import { nodeProfile } from "./profile.js";
 import { responseFor } from "./response.js";
 import { certificateExpiry } from "./rotate.js";
+import { authorityOf, Signer } from "./signer.js";
 
 export interface AloneModules {
   /** This manager's own store. */
@@ -28,13 +30,17 @@ export async function issueAlone(
   const { cluster } = store;
   const root = cluster?.rootCa;
   if (cluster === undefined || root === undefined) throw refusal("its log has no swarm yet");
-  const shown = pki.inspect(certificate, root.certificate);
+  const shown = pki.inspect(certificate, trustedRoots(root));
   if (shown.clusterId !== cluster.id || shown.nodeId !== nodeId) throw refusal("its certificate is another node's");
   if (cluster.removedNodes.some((removed) => removed.nodeId === nodeId)) throw refusal("it was removed from swarm");
   if (store.table("node").get(nodeId)?.role !== NodeRole.MANAGER) throw refusal("it is no manager by its own log");
   const expiryMs = millis(certificateExpiry(cluster));
   const given = { nodeId, clusterId: cluster.id, role: NodeRole.MANAGER };
-  const issued = await pki.issue(root, csr, nodeProfile({ ...given, nowMs: clock.now(), expiryMs }));
+  const issued = await new Signer({ pki }).sign(
+    authorityOf(root, cluster),
+    csr,
+    nodeProfile({ ...given, nowMs: clock.now(), expiryMs }),
+  );
   return responseFor({ ...given, issued, root });
 }
 

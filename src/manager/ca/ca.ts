@@ -18,13 +18,16 @@ import {
 } from "../../base/index.js";
 import type { IssueRequest, IssueResponse } from "../../gen/skep/v1/ca.js";
 import { Node, NodeState, type RootCa } from "../../gen/skep/v1/objects.js";
-import { NodeAvailability, type NodeRole } from "../../gen/skep/v1/specs.js";
+import { type CaConfig, NodeAvailability, type NodeRole } from "../../gen/skep/v1/specs.js";
+import { trustedRoots } from "../../model/index.js";
 import { NotLeader, type Store, type Transaction, UnknownOutcome, type View, type Writer } from "../../store/index.js";
 import { type CertificateGrant, grantFor, type Shown } from "./grant.js";
-import type { IssuedCertificate, Pki, SigningRoot } from "./pki.js";
+import type { IssuedCertificate, SigningRoot } from "./pki.js";
 import { nodeProfile } from "./profile.js";
 import { responseFor } from "./response.js";
 import { certificateExpiry, rotateTokens, type TokenKinds } from "./rotate.js";
+import { type CaSettings, settingsFor } from "./settings.js";
+import { authorityOf, Signer, type SignerModules } from "./signer.js";
 import { unlockKeyOf, unlockKeyText, withUnlockKey } from "./unlock.js";
 
 /** The largest certificate request. Real ones are far smaller: an RSA key of 16,384 bits fits. */
@@ -45,24 +48,25 @@ export interface Caller {
 
 export type CaOptions = Readonly<Record<string, never>>;
 
-export interface CaModules {
+export interface CaModules extends SignerModules {
   readonly store: Store;
   readonly writer: Writer;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
-  readonly pki: Pki;
 }
 
 export class Ca {
   readonly #modules: CaModules;
+  readonly #signer: Signer;
   readonly #issued: Counter;
   readonly #refused: Counter;
   readonly #refusals: ToldOnce;
 
   constructor(_options: CaOptions, modules: CaModules) {
     this.#modules = modules;
+    this.#signer = new Signer(modules);
     this.#refusals = new ToldOnce(modules);
     this.#issued = modules.metrics.counter("skep_ca_issued_total", "Certificates issued.", ["kind"]);
     this.#refused = modules.metrics.counter("skep_ca_refused_total", "Requests for a certificate that were refused.");
@@ -88,6 +92,11 @@ export class Ca {
   /** Renews this manager's own certificate. It needs no call, and works after the certificate has expired. */
   async issueLocal(nodeId: string, csr: string): Promise<IssueResponse> {
     return this.#issueTo({ kind: "certificate", nodeId }, csr, { hostname: "", availability: NodeAvailability.ACTIVE });
+  }
+
+  /** The root and the settings that a user's CAConfig leads to. It may ask external CAs, and writes nothing. */
+  settingsFor(asked: CaConfig): Promise<CaSettings> {
+    return settingsFor(this.#modules.store, asked, this.#modules);
   }
 
   /** Replaces join tokens in the caller's transaction. The old ones stop working with that transaction. */
@@ -145,7 +154,7 @@ export class Ca {
     if (caller.nodeId !== undefined) return { kind: "certificate", nodeId: caller.nodeId };
     if (request.expiredCertificate === "") return { kind: "token", token: request.joinToken };
     const { pki, store } = this.#modules;
-    const facts = pki.inspect(request.expiredCertificate, rootOf(store).certificate);
+    const facts = pki.inspect(request.expiredCertificate, trustedRoots(rootOf(store)));
     if (facts.clusterId !== store.cluster?.id) {
       throw new SwarmError("PermissionDenied", "Permission denied: the expired certificate is of another swarm");
     }
@@ -160,7 +169,7 @@ export class Ca {
 
   /** Decides and signs, then decides again in the transaction that records the certificate (C2, C3). */
   async #issueTo(shown: Shown, csr: string, request: JoinFacts): Promise<IssueResponse> {
-    const { store, clock, random, pki } = this.#modules;
+    const { store, clock, random } = this.#modules;
     for (let tries = 1; ; tries += 1) {
       const root = rootOf(store);
       const grant = this.#grantFor(shown, store);
@@ -168,9 +177,9 @@ export class Ca {
       const clusterId = store.cluster?.id ?? "";
       const expiryMs = millis(certificateExpiry(store.cluster));
       const profile = nodeProfile({ nodeId, clusterId, role: grant.role, nowMs: clock.now(), expiryMs });
-      const issued = await pki.issue(root, csr, profile);
+      const issued = await this.#signer.sign(authorityOf(root, store.cluster), csr, profile);
       const isRecorded = await this.#record(shown, { grant, nodeId, issued, root }, request);
-      if (isRecorded) return responseFor({ nodeId, clusterId, role: grant.role, issued, root });
+      if (isRecorded) return responseFor({ nodeId, clusterId, role: grant.role, issued, root: rootOf(store) });
       if (tries >= idTriesMax) throw new SwarmError("Aborted", "the swarm changed while the certificate was made");
     }
   }

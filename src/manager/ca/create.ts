@@ -2,15 +2,20 @@
 
 import { type Clock, newId, type Random, wallTime } from "../../base/index.js";
 import type { NodeCertificate, RootCa } from "../../gen/skep/v1/objects.js";
-import { NodeRole } from "../../gen/skep/v1/specs.js";
+import { type CaConfig, NodeRole } from "../../gen/skep/v1/specs.js";
 import type { Pki } from "./pki.js";
 import { nodeProfile, rootValidity } from "./profile.js";
 import { newTokens } from "./rotate.js";
+import { givenRoot, storedConfig } from "./settings.js";
+import { externalsOf, Signer } from "./signer.js";
+import { tryAuthority } from "./trial.js";
 import { unlockKeyBytes } from "./unlock.js";
 
 export interface CreateClusterOptions {
   /** Validity of node certificates; absent: 90 days. */
   readonly nodeExpiryMs?: number;
+  /** The user's settings. Without a root in them, a new root is made. */
+  readonly ca?: CaConfig | undefined;
   /** Whether managers are locked from the beginning. */
   readonly autoLock?: boolean | undefined;
 }
@@ -26,6 +31,8 @@ export interface NewCluster {
   readonly nodeId: string;
   /** For the cluster row. Holds the root's key: secret. */
   readonly rootCa: RootCa;
+  /** For the cluster's spec, in place of the user's settings. */
+  readonly ca?: CaConfig | undefined;
   /** For the first node's row. */
   readonly nodeCertificate: NodeCertificate;
   /** For the cluster row, when managers are locked. Secret. */
@@ -39,7 +46,13 @@ export async function createCluster(options: CreateClusterOptions, modules: Crea
   const { clock, random, pki } = modules;
   const nowMs = clock.now();
   const [clusterId, nodeId] = [newId(random), newId(random)];
-  const root = await pki.createRoot(rootValidity(nowMs));
+  const given = options.ca && givenRoot(options.ca, modules);
+  const root = given ?? (await pki.createRoot(rootValidity(nowMs)));
+  const ca = options.ca && storedConfig(options.ca, root.certificate, pki);
+  // No external CA knows a root that was made just now.
+  const externals = given ? externalsOf(root.certificate, ca?.externalCas ?? []) : [];
+  const authority = { ...root, externals, roots: root.certificate };
+  if (given) await tryAuthority(authority, "current", modules);
   const request = await pki.createRequest();
   const profile = nodeProfile({
     nodeId,
@@ -48,11 +61,12 @@ export async function createCluster(options: CreateClusterOptions, modules: Crea
     nowMs,
     expiryMs: options.nodeExpiryMs ?? 0,
   });
-  const issued = await pki.issue(root, request.csr, profile);
+  const issued = await new Signer({ pki }).sign(authority, request.csr, profile);
   const digest = pki.digest(root.certificate);
   return {
     clusterId,
     nodeId,
+    ca,
     rootCa: { ...root, digest, joinTokens: newTokens(digest, random) },
     nodeCertificate: { fingerprint: issued.fingerprint, notAfter: wallTime(issued.notAfterMs) },
     unlockKey: options.autoLock ? random.bytes(unlockKeyBytes) : undefined,

@@ -10,18 +10,21 @@
  * C4  no token, key or request is ever in a log line or an error.
  * C5  without a leader a manager signs only for itself, and only when its certificate is not valid. It signs only as
  *     the manager that its own log says it is.
+ * C6  a root signs only after every node trusts it, and stays trusted while a node has a certificate from it.
+ * C7  a user's root or external CA is stored only after TLS has accepted a certificate that it signed.
  *
  * Start at ca.ts. grant.ts decides who gets a certificate, profile.ts decides its contents, pki.ts is the interface of
- * the cryptography (`host/` has the real one).
+ * the cryptography (`host/` has the real one). rotation.ts has the steps to a new root.
  */
 export { type AloneModules, issueAlone } from "./alone.js";
 export { Ca, type Caller, type CaModules, type CaOptions } from "./ca.js";
 export { type CreateClusterModules, createCluster, type NewCluster } from "./create.js";
 
-export type { CertificateFacts, IssuedCertificate, NewRequest, Pki, SigningRoot } from "./pki.js";
+export type { CertificateFacts, IssuedCertificate, KeyPair, NewRequest, Pki, SigningRoot } from "./pki.js";
 export { type CertificateProfile, nodeProfile } from "./profile.js";
 export { recreateCluster } from "./recreate.js";
 export { RemovedNodes } from "./removed.js";
 export { type TokenKinds } from "./rotate.js";
+export { RootRotator } from "./rotator.js";
 export { joinToken, type ParsedToken, parseJoinToken, tokenSecretBytes } from "./token.js";
 export { parseUnlockKey, unlockKeyOf, unlockKeyText } from "./unlock.js";

@@ -1,13 +1,26 @@
 // The cryptography that the CA and a node's identity need, as an interface. So decisions are tested without it, and
 // only `host/` knows the libraries.
 
-import type { NodeRole } from "../../gen/skep/v1/specs.js";
+import type { ExternalCa, NodeRole } from "../../gen/skep/v1/specs.js";
 import type { CertificateProfile } from "./profile.js";
 
-/** A root that can sign, both parts as PEM. The key is PKCS#8, and secret. */
-export interface SigningRoot {
+/** A certificate and its key, both as PEM. The key is PKCS#8, and secret. */
+export interface KeyPair {
   readonly certificate: string;
   readonly key: string;
+}
+
+/** Its key is empty if only an external CA can sign. */
+export type SigningRoot = KeyPair;
+
+export interface ExternalCall {
+  readonly external: ExternalCa;
+  /** The root that must have signed the answer. */
+  readonly root: string;
+  /** The roots that may have signed the server's own certificate. */
+  readonly roots: string;
+  /** The manager that asks; undefined: it has no valid certificate. */
+  readonly client: KeyPair | undefined;
 }
 
 export interface IssuedCertificate {
@@ -46,8 +59,18 @@ export interface Pki {
    * signature is verified.
    */
   issue(root: SigningRoot, csr: string, profile: CertificateProfile): Promise<IssuedCertificate>;
-  /** Reads a certificate that `rootCertificate` signed, expired or not. */
-  inspect(certificate: string, rootCertificate: string): CertificateFacts;
+  /** The same as `issue`, but an external CA signs. Rejects with Unavailable if it gives no fitting certificate. */
+  issueExternally(call: ExternalCall, csr: string, profile: CertificateProfile): Promise<IssuedCertificate>;
+  /** Checks a user's root, and returns it in the stored form. Its key may be empty. */
+  readRoot(given: SigningRoot, nowMs: number): SigningRoot;
+  /** The first certificate of a user's text in the stored form; undefined: the text has none. */
+  canonical(certificate: string): string | undefined;
+  /** Rejects with the reason if two managers with this certificate could not connect to each other. */
+  tryHandshake(roots: string, manager: KeyPair): Promise<void>;
+  /** Reads a certificate that a root of the bundle signed, expired or not. */
+  inspect(certificate: string, roots: string): CertificateFacts;
+  /** The root of the bundle that signed the certificate. */
+  rootOf(certificate: string, roots: string): string;
   /** Whether the key belongs to the certificate. */
   isKeyOf(key: string, certificate: string): boolean;
   /** The digest of a root certificate as join tokens carry it. */

@@ -33,7 +33,7 @@ export interface NodeProfileOptions {
 /** The certificate of one node: its id, its cluster, its role and its expiry. */
 export function nodeProfile(options: NodeProfileOptions): CertificateProfile {
   const { nodeId, clusterId, role, nowMs } = options;
-  const organizationalUnit = role === NodeRole.MANAGER ? "swarm-manager" : "swarm-worker";
+  const organizationalUnit = unitOf(role);
   const authority = role === NodeRole.MANAGER ? ["swarm-ca"] : [];
   return {
     organization: clusterId,
@@ -43,6 +43,10 @@ export function nodeProfile(options: NodeProfileOptions): CertificateProfile {
     notBeforeMs: wholeSeconds(nowMs - backdateMs),
     notAfterMs: wholeSeconds(nowMs + expiryOf(options.expiryMs)),
   };
+}
+
+export function unitOf(role: NodeRole): CertificateProfile["organizationalUnit"] {
+  return role === NodeRole.MANAGER ? "swarm-manager" : "swarm-worker";
 }
 
 /** The validity of a new root. */

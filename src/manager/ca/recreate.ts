@@ -4,9 +4,11 @@
 import { invariant, millis, wallTime } from "../../base/index.js";
 import type { Cluster } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
+import { trustedRoots } from "../../model/index.js";
 import type { CreateClusterModules, NewCluster } from "./create.js";
 import { nodeProfile } from "./profile.js";
 import { certificateExpiry } from "./rotate.js";
+import { authorityOf, Signer } from "./signer.js";
 import { unlockKeyOf } from "./unlock.js";
 
 /** Writes nothing. `nodeId` is the manager's id in the backup. */
@@ -20,13 +22,13 @@ export async function recreateCluster(
   const request = await pki.createRequest();
   const expiryMs = millis(certificateExpiry(cluster));
   const profile = nodeProfile({ nodeId, clusterId, role: NodeRole.MANAGER, nowMs: clock.now(), expiryMs });
-  const issued = await pki.issue(rootCa, request.csr, profile);
+  const issued = await new Signer({ pki }).sign(authorityOf(rootCa, cluster), request.csr, profile);
   return {
     clusterId,
     nodeId,
     rootCa,
     nodeCertificate: { fingerprint: issued.fingerprint, notAfter: wallTime(issued.notAfterMs) },
     unlockKey: unlockKeyOf(cluster),
-    credentials: { root: rootCa.certificate, certificate: issued.certificate, key: request.key },
+    credentials: { root: trustedRoots(rootCa), certificate: issued.certificate, key: request.key },
   };
 }

@@ -2,15 +2,17 @@
 
 import { wallTime } from "../../base/index.js";
 import type { IssueResponse } from "../../gen/skep/v1/ca.js";
+import type { RootCa } from "../../gen/skep/v1/objects.js";
 import type { NodeRole } from "../../gen/skep/v1/specs.js";
-import type { IssuedCertificate, SigningRoot } from "./pki.js";
+import { trustedRoots } from "../../model/index.js";
+import type { IssuedCertificate } from "./pki.js";
 
 export function responseFor(given: {
   readonly nodeId: string;
   readonly clusterId: string;
   readonly role: NodeRole;
   readonly issued: IssuedCertificate;
-  readonly root: SigningRoot;
+  readonly root: RootCa;
 }): IssueResponse {
   const { nodeId, clusterId, role, issued, root } = given;
   return {
@@ -18,7 +20,7 @@ export function responseFor(given: {
     clusterId,
     role,
     certificate: issued.certificate,
-    rootCertificate: root.certificate,
+    rootCertificate: trustedRoots(root),
     notAfter: wallTime(issued.notAfterMs),
   };
 }

@@ -1,10 +1,10 @@
 // The cluster's own settings, its join tokens and its unlock key.
 
 import { rpcError } from "../../base/index.js";
-import type { ClusterSpec } from "../../gen/skep/v1/specs.js";
-import { validateCluster } from "../../model/index.js";
-import type { Transaction } from "../../store/index.js";
-import { notBuilt } from "./unbuilt.js";
+import type { RootCa } from "../../gen/skep/v1/objects.js";
+import { CaConfig, type ClusterSpec } from "../../gen/skep/v1/specs.js";
+import { deepEqual, validateCluster } from "../../model/index.js";
+import type { Transaction, View } from "../../store/index.js";
 import { outOfSequence } from "./version.js";
 import type { Writes } from "./write.js";
 
@@ -15,8 +15,16 @@ export interface TokenRotation {
   readonly unlockKey?: boolean;
 }
 
+interface CaSettings {
+  /** Absent: the root stays. */
+  readonly rootCa?: RootCa;
+  readonly config: CaConfig | undefined;
+}
+
 /** The part of the certificate authority that control needs. Only the CA writes tokens. */
 export interface CertificateAuthority {
+  /** The root and the settings that a user's CAConfig leads to. It may ask external CAs, and writes nothing. */
+  settingsFor(asked: CaConfig): Promise<CaSettings>;
   /** Gives the chosen join tokens new secrets, in the caller's transaction. */
   rotateTokens(tx: Transaction, which: TokenRotation): void;
   /**
@@ -28,44 +36,44 @@ export interface CertificateAuthority {
 }
 
 export class ClusterControl {
+  readonly #store: View;
   readonly #writes: Writes;
   readonly #ca: CertificateAuthority;
 
   constructor(
     _options: Record<string, never>,
-    modules: { readonly writes: Writes; readonly ca: CertificateAuthority },
+    modules: { readonly store: View; readonly writes: Writes; readonly ca: CertificateAuthority },
   ) {
+    this.#store = modules.store;
     this.#writes = modules.writes;
     this.#ca = modules.ca;
   }
 
-  /** Replaces the whole spec, and rotates tokens if asked to. */
+  /** Replaces the whole spec, and rotates tokens and the root if asked to. */
   async update(requestId: string, version: number, spec: ClusterSpec, rotate: TokenRotation): Promise<void> {
     validateCluster(spec);
+    // A repeated request has an old version. It must get its first answer, so only the write refuses the version.
+    const isCurrent = this.#store.cluster?.meta?.version === version;
+    const settings = isCurrent ? await this.#settingsFor(spec.ca) : undefined;
     await this.#writes.once(requestId, (tx) => {
       const { cluster } = tx;
       if (cluster === undefined) throw rpcError("NotFound", "no cluster");
-      if (cluster.meta?.version !== version) throw outOfSequence();
-      refuseUnbuilt(spec, cluster.spec?.ca?.forceRotate ?? 0);
-      tx.put("cluster", { ...cluster, spec });
+      if (settings === undefined || cluster.meta?.version !== version) throw outOfSequence();
+      const { rootCa = cluster.rootCa, config } = settings;
+      tx.put("cluster", { ...cluster, rootCa, spec: { ...spec, ca: config } });
       if (rotate.worker || rotate.manager) this.#ca.rotateTokens(tx, rotate);
       this.#ca.settleUnlockKey(tx, rotate.unlockKey ?? false);
       return "";
     });
   }
 
+  async #settingsFor(asked: CaConfig | undefined): Promise<CaSettings> {
+    if (deepEqual(asked, this.#store.cluster?.spec?.ca)) return { config: asked };
+    return this.#ca.settingsFor(asked ?? CaConfig.fromPartial({}));
+  }
+
   /** `SWMKEY-1-…`, or "" while managers are not locked. */
   unlockKey(): string {
     return this.#ca.unlockKey();
-  }
-}
-
-function refuseUnbuilt(spec: ClusterSpec, forceRotate: number): void {
-  const ca = spec.ca;
-  if (ca === undefined) return;
-  if (ca.externalCas.length > 0) throw notBuilt("external certificate authorities are", "use the swarm's own");
-  const rotates = ca.forceRotate !== forceRotate || ca.signingCaCert !== "" || ca.signingCaKey !== "";
-  if (rotates) {
-    throw notBuilt("rotating the root certificate is", "rotate the join tokens with 'swarm join-token --rotate'");
   }
 }

@@ -51,7 +51,7 @@ export class Control {
     this.networks = new Networks({}, { writes, random, clock: modules.clock });
     this.payloads = new Payloads({}, { writes, random });
     this.rotations = new Rotations({}, { store, writes, random, clock: modules.clock });
-    this.cluster = new ClusterControl({}, { writes, ca: modules.ca });
+    this.cluster = new ClusterControl({}, { store, writes, ca: modules.ca });
     this.#store = store;
     this.#random = random;
   }

@@ -4,11 +4,13 @@
 import { millis, type WallTime, wallTime } from "../../base/index.js";
 import type { ManagerPeer, SessionState } from "../../gen/skep/v1/dispatcher.js";
 import type { Cluster } from "../../gen/skep/v1/objects.js";
-import { deepEqual, heartbeatMaxMs, heartbeatMinMs } from "../../model/index.js";
+import { deepEqual, heartbeatMaxMs, heartbeatMinMs, trustedRoots } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 
 /** The heartbeat period while no user has set one (R-1003). */
 const defaultPeriodMs = 1_000;
+/** The mean time between two renewals after a new root. So the leader has time for heartbeats in a large swarm. */
+const renewalGapMs = 50;
 
 /**
  * The time between two heartbeats. An earlier release stored any period: one that is out of bounds counts as the bound.
@@ -28,12 +30,12 @@ export class SessionStates {
   constructor(view: View, managers: () => readonly ManagerPeer[]) {
     this.#view = view;
     this.#managers = managers;
-    this.#shared = sharedState(view.cluster, managers());
+    this.#shared = sharedState(view, managers());
   }
 
   /** Reads the cluster again; true when something changed for all nodes. */
   refresh(): boolean {
-    const shared = sharedState(this.#view.cluster, this.#managers());
+    const shared = sharedState(this.#view, this.#managers());
     if (deepEqual(shared, this.#shared)) return false;
     this.#shared = shared;
     return true;
@@ -52,12 +54,13 @@ export class SessionStates {
   }
 }
 
-function sharedState(cluster: Cluster | undefined, managers: readonly ManagerPeer[]): Shared {
+function sharedState(view: View, managers: readonly ManagerPeer[]): Shared {
+  const { cluster } = view;
   const heartbeatPeriod: WallTime = wallTime(heartbeatPeriodMs(cluster));
   return {
     managers,
-    rootCa: cluster?.rootCa?.certificate ?? "",
-    // Nodes renew their certificates when this number rises. So far only `swarm ca --rotate` raises it.
+    rootCa: cluster?.rootCa ? trustedRoots(cluster.rootCa) : "",
+    ...(cluster?.rootCa?.rotation && { renewalSpreadMs: view.table("node").size * renewalGapMs }),
     certificateGeneration: cluster?.spec?.ca?.forceRotate ?? 0,
     heartbeatPeriod,
   };

@@ -1,7 +1,7 @@
 // Checks the settings of the whole cluster.
 
 import { millis, rpcError, SwarmError } from "../../base/index.js";
-import type { ClusterSpec } from "../../gen/skep/v1/specs.js";
+import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
 
 /** The only name that a cluster may have. */
@@ -17,6 +17,10 @@ const certificateExpiryMin = 3_600n * 1_000_000_000n;
 export const heartbeatMinMs = 100;
 export const heartbeatMaxMs = 3_600_000;
 
+const externalCasMax = 16;
+/** The longest certificate, key or URL. An RSA key of 16,384 bits fits. */
+const caTextLengthMax = 16 * 1024;
+
 export function validateCluster(spec: ClusterSpec): void {
   const name = spec.annotations?.name ?? "";
   if (name !== clusterName) {
@@ -26,11 +30,34 @@ export function validateCluster(spec: ClusterSpec): void {
   if (expiry !== undefined && nanosecondsOf(expiry) < certificateExpiryMin) {
     throw rpcError("InvalidArgument", "minimum certificate expiry time is: 1h0m0s");
   }
+  if (spec.ca) validateCa(spec.ca);
   if (isNegative(spec.dispatcher?.heartbeatPeriod)) {
     throw rpcError("InvalidArgument", "heartbeat time period cannot be a negative duration");
   }
   const heartbeatMs = millis(spec.dispatcher?.heartbeatPeriod);
   if (spec.dispatcher?.heartbeatPeriod && (heartbeatMs < heartbeatMinMs || heartbeatMs > heartbeatMaxMs)) {
     throw rpcError("InvalidArgument", "heartbeat time period must be between 100ms and 1h0m0s");
+  }
+}
+
+function validateCa({ signingCaCert, signingCaKey, externalCas }: CaConfig): void {
+  if (signingCaKey !== "" && signingCaCert === "") {
+    throw rpcError("InvalidArgument", "if a signing CA key is provided, the signing CA cert must also be provided");
+  }
+  if (externalCas.length > externalCasMax)
+    throw rpcError("InvalidArgument", `ExternalCAs: at most ${externalCasMax} can be given`);
+  refuseLong({ SigningCACert: signingCaCert, SigningCAKey: signingCaKey });
+  for (const { url, caCert } of externalCas) {
+    refuseLong({ "ExternalCAs: URL": url, "ExternalCAs: CACert": caCert });
+    if (URL.parse(url)?.protocol !== "https:") {
+      throw rpcError("InvalidArgument", "ExternalCAs: URL must have the form https://HOST:PORT/api/v1/cfssl/sign");
+    }
+  }
+}
+
+function refuseLong(fields: Readonly<Record<string, string>>): void {
+  for (const [name, text] of Object.entries(fields)) {
+    if (text.length > caTextLengthMax)
+      throw rpcError("InvalidArgument", `${name} is longer than ${caTextLengthMax} characters`);
   }
 }

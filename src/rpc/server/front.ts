@@ -12,6 +12,7 @@ import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { CredentialSource, Credentials } from "../connection/credentials.js";
 import { sparseWarn, type Warn } from "../connection/sparse-log.js";
 import type { Peer, PeerNode } from "./access.js";
+import { Distrust } from "./distrust.js";
 import { Handshakes } from "./handshakes.js";
 import { Hello } from "./hello.js";
 
@@ -85,6 +86,7 @@ export class Front {
   readonly #handshakes: Handshakes<Connection>;
   readonly #strangers = new Set<Connection>();
   readonly #stopSwapping: () => void;
+  readonly #distrust: Distrust;
   readonly #crowded: Warn;
   readonly #onEmpty: (() => void)[] = [];
 
@@ -121,7 +123,11 @@ export class Front {
       modules.log.debug("TLS handshake failed", { address: socket.remoteAddress, reason: error.code ?? error.message });
       socket.destroy();
     });
-    this.#stopSwapping = modules.identity.onChange((current) => this.#tls.setSecureContext(secureContext(current)));
+    this.#distrust = new Distrust(modules.identity.current.root, modules.clock);
+    this.#stopSwapping = modules.identity.onChange((current) => {
+      this.#tls.setSecureContext(secureContext(current));
+      this.#distrust.rootsAre(current.root, options.handshakeMs ?? handshakeMs);
+    });
   }
 
   /** The number of connections, for metrics and tests. */
@@ -152,6 +158,7 @@ export class Front {
   /** Accepts no new connections; existing ones stay. */
   stopAccepting(): void {
     this.#stopSwapping();
+    this.#distrust.stop();
     this.#tcp.close();
   }
 
@@ -202,9 +209,11 @@ export class Front {
       return;
     }
     this.#handshakes.over(connection);
-    const peer = peerOf(socket, connection.address);
+    const certificate = socket.getPeerCertificate();
+    const peer = peerOf(socket, certificate, connection.address);
     if (peer.node === undefined && !this.#admitStranger(connection, socket)) return;
     connection.peer = peer;
+    if (peer.node) this.#distrust.watch(socket, certificate.raw);
     socket.once("close", () => this.#forget(keyOf(socket), connection));
     this.#modules.serve(socket, peer);
   }
@@ -228,8 +237,7 @@ function keyOf(ends: ConnectionEnds): string {
 }
 
 /** R2: only what the handshake verified. */
-function peerOf(socket: tls.TLSSocket, address: string): Peer {
-  const certificate = socket.getPeerCertificate();
+function peerOf(socket: tls.TLSSocket, certificate: tls.PeerCertificate, address: string): Peer {
   if (certificate.raw === undefined) return { address, node: undefined, problem: undefined };
   if (!socket.authorized) {
     return { address, node: undefined, problem: String(socket.authorizationError) };

@@ -5,7 +5,7 @@ import { type Clock, SwarmError } from "../../base/index.js";
 import { type AgentMessage, type ManagerMessage, RefusalKind } from "../../gen/skep/v1/dispatcher.js";
 import { DispatcherClient } from "../../gen/skep/v1/dispatcher_service.js";
 import type { LogBatch } from "../../gen/skep/v1/logs.js";
-import type { ManagerTarget } from "../connection/credentials.js";
+import type { Credentials, ManagerTarget } from "../connection/credentials.js";
 import { clientTo } from "../connection/dial.js";
 import { dialError } from "../connection/dial-error.js";
 import { NodeRemoved } from "../connection/status.js";
@@ -31,6 +31,13 @@ export interface SessionStream {
   close(): Promise<void>;
 }
 
+interface SessionModules {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** The credentials for later streams. A session may outlive its certificate and its root. */
+  readonly present?: () => Credentials;
+}
+
 type Stream = ClientDuplexStream<AgentMessage, ManagerMessage>;
 
 /**
@@ -39,7 +46,7 @@ type Stream = ClientDuplexStream<AgentMessage, ManagerMessage>;
  */
 export async function openSession(
   { addr, credentials }: ManagerTarget,
-  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+  { clock, signal, present = () => credentials }: SessionModules,
 ): Promise<SessionStream> {
   signal.throwIfAborted();
   const client = clientTo(DispatcherClient, addr, { as: credentials });
@@ -69,7 +76,7 @@ export async function openSession(
   return {
     send: (message) => write(stream, message, over.signal),
     messages: withRemoval(readAll<ManagerMessage>(stream, over.signal)),
-    publish: (batches, until) => publishLogs({ addr, credentials }, batches, until),
+    publish: (batches, until) => publishLogs({ addr, credentials: present() }, batches, until),
     close: async () => {
       if (!over.signal.aborted && !hasEnded) await sayNoMore(stream, { clock, over: over.signal });
       end(new SwarmError("Unavailable", "the session was closed"));

@@ -28,6 +28,11 @@ export function simPki(): Pki {
       if (!isFacts(facts)) throw new SwarmError("InvalidArgument", "invalid certificate");
       return facts;
     },
+    issueExternally: () => Promise.reject(new SwarmError("Unavailable", "the simulation has no external CA")),
+    readRoot: (given) => given,
+    canonical: (certificate) => certificate,
+    tryHandshake: () => Promise.resolve(),
+    rootOf: (_certificate, roots) => roots,
     isKeyOf: () => true,
     digest: () => "0".repeat(digestLength),
     issuerOf: () => ({ subject: new Uint8Array(), publicKey: new Uint8Array() }),

@@ -340,10 +340,10 @@ export const cases: readonly GarbageCase[] = [
   },
   {
     kind: "swarm",
-    what: "an external authority",
+    what: "an external authority without TLS",
     method: "POST",
     url: "/swarm/update?version={swarm}",
-    body: { CAConfig: { ExternalCAs: [{ Protocol: "cfssl", URL: "https://x" }] } },
+    body: { CAConfig: { ExternalCAs: [{ Protocol: "cfssl", URL: "ftp://x" }] } },
   },
   {
     kind: "swarm",

@@ -25,6 +25,7 @@ export async function controlled(): Promise<Controlled> {
   const memory = memoryStore();
   const rotated: unknown[] = [];
   const ca: CertificateAuthority = {
+    settingsFor: async (config) => ({ config }),
     rotateTokens: (_, which) => void rotated.push(which),
     settleUnlockKey: () => undefined,
     unlockKey: () => "",

@@ -1,14 +1,13 @@
 // `skep swarm ca`: shows the root certificate, or makes the cluster change to a new one.
 import { decodePem } from "../../../base/index.js";
 import type { Swarm } from "../../../docker/index.js";
-import type { Client } from "../../client.js";
 import { noArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
-import { flag } from "../../flags/flag.js";
-import { patiently } from "../../patience.js";
+import { type FlagValues, flag } from "../../flags/flag.js";
 import { fileFault, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
+import { waitForRotation } from "./ca-progress.js";
 import { rotateQuery } from "./rotate.js";
 import { editedSpec, specFlags } from "./spec.js";
 
@@ -41,24 +40,45 @@ export const ca = verb({
       world.stdout.write(rootText(swarm));
       return undefined;
     }
-    if (given["ca-key"] !== undefined && given["ca-cert"] === undefined) {
-      throw new CliError(
-        "the --ca-key flag requires that a --ca-cert flag and/or --external-ca flag be provided as well",
-      );
-    }
-    const spec = await editedSpec(swarm.Spec, given, world, swarm.TLSInfo.TrustRoot ?? "");
+    refuseIncomplete(given);
+    const certificate = given["ca-cert"] === undefined ? undefined : await readPem(given["ca-cert"], world);
+    const spec = await editedSpec(swarm.Spec, given, world, certificate);
     const root =
-      given["ca-cert"] === undefined
+      certificate === undefined
         ? { ForceRotate: (spec.CAConfig.ForceRotate ?? 0) + 1 }
-        : { SigningCACert: await readPem(given["ca-cert"], world), ...(await signingKey(given["ca-key"], world)) };
+        : { SigningCACert: certificate, ...(await signingKey(given["ca-key"], world)) };
     const body = { ...spec, CAConfig: { ...spec.CAConfig, ...root } };
     await client.post("/swarm/update", { query: rotateQuery(swarm.Version.Index), body });
     if (given.detach === true) return undefined;
-    const rotated = await patiently("all certificates to be renewed", waitForRotation(client, world), world);
-    if (given.quiet !== true) world.stdout.write(rootText(rotated));
+    const rotated = await waitForRotation(given.quiet === true, { client, world });
+    if (rotated && given.quiet !== true) world.stdout.write(rootText(rotated));
     return undefined;
   },
 });
+
+function refuseIncomplete({
+  "ca-cert": certificate,
+  "ca-key": key,
+  "external-ca": external,
+}: FlagValues<typeof flags>): void {
+  if (certificate !== undefined) {
+    if (key !== undefined || external !== undefined) return;
+    throw new CliError(
+      "the --ca-cert flag requires that a --ca-key flag and/or --external-ca flag be provided as well",
+    );
+  }
+  if (key !== undefined) {
+    throw new CliError(
+      "the --ca-key flag requires that a --ca-cert flag and/or --external-ca flag be provided as well",
+    );
+  }
+  if (external !== undefined) {
+    throw new CliError(
+      "rotating to an external CA requires the `--ca-cert` flag to specify the external CA's cert - " +
+        "to add an external CA with the current root CA certificate, use the `update` command instead",
+    );
+  }
+}
 
 function rootText({ TLSInfo }: Swarm): string {
   if (!TLSInfo.TrustRoot) throw new CliError("No CA information available");
@@ -70,26 +90,10 @@ async function signingKey(file: string | undefined, world: World): Promise<{ rea
 }
 
 async function readPem(file: string, world: World): Promise<string> {
-  return readTextFile(file, world, decodePem).catch((error: unknown) => {
+  const text = await readTextFile(file, world, decodePem).catch((error: unknown) => {
     throw new CliError(fileFault(file, error), 125);
   });
-}
-
-const pollMs = 200;
-export const rotationMaxMs = 10 * 60_000;
-
-/** Waits until every node has a certificate from the new root. After Ctrl-C the rotation goes on by itself. */
-async function waitForRotation(client: Client, world: World): Promise<Swarm> {
-  const untilMs = world.monotonic() + rotationMaxMs;
-  for (;;) {
-    const swarm = await client.get<Swarm>("/swarm");
-    if (!swarm.RootRotationInProgress) return swarm;
-    if (world.monotonic() > untilMs) {
-      throw new CliError(
-        "the root rotation has not converged within 10 minutes.\nOperation continuing in background.\n" +
-          "A node that is down holds it up: see `skep node ls`.",
-      );
-    }
-    await world.sleep(pollMs);
-  }
+  // The daemon would take an empty text for a missing option.
+  if (text.trim() === "") throw new CliError(`${file} is empty: file contents must be in PEM format`, 125);
+  return text;
 }

@@ -279,11 +279,15 @@ export interface Welcome {
 export interface SessionState {
   readonly node: Node | undefined;
   readonly managers: readonly ManagerPeer[];
-  /** PEM bundle. */
+  /** PEM bundle of the roots to trust. The first root signs new certificates. */
   readonly rootCa: string;
-  /** Rises when nodes should get a new certificate. */
+  /** The ForceRotate of the cluster's spec. Agents follow `root_ca` instead. */
   readonly certificateGeneration: number;
-  readonly heartbeatPeriod: Duration | undefined;
+  readonly heartbeatPeriod:
+    | Duration
+    | undefined;
+  /** After a new root, each worker renews its certificate at a random moment within this time. */
+  readonly renewalSpreadMs?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1608,6 +1612,7 @@ function createBaseSessionState(): SessionState {
     rootCa: "",
     certificateGeneration: 0,
     heartbeatPeriod: undefined,
+    renewalSpreadMs: undefined,
   };
 }
 
@@ -1627,6 +1632,9 @@ export const SessionState = {
     }
     if (message.heartbeatPeriod !== undefined) {
       Duration.encode(message.heartbeatPeriod, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.renewalSpreadMs !== undefined) {
+      writer.uint32(240).uint32(message.renewalSpreadMs);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1674,6 +1682,13 @@ export const SessionState = {
 
           message.heartbeatPeriod = Duration.decode(reader, reader.uint32());
           continue;
+        case 30:
+          if (tag !== 240) {
+            break;
+          }
+
+          message.renewalSpreadMs = reader.uint32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1692,6 +1707,7 @@ export const SessionState = {
       rootCa: isSet(object.rootCa) ? globalThis.String(object.rootCa) : "",
       certificateGeneration: isSet(object.certificateGeneration) ? globalThis.Number(object.certificateGeneration) : 0,
       heartbeatPeriod: isSet(object.heartbeatPeriod) ? Duration.fromJSON(object.heartbeatPeriod) : undefined,
+      renewalSpreadMs: isSet(object.renewalSpreadMs) ? globalThis.Number(object.renewalSpreadMs) : undefined,
     };
   },
 
@@ -1712,6 +1728,9 @@ export const SessionState = {
     if (message.heartbeatPeriod !== undefined) {
       obj.heartbeatPeriod = Duration.toJSON(message.heartbeatPeriod);
     }
+    if (message.renewalSpreadMs !== undefined) {
+      obj.renewalSpreadMs = Math.round(message.renewalSpreadMs);
+    }
     return obj;
   },
 
@@ -1728,6 +1747,7 @@ export const SessionState = {
     message.heartbeatPeriod = (object.heartbeatPeriod !== undefined && object.heartbeatPeriod !== null)
       ? Duration.fromPartial(object.heartbeatPeriod)
       : undefined;
+    message.renewalSpreadMs = object.renewalSpreadMs ?? undefined;
     return message;
   },
 };

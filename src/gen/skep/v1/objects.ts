@@ -663,11 +663,26 @@ export interface UnlockKey {
 export interface RootCa {
   /** PEM. */
   readonly certificate: string;
-  /** PEM PKCS#8. Secret: never listed, never logged. */
+  /** PEM PKCS#8; empty: only an external CA can sign. Secret: never listed, never logged. */
   readonly key: string;
   /** SHA-256 of `certificate`, base 36, 50 characters: the digest inside the join tokens. */
   readonly digest: string;
-  readonly joinTokens: JoinTokens | undefined;
+  readonly joinTokens:
+    | JoinTokens
+    | undefined;
+  /** Absent: nodes trust only `certificate`. */
+  readonly rotation?: RootRotation | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The other roots that nodes trust while the root is rotated. */
+export interface RootRotation {
+  /** PEM. It becomes the root when every node trusts it. Empty: no root waits. */
+  readonly nextCertificate: string;
+  /** As RootCa.key. Secret. */
+  readonly nextKey: string;
+  /** PEM. Earlier roots, until no node has a certificate from them. */
+  readonly retired: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4498,7 +4513,7 @@ export const UnlockKey = {
 };
 
 function createBaseRootCa(): RootCa {
-  return { certificate: "", key: "", digest: "", joinTokens: undefined };
+  return { certificate: "", key: "", digest: "", joinTokens: undefined, rotation: undefined };
 }
 
 export const RootCa = {
@@ -4514,6 +4529,9 @@ export const RootCa = {
     }
     if (message.joinTokens !== undefined) {
       JoinTokens.encode(message.joinTokens, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.rotation !== undefined) {
+      RootRotation.encode(message.rotation, writer.uint32(42).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4554,6 +4572,13 @@ export const RootCa = {
 
           message.joinTokens = JoinTokens.decode(reader, reader.uint32());
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.rotation = RootRotation.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4569,6 +4594,7 @@ export const RootCa = {
       key: isSet(object.key) ? globalThis.String(object.key) : "",
       digest: isSet(object.digest) ? globalThis.String(object.digest) : "",
       joinTokens: isSet(object.joinTokens) ? JoinTokens.fromJSON(object.joinTokens) : undefined,
+      rotation: isSet(object.rotation) ? RootRotation.fromJSON(object.rotation) : undefined,
     };
   },
 
@@ -4586,6 +4612,9 @@ export const RootCa = {
     if (message.joinTokens !== undefined) {
       obj.joinTokens = JoinTokens.toJSON(message.joinTokens);
     }
+    if (message.rotation !== undefined) {
+      obj.rotation = RootRotation.toJSON(message.rotation);
+    }
     return obj;
   },
 
@@ -4601,6 +4630,100 @@ export const RootCa = {
     message.joinTokens = (object.joinTokens !== undefined && object.joinTokens !== null)
       ? JoinTokens.fromPartial(object.joinTokens)
       : undefined;
+    message.rotation = (object.rotation !== undefined && object.rotation !== null)
+      ? RootRotation.fromPartial(object.rotation)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRootRotation(): RootRotation {
+  return { nextCertificate: "", nextKey: "", retired: [] };
+}
+
+export const RootRotation = {
+  encode(message: RootRotation, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.nextCertificate !== "") {
+      writer.uint32(10).string(message.nextCertificate);
+    }
+    if (message.nextKey !== "") {
+      writer.uint32(18).string(message.nextKey);
+    }
+    for (const v of message.retired) {
+      writer.uint32(26).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RootRotation {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRootRotation() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.nextCertificate = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.nextKey = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.retired.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): RootRotation {
+    return {
+      nextCertificate: isSet(object.nextCertificate) ? globalThis.String(object.nextCertificate) : "",
+      nextKey: isSet(object.nextKey) ? globalThis.String(object.nextKey) : "",
+      retired: globalThis.Array.isArray(object?.retired) ? object.retired.map((e: any) => globalThis.String(e)) : [],
+    };
+  },
+
+  toJSON(message: RootRotation): unknown {
+    const obj: any = {};
+    if (message.nextCertificate !== "") {
+      obj.nextCertificate = message.nextCertificate;
+    }
+    if (message.nextKey !== "") {
+      obj.nextKey = message.nextKey;
+    }
+    if (message.retired?.length) {
+      obj.retired = message.retired;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<RootRotation>, I>>(base?: I): RootRotation {
+    return RootRotation.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<RootRotation>, I>>(object: I): RootRotation {
+    const message = createBaseRootRotation() as any;
+    copyUnknown(object, message);
+    message.nextCertificate = object.nextCertificate ?? "";
+    message.nextKey = object.nextKey ?? "";
+    message.retired = object.retired?.map((e) => e) || [];
     return message;
   },
 };

@@ -3,6 +3,7 @@
 import { createHash, createPrivateKey, sign, timingSafeEqual, verify, X509Certificate } from "node:crypto";
 import { messageOf, SwarmError } from "../../../base/index.js";
 import { NodeRole } from "../../../gen/skep/v1/specs.js";
+import { certificatesIn } from "../../../model/index.js";
 import { subjectOf } from "../der.js";
 import type { CertificateFacts } from "../pki.js";
 import { tokenDigest } from "../token.js";
@@ -10,14 +11,24 @@ import { tokenDigest } from "../token.js";
 /** Far larger than any certificate of a node. */
 const certificateLengthMax = 64 * 1024;
 
-export function inspect(certificate: string, rootCertificate: string): CertificateFacts {
+export function inspect(certificate: string, roots: string): CertificateFacts {
   const leaf = parse(certificate);
-  const root = parse(rootCertificate);
-  if (!leaf.checkIssued(root) || !leaf.verify(root.publicKey)) {
-    throw new SwarmError("InvalidArgument", "the certificate was not issued by this swarm's certificate authority");
-  }
+  rootOf(certificate, roots);
   if (leaf.ca) throw new SwarmError("InvalidArgument", "the certificate is an authority's, not a node's");
   return { ...subjectFacts(leaf.subject), ...validity(leaf), fingerprint: fingerprintOf(leaf) };
+}
+
+export function rootOf(certificate: string, roots: string): string {
+  const leaf = parse(certificate);
+  const candidates = certificatesIn(roots);
+  if (candidates.length === 0) throw new SwarmError("InvalidArgument", "not a PEM certificate");
+  const root = candidates.find((each) => isSignedBy(leaf, parse(each)));
+  if (root !== undefined) return root;
+  throw new SwarmError("InvalidArgument", "the certificate was not issued by this swarm's certificate authority");
+}
+
+export function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }
 
 export function isKeyOf(key: string, certificate: string): boolean {

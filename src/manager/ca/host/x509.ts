@@ -1,7 +1,7 @@
 // Makes roots, requests and certificates. The library takes 0.1 s to load, so it is loaded at its first use: a node
 // that only restarts never needs it.
 
-import { webcrypto } from "node:crypto";
+import { createPrivateKey, webcrypto } from "node:crypto";
 import type * as X509 from "@peculiar/x509";
 import { messageOf, SwarmError } from "../../../base/index.js";
 import type { IssuedCertificate, NewRequest, SigningRoot } from "../pki.js";
@@ -10,9 +10,10 @@ import { fingerprintOfPem } from "./inspect.js";
 
 const curve = { name: "ECDSA", namedCurve: "P-256" } as const;
 const signature = { name: "ECDSA", hash: "SHA-256" } as const;
+const rsaSignature = { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" } as const;
 const curvesAccepted = new Set(["P-256", "P-384", "P-521"]);
 const hashesAccepted = new Set(["SHA-256", "SHA-384", "SHA-512"]);
-const rsaBitsMin = 2048;
+export const rsaBitsMin = 2048;
 const serialBytes = 16;
 
 /** Far larger than a request with an accepted key. */
@@ -53,12 +54,11 @@ export async function issue(root: SigningRoot, csr: string, profile: Certificate
   const issuer = new x509.X509Certificate(root.certificate);
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: newSerial(),
-    issuer: issuer.subject,
+    issuer: issuer.subjectName,
     subject: [{ O: [profile.organization] }, { OU: [profile.organizationalUnit] }, { CN: [profile.commonName] }],
     notBefore: new Date(profile.notBeforeMs),
     notAfter: new Date(profile.notAfterMs),
-    signingAlgorithm: signature,
-    signingKey: await signingKey(root.key),
+    ...(await signingWith(root.key)),
     publicKey,
     extensions: await nodeExtensions(x509, { issuer, publicKey, profile }),
   });
@@ -80,11 +80,23 @@ async function nodeExtensions(
     new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]),
     new x509.BasicConstraintsExtension(false, undefined, true),
     await x509.SubjectKeyIdentifierExtension.create(given.publicKey),
-    await x509.AuthorityKeyIdentifierExtension.create(given.issuer),
+    new x509.AuthorityKeyIdentifierExtension(keyIdOf(x509, given.issuer)),
     new x509.SubjectAlternativeNameExtension(
       given.profile.dnsNames.map((name): X509.JsonGeneralName => ({ type: "dns", value: name })),
     ),
   ];
+}
+
+/** During a rotation two roots may have the same name. Then TLS tells them apart only by this id. */
+function keyIdOf(x509: typeof X509, root: X509.X509Certificate): string {
+  const keyId = root.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
+  if (keyId !== undefined) return keyId;
+  throw new SwarmError("InvalidArgument", "the CA certificate needs the extension subjectKeyIdentifier");
+}
+
+/** The key of an acceptable request, as SPKI DER. */
+export async function requestedKey(csr: string): Promise<Buffer> {
+  return Buffer.from((await checkedKey(await library(), csr)).rawData);
 }
 
 /** Returns the request's key, if it is of an accepted kind and its owner signed the request. */
@@ -150,9 +162,14 @@ async function keyPem(key: webcrypto.CryptoKey): Promise<string> {
   return `-----BEGIN PRIVATE KEY-----\n${lines.join("\n")}\n-----END PRIVATE KEY-----\n`;
 }
 
-function signingKey(key: string): Promise<webcrypto.CryptoKey> {
-  const der = Buffer.from(key.replace(/-----[^-]+-----/g, ""), "base64");
-  return webcrypto.subtle.importKey("pkcs8", der, curve, false, ["sign"]);
+async function signingWith(keyText: string): Promise<{
+  readonly signingKey: webcrypto.CryptoKey;
+  readonly signingAlgorithm: webcrypto.EcdsaParams;
+}> {
+  const jwk = createPrivateKey(keyText).export({ format: "jwk" });
+  const algorithm = jwk.kty === "RSA" ? rsaSignature : { ...signature, namedCurve: jwk.crv };
+  const signingKey = await webcrypto.subtle.importKey("jwk", jwk, algorithm, false, ["sign"]);
+  return { signingKey, signingAlgorithm: algorithm };
 }
 
 /** A positive number, long enough never to repeat by chance. */

@@ -1,0 +1,98 @@
+// Waits for the end of a root rotation. It shows the present step on stderr, and names the nodes that hold it up.
+import type { Node, Swarm } from "../../../docker/index.js";
+import type { Client } from "../../client.js";
+import { CliError } from "../../errors.js";
+import { isPassing } from "../../progress/wait.js";
+import type { World } from "../../world.js";
+
+const pollMs = 500;
+export const rotationMaxMs = 10 * 60_000;
+const namedNodesMax = 5;
+
+const continuing =
+  "Operation continuing in background.\nUse `skep node ls --format '{{.Hostname}} {{.TLSStatus}}'` to check progress.";
+
+interface Parts {
+  readonly client: Client;
+  readonly world: World;
+}
+
+/** The swarm with its new root; undefined after Ctrl-C. */
+export async function waitForRotation(isQuiet: boolean, parts: Parts): Promise<Swarm | undefined> {
+  const stop = new AbortController();
+  const forget = parts.world.onInterrupt(() => stop.abort());
+  try {
+    return await watch(isQuiet, parts, stop.signal);
+  } catch (error) {
+    if (!stop.signal.aborted) throw error;
+    parts.world.stderr.write(`${continuing}\n`);
+    return undefined;
+  } finally {
+    forget();
+  }
+}
+
+async function watch(isQuiet: boolean, { client, world }: Parts, signal: AbortSignal): Promise<Swarm> {
+  const untilMs = world.monotonic() + rotationMaxMs;
+  let shown = "";
+  while (world.monotonic() <= untilMs) {
+    let line: string | undefined;
+    try {
+      const swarm = await client.get<Swarm>("/swarm", { signal });
+      line = progressOf(swarm, await client.get<readonly Node[]>("/nodes", { signal }));
+      if (line === undefined) return swarm;
+    } catch (error) {
+      if (!isPassing(error)) throw error;
+      line = `waiting: ${(error as Error).message}`;
+    }
+    if (!isQuiet && line !== shown) world.stderr.write(`${line}\n`);
+    shown = line;
+    await world.sleep(pollMs, signal);
+  }
+  throw new CliError(`the root rotation has not converged within 10 minutes.\n${shown}\n${continuing}`);
+}
+
+/** Undefined: the rotation is over. */
+function progressOf(swarm: Swarm, nodes: readonly Node[]): string | undefined {
+  const { name, isDone } = stepOf(swarm);
+  const late = nodes.filter((node) => !isDone(node));
+  if (late.length === 0 && !swarm.RootRotationInProgress) return undefined;
+  const count = `${name}: ${nodes.length - late.length}/${nodes.length} nodes`;
+  const away = late.filter(({ Status }) => Status.State !== "ready");
+  if (away.length > 0) return `${count}, waiting for ${namesOf(away)} (down: start the node, or use \`skep node rm\`)`;
+  return late.length > 0 ? `${count}, waiting for ${namesOf(late)}` : count;
+}
+
+function stepOf({ RootRotationInProgress, TLSInfo: wanted }: Swarm): {
+  readonly name: string;
+  readonly isDone: (node: Node) => boolean;
+} {
+  const key = wanted.CertIssuerPublicKey ?? "";
+  if (!RootRotationInProgress) {
+    return {
+      name: "dropped the old root",
+      // A node that is down by now drops the old root when it returns.
+      isDone: ({ Description, Status }) =>
+        Description.TLSInfo.TrustRoot === wanted.TrustRoot || Status.State !== "ready",
+    };
+  }
+  if (hasKey(wanted.TrustRoot, key)) {
+    return {
+      name: "rotated TLS certificates",
+      isDone: ({ Description }) => Description.TLSInfo.CertIssuerPublicKey === key,
+    };
+  }
+  return { name: "trust the new root", isDone: ({ Description }) => hasKey(Description.TLSInfo.TrustRoot, key) };
+}
+
+/** Whether a certificate of the PEM bundle has this public key. */
+function hasKey(bundle: string | undefined, key: string): boolean {
+  const bytes = Buffer.from(key, "base64");
+  return (bundle ?? "").split(/-----[A-Z ]+-----/).some((base64) => Buffer.from(base64, "base64").includes(bytes));
+}
+
+function namesOf(nodes: readonly Node[]): string {
+  const names = nodes.map(({ ID, Description }) => Description.Hostname ?? ID).sort();
+  const more = names.length > namedNodesMax ? ` and ${names.length - namedNodesMax} more` : "";
+  return names.slice(0, namedNodesMax).join(", ") + more;
+}

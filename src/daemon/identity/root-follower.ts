@@ -1,0 +1,70 @@
+// The node's part in a root rotation. It stores the roots that the leader names, and gets a certificate from a new root.
+
+import { type Clock, LastingTrouble, type Log, messageOf, type Random, Wake } from "../../base/index.js";
+import type { SessionState } from "../../gen/skep/v1/dispatcher.js";
+import { NodeRole } from "../../gen/skep/v1/specs.js";
+import type { NodeIdentity } from "./identity.js";
+
+/** The least time between two tries to store the roots, or to renew. */
+const retryMs = 5_000;
+
+export interface RootFollowerModules {
+  readonly identity: NodeIdentity;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+}
+
+export class RootFollower {
+  readonly #modules: RootFollowerModules;
+  readonly #bell = new Wake();
+  readonly #trouble: LastingTrouble;
+  #roots = "";
+  #spreadMs = 0;
+
+  constructor(modules: RootFollowerModules) {
+    this.#modules = modules;
+    const texts = { began: "the new root certificates were not stored", over: "the new root certificates are stored" };
+    this.#trouble = new LastingTrouble(texts, modules.log);
+  }
+
+  follow({ rootCa, renewalSpreadMs = 0 }: SessionState): void {
+    this.#spreadMs = renewalSpreadMs;
+    if (rootCa === "" || rootCa === this.#roots) return;
+    this.#roots = rootCa;
+    this.#bell.ring();
+  }
+
+  /** Rejects with the signal's reason. */
+  async run(signal: AbortSignal): Promise<never> {
+    for (;;) {
+      await this.#bell.wait(signal);
+      while (!this.#isSettled) await this.#catchUp(signal);
+    }
+  }
+
+  get #isSettled(): boolean {
+    const { identity } = this.#modules;
+    return identity.current.root === this.#roots && identity.hasCurrentIssuer;
+  }
+
+  async #catchUp(signal: AbortSignal): Promise<void> {
+    const { identity, clock, random } = this.#modules;
+    if (identity.current.root !== this.#roots) await this.#store();
+    if (!identity.hasCurrentIssuer) {
+      // Managers renew at once, because the new join tokens accept only their new certificates.
+      if (identity.role === NodeRole.WORKER) await this.#bell.waitAtMost(clock, random.next() * this.#spreadMs, signal);
+      identity.renewSoon();
+    }
+    await this.#bell.waitAtMost(clock, retryMs, signal);
+  }
+
+  async #store(): Promise<void> {
+    try {
+      await this.#modules.identity.trust(this.#roots);
+      this.#trouble.over();
+    } catch (error) {
+      this.#trouble.happened({ reason: messageOf(error) });
+    }
+  }
+}

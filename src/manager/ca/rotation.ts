@@ -1,0 +1,55 @@
+// Decides the steps of a root rotation (C6). Pure.
+//
+// 1. A user names the next root. Nodes trust it beside the current root.
+// 2. Every node trusts the next root. It becomes the current root, and nodes renew their certificates.
+// 3. Every node has a certificate from the current root. Nodes stop trusting the retired root.
+
+import type { Random } from "../../base/index.js";
+import type { Node, RootCa, RootRotation, TlsInfo } from "../../gen/skep/v1/objects.js";
+import { deepEqual } from "../../model/index.js";
+import type { Pki, SigningRoot } from "./pki.js";
+import { newTokens } from "./rotate.js";
+
+export type RotationStep = "switch" | "drop retired";
+
+/** Step 1. Naming the current root sets its key, and gives up a root that waits. */
+export function withWantedRoot(rootCa: RootCa, { certificate, key }: SigningRoot): RootCa {
+  if (certificate === rootCa.certificate) return withRotation({ ...rootCa, key }, noNext);
+  return withRotation(rootCa, { nextCertificate: certificate, nextKey: key });
+}
+
+/** The step for which all nodes are ready. */
+export function dueStep({ certificate, rotation }: RootCa, nodes: readonly Node[], pki: Pki): RotationStep | undefined {
+  if (rotation === undefined) return undefined;
+  const all = (isReady: (tls: TlsInfo) => boolean): boolean =>
+    nodes.every(({ description }) => description?.tlsInfo !== undefined && isReady(description.tlsInfo));
+  const { nextCertificate, retired } = rotation;
+  if (nextCertificate !== "" && all(({ trustRoot }) => trustRoot.includes(nextCertificate))) return "switch";
+  const issuerKey = Buffer.from(pki.issuerOf(certificate).publicKey);
+  // A node that does not know yet which root signs may still take a late certificate from a retired root.
+  const isRenewed = (tls: TlsInfo): boolean =>
+    tls.trustRoot.startsWith(certificate) && deepEqual(tls.certIssuerPublicKey, issuerKey);
+  return retired.length > 0 && all(isRenewed) ? "drop retired" : undefined;
+}
+
+/** Steps 2 and 3. Join tokens name their root, so the switch replaces them. */
+export function afterStep(
+  rootCa: RootCa,
+  step: RotationStep,
+  { pki, random }: { readonly pki: Pki; readonly random: Random },
+): RootCa {
+  if (step === "drop retired" || rootCa.rotation === undefined) return withRotation(rootCa, { retired: [] });
+  const { nextCertificate: certificate, nextKey: key } = rootCa.rotation;
+  const retired = [rootCa.certificate, ...rootCa.rotation.retired.filter((each) => each !== certificate)];
+  const digest = pki.digest(certificate);
+  const switched = { ...rootCa, certificate, key, digest, joinTokens: newTokens(digest, random) };
+  return withRotation(switched, { ...noNext, retired });
+}
+
+const noNext = { nextCertificate: "", nextKey: "" };
+
+function withRotation(rootCa: RootCa, change: Partial<RootRotation>): RootCa {
+  const rotation = { ...noNext, retired: [], ...rootCa.rotation, ...change };
+  const isOver = rotation.nextCertificate === "" && rotation.retired.length === 0;
+  return { ...rootCa, rotation: isOver ? undefined : rotation };
+}

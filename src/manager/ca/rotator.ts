@@ -1,0 +1,53 @@
+// The loop that moves a root rotation on. The store has the whole state, so the next leader simply continues.
+
+import { type Gauge, sleep, Wake } from "../../base/index.js";
+import { type ControlLoop, runControlLoop, type Transaction } from "../../store/index.js";
+import type { CaModules } from "./ca.js";
+import { afterStep, dueStep, type RotationStep } from "./rotation.js";
+
+/** The least time between two checks, because each check reads all nodes. */
+const checkGapMs = 100;
+
+export class RootRotator implements ControlLoop {
+  readonly tables = ["cluster", "node"] as const;
+  readonly bell = new Wake();
+  readonly #modules: CaModules;
+  readonly #isRotating: Gauge;
+
+  constructor(_options: Record<string, never>, modules: CaModules) {
+    this.#modules = modules;
+    this.#isRotating = modules.metrics.gauge("skep_ca_rotating", "1 while the root certificate is rotated.");
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#modules;
+    return runControlLoop(store, clock, this, signal).finally(() => this.#isRotating.set(0));
+  }
+
+  rebuild(): Iterable<never> {
+    return [];
+  }
+
+  onChanges(): void {
+    this.bell.ring();
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { store, writer, clock, log } = this.#modules;
+    const isRotating = store.cluster?.rootCa?.rotation !== undefined;
+    this.#isRotating.set(isRotating ? 1 : 0);
+    if (!isRotating) return;
+    const step = await writer.update((tx) => this.#step(tx));
+    if (step === "switch") log.info("the new root certificate signs from now on, and the join tokens are new");
+    if (step === "drop retired") log.info("the old root certificate is no longer trusted");
+    await sleep(clock, checkGapMs, signal);
+  }
+
+  #step(tx: Transaction): RotationStep | undefined {
+    const { cluster } = tx;
+    if (cluster?.rootCa === undefined) return undefined;
+    const step = dueStep(cluster.rootCa, [...tx.table("node").all()], this.#modules.pki);
+    if (step) tx.put("cluster", { ...cluster, rootCa: afterStep(cluster.rootCa, step, this.#modules) });
+    return step;
+  }
+}

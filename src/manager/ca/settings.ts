@@ -1,0 +1,115 @@
+// Turns a user's CAConfig into the root and the settings to store. It follows Docker's rules for `swarm ca`.
+
+import { invariant, rpcError } from "../../base/index.js";
+import type { RootCa } from "../../gen/skep/v1/objects.js";
+import { CaConfig, type ExternalCa } from "../../gen/skep/v1/specs.js";
+import { certificatesIn, deepEqual, trustedRoots } from "../../model/index.js";
+import { levelIn, requireWritable, type View } from "../../store/index.js";
+import type { Pki, SigningRoot } from "./pki.js";
+import { rootValidity } from "./profile.js";
+import { withWantedRoot } from "./rotation.js";
+import { type Authority, externalsOf } from "./signer.js";
+import { type TrialModules, tryAuthority } from "./trial.js";
+
+/** Each rotation that starts before the last rotation has ended adds a root. */
+const trustedRootsMax = 5;
+/** A release of a lower level trusts only the root with which it joined. */
+const rotationLevel = 2;
+const namedNodesMax = 10;
+
+export interface CaSettings {
+  readonly rootCa: RootCa;
+  readonly config: CaConfig;
+}
+
+/** Writes nothing. The result is right only for the version of the cluster row that `view` has at the call. */
+export async function settingsFor(view: View, asked: CaConfig, modules: TrialModules): Promise<CaSettings> {
+  const { cluster } = view;
+  invariant(cluster?.rootCa !== undefined, "a leader's cluster has a root");
+  const before = { rootCa: cluster.rootCa, config: cluster.spec?.ca ?? CaConfig.fromPartial({}) };
+  const wanted = await wantedRoot(asked, before.config, modules);
+  const rootCa = wanted ? withWantedRoot(before.rootCa, wanted) : before.rootCa;
+  const given = storedConfig(asked, wanted?.certificate ?? rootCa.certificate, modules.pki);
+  const externalCas = [...given.externalCas, ...stillNeeded(before, { rootCa, config: given })];
+  const after = {
+    rootCa,
+    config: { ...given, externalCas, forceRotate: asked.forceRotate || before.config.forceRotate },
+  };
+  if (wanted && wanted.certificate !== rootCa.certificate) {
+    refuseOldNodes(view);
+    refuseNextRoot(wanted.certificate, before.rootCa, modules.pki);
+  }
+  for (const which of ["current", "next"] as const) {
+    const authority = authorityIn(after, which);
+    // An authority that stays the same is not tried. So other settings can change while an external CA is down.
+    if (authority === undefined || deepEqual(authority, authorityIn(before, which))) continue;
+    requireWritable(view, "cluster.rootCa.rotation", "changing the certificate authority");
+    await tryAuthority({ ...authority, roots: trustedRoots(rootCa) }, which, modules);
+  }
+  return after;
+}
+
+/** The config without the root and its key, which the spec never holds. An external CA without a root gets `root`. */
+export function storedConfig(asked: CaConfig, root: string, pki: Pki): CaConfig {
+  const externalCas = asked.externalCas.map((external) => {
+    const caCert = external.caCert === "" ? root : pki.canonical(external.caCert);
+    if (caCert === undefined) throw rpcError("InvalidArgument", "ExternalCAs: CACert is not a PEM certificate");
+    return { ...external, caCert };
+  });
+  return { ...asked, externalCas, signingCaCert: "", signingCaKey: "" };
+}
+
+/** The root that the user sent, if any. */
+export function givenRoot(
+  { signingCaCert, signingCaKey }: CaConfig,
+  { pki, clock }: TrialModules,
+): SigningRoot | undefined {
+  return signingCaCert === ""
+    ? undefined
+    : pki.readRoot({ certificate: signingCaCert, key: signingCaKey }, clock.now());
+}
+
+/** A ForceRotate of 0 starts nothing, because clients that send a partial spec leave the field out. */
+async function wantedRoot(asked: CaConfig, stored: CaConfig, modules: TrialModules): Promise<SigningRoot | undefined> {
+  const given = givenRoot(asked, modules);
+  if (given || asked.forceRotate === 0 || asked.forceRotate === stored.forceRotate) return given;
+  return modules.pki.createRoot(rootValidity(modules.clock.now()));
+}
+
+/** Clients replace the whole list when they name the next root. But the current root signs until the switch. */
+function stillNeeded(before: CaSettings, { rootCa, config }: CaSettings): readonly ExternalCa[] {
+  const isLost = rootCa.key === "" && externalsOf(rootCa.certificate, config.externalCas).length === 0;
+  return isLost && rootCa.rotation?.nextCertificate ? externalsOf(rootCa.certificate, before.config.externalCas) : [];
+}
+
+function authorityIn({ rootCa, config }: CaSettings, which: "current" | "next"): Omit<Authority, "roots"> | undefined {
+  const { nextCertificate = "", nextKey = "" } = rootCa.rotation ?? {};
+  const { certificate, key } = which === "current" ? rootCa : { certificate: nextCertificate, key: nextKey };
+  return certificate === "" ? undefined : { certificate, key, externals: externalsOf(certificate, config.externalCas) };
+}
+
+/** A node that has never reported has level 0. The rotation waits for that node. */
+function refuseOldNodes(view: View): void {
+  const old = [...view.table("node").all()].filter((node) => levelIn(node) > 0 && levelIn(node) < rotationLevel);
+  if (old.length === 0) return;
+  const names = old
+    .map(({ id, description }) => description?.hostname || id)
+    .sort()
+    .slice(0, namedNodesMax);
+  const more = old.length > names.length ? ` and ${old.length - names.length} more` : "";
+  throw rpcError(
+    "FailedPrecondition",
+    `rotating the root certificate needs a newer Skep on every node: upgrade ${names.join(", ")}${more} first`,
+  );
+}
+
+function refuseNextRoot(next: string, rootCa: RootCa, pki: Pki): void {
+  const others = certificatesIn(trustedRoots(rootCa)).filter((root) => root !== next);
+  const { publicKey } = pki.issuerOf(next);
+  if (others.some((root) => deepEqual(pki.issuerOf(root).publicKey, publicKey))) {
+    throw rpcError("InvalidArgument", "Cannot update to a cert with an identical key: make a new key for the new root");
+  }
+  if (others.length >= trustedRootsMax) {
+    throw rpcError("FailedPrecondition", `nodes trust ${trustedRootsMax} roots already: let the rotation end first`);
+  }
+}
