@@ -11,6 +11,11 @@ const hangsMs = 300_000;
 /** These tests use real sockets, TLS and processes, so they wait on the real clock. */
 const integration = ["test/{daemon,rpc,api/host}/**/*.test.ts", "test/api/{cli,modes}.test.ts"];
 
+/** These tests on real hosts build dist/ again or measure short times, so nothing runs beside them. */
+const alone = ["test/e2e/{compose,demo,failover,hosts,pack,passthrough,systemd}.test.ts"];
+
+const onHosts = { testTimeout: 180_000, hookTimeout: 180_000 };
+
 const inProcess = {
   // Files share a worker's modules, because loading them for each file takes longer than most tests do.
   isolate: false,
@@ -40,14 +45,16 @@ export default defineConfig({
       { test: { ...inProcess, name: "integration", include: integration } },
       {
         test: {
+          ...onHosts,
           name: "e2e",
           include: ["test/e2e/**/*.test.ts"],
-          fileParallelism: false,
+          exclude: alone,
+          maxWorkers: 2,
+          sequence: { groupOrder: 1 },
           globalSetup: ["test/e2e/support/global-setup.ts"],
-          testTimeout: 180_000,
-          hookTimeout: 180_000,
         },
       },
+      { test: { ...onHosts, name: "e2e-alone", include: alone, maxWorkers: 1, sequence: { groupOrder: 2 } } },
     ],
   },
 });

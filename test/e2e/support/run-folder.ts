@@ -2,7 +2,16 @@
 // process. So the remains of a killed run can be told from the files of a living one.
 
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kill, startTicks } from "./process.js";
@@ -20,8 +29,11 @@ export function openRunFolder(): RunFolder {
   sweep();
   const id = randomBytes(3).toString("hex");
   const path = join(base, id);
-  mkdirSync(path, { recursive: true });
-  writeFileSync(join(path, "owner"), marker(process.pid));
+  // Another run sweeps a folder that has no owner, so the folder appears together with its marker.
+  const draft = join(base, "cache", id);
+  mkdirSync(draft, { recursive: true });
+  writeFileSync(join(draft, "owner"), marker(process.pid));
+  renameSync(draft, path);
   return { id, path };
 }
 
