@@ -5,11 +5,11 @@ import type { ExplainedWait, WaitStage } from "../../docker/index.js";
 import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { heldBy, heldByPredecessor, isWanted, nodeName, stateOf, stateText } from "../../model/index.js";
 import { askedByTask, nodeInfoOf, refusalOf } from "../../scheduler/index.js";
-import { networkWithoutNode, predecessorOf, taskSpecOf, type View } from "../../store/index.js";
+import { ingressOf, networkWithoutNode, predecessorOf, taskSpecOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { wouldHelp } from "./help.js";
 import { bySlot, hostname, slotName, timeText } from "./names.js";
-import { examine, explainNode, refusals } from "./nodes.js";
+import { type Examined, examine, explainNode, refusals } from "./nodes.js";
 
 /** The most reasons listed, and the most tasks named for each. */
 export const waitsMax = 50;
@@ -143,6 +143,16 @@ function withNodes(
       NodesLeftOut: leftOut,
       Refused: refusals(nodes),
     },
-    help: wouldHelp(view, asked, { serviceName: service.name, constraints }, nodes),
+    help: [
+      ...wouldHelp(view, asked, { serviceName: service.name, constraints }, nodes),
+      ...meshHelp(view, task, nodes),
+    ],
   };
+}
+
+/** A user who only published a port may not know that the task needs an overlay network. */
+function meshHelp(view: View, { networkIds }: Task, nodes: readonly Examined[]): readonly string[] {
+  const isOnlyInMesh = networkIds.length === 1 && networkIds[0] === ingressOf(view)?.id;
+  const isRefused = nodes.some(({ checks }) => checks.some(({ filter, refusal }) => filter === "network" && refusal));
+  return isOnlyInMesh && isRefused ? ["publish with mode=host, because the routing mesh needs overlay networks"] : [];
 }
