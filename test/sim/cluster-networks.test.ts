@@ -2,7 +2,10 @@
 
 import { afterEach, describe, expect, test, vi } from "vitest";
 import type { Address } from "../../src/gen/skep/v1/objects.js";
-import { unequalDigests, unequalTables } from "../../src/sim/cluster/checks/network.js";
+import { Detach } from "../../src/manager/dispatcher/networks/detach.js";
+import { unequalDigests } from "../../src/sim/cluster/checks/network.js";
+import { unequalTables } from "../../src/sim/cluster/checks/network-tables.js";
+import { strayPacket } from "../../src/sim/cluster/checks/packets.js";
 import { SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
 import { SimKernel } from "../../src/sim/cluster/kernel.js";
 import { SimProgram } from "../../src/sim/cluster/program.js";
@@ -40,9 +43,31 @@ async function program(cluster: SimCluster, host: string, changes: readonly Chan
 type SeenBy = SimKernel["seenBy"];
 type Write = MemoryState["write"];
 
+/** From now on, new daemons change their kernels wrongly. */
+function plantInKernels(wrong: (change: Change) => Change | readonly Change[]): void {
+  const original = { seenBy: Object.getOwnPropertyDescriptor(SimKernel.prototype, "seenBy")?.value as SeenBy };
+  vi.spyOn(SimKernel.prototype, "seenBy").mockImplementation(function (this: SimKernel, ...args) {
+    const kernel = original.seenBy.apply(this, args);
+    return { ...kernel, run: (changes) => kernel.run(changes.flatMap(wrong)) };
+  });
+}
+
+function dropping(kind: Change["kind"]): (change: Change) => readonly Change[] {
+  return (change) => (change.kind === kind ? [] : [change]);
+}
+
+/** Also two tasks with a published port and no other network. */
+async function published(): Promise<SimCluster> {
+  const cluster = await networked();
+  await cluster.do(cluster.user.create({ name: "edge", replicas: 2, ports: [8080] }));
+  await cluster.advance(2_000);
+  return cluster;
+}
+
 describe("a bug in overlay networks is found", () => {
   test("no bug, nothing found", async () => {
-    const cluster = await networked();
+    const cluster = await published();
+    expect(strayPacket(cluster.hosts, cluster.store)).toBeUndefined();
     const [one, two] = cluster.running("web");
     expect(one?.places).toEqual([{ vni: 4097, ip: expect.stringMatching(/^10\.200\.0\./) }]);
     expect(
@@ -126,11 +151,7 @@ describe("a bug in overlay networks is found", () => {
   });
 
   test("a kernel that was not told that an address is gone", async () => {
-    const original = { seenBy: Object.getOwnPropertyDescriptor(SimKernel.prototype, "seenBy")?.value as SeenBy };
-    vi.spyOn(SimKernel.prototype, "seenBy").mockImplementation(function (this: SimKernel, ...args) {
-      const kernel = original.seenBy.apply(this, args);
-      return { ...kernel, run: (changes) => kernel.run(changes.filter(({ kind }) => kind !== "remove endpoint")) };
-    });
+    plantInKernels(dropping("remove endpoint"));
     const cluster = await networked();
     await cluster.do(cluster.user.setImage("web", "nginx:2"));
     await cluster.advance(25_000);
@@ -140,7 +161,35 @@ describe("a bug in overlay networks is found", () => {
       .eventually("it is found", () => problems(cluster).length > 0, 20_000)
       .then(() => cluster.advance(1_000))
       .then(() => problems(cluster));
-    expect(await isFound).toContainEqual(expect.stringMatching(/^w\d has the tables 4097 .*, and not 4097 /));
+    expect(await isFound).toContainEqual(expect.stringMatching(/^w\d should not have: far 4097 /));
+  });
+
+  test("a leader that does not wait for the balancers", async () => {
+    vi.spyOn(Detach.prototype, "holds").mockReturnValue(false);
+    const cluster = await networked();
+    for (const { kernel } of cluster.hosts) kernel.slowDown(400);
+    await expect(cluster.do(cluster.user.scale("web", 1)).then(() => cluster.advance(1_000))).rejects.toThrow(
+      /balancers let go first: task \w+ is stopped after \d+ ms, and w\d still balances to 10\.200/,
+    );
+  });
+
+  test("a balancer that is emptied before it is filled again", async () => {
+    plantInKernels((change) =>
+      change.kind === "balance" ? [{ ...change, to: { ...change.to, fronts: new Map() } }, change] : change,
+    );
+    await expect(published()).rejects.toThrow(/balancers stay filled: w\d has no backend for ip\/4097\//);
+  });
+
+  test.each<readonly [Change["kind"], RegExp, RegExp]>([
+    ["set endpoint", /lacks: far/, /from web\S+ to 10\.200\S+ reach nobody, and not web/],
+    ["add vip", /lacks: vip/, /from web\S+ to the address of web reach nobody, and not web/],
+    ["publish", /lacks: open tcp\/8080/, /from outside to w1:8080 reach nobody, and not edge/],
+    ["fence", /lacks: fence/, /from edge\S+ to 10\.255\S+ reach edge\S+, and not nobody/],
+  ])("a kernel that never gets the change '%s'", async (kind, tables, packets) => {
+    plantInKernels(dropping(kind));
+    const cluster = await published();
+    expect(problems(cluster)[0]).toMatch(tables);
+    expect(strayPacket(cluster.hosts, cluster.store)).toMatch(packets);
   });
 
   test("a memory that lacks a row", async () => {

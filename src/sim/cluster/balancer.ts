@@ -26,6 +26,10 @@ export class SimBalancer {
     return { legs: new Map(legs), rules: this.#rules };
   }
 
+  get rules(): BalancerRules | undefined {
+    return this.#rules;
+  }
+
   /** The namespace ends. */
   forget(): void {
     this.#legs.clear();

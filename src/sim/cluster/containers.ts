@@ -15,6 +15,7 @@ export interface SimContainer {
   readonly taskId: string;
   readonly serviceName: string;
   readonly isRunning: boolean;
+  readonly isUnhealthy: boolean;
   /** The container's addresses in overlay networks, each with the network's VXLAN id. */
   readonly places: readonly { readonly vni: number; readonly ip: string }[];
 }
@@ -56,6 +57,7 @@ function containersOn(host: SimHost): readonly SimContainer[] {
         image: machine.config.Image,
         serviceName: labels["com.docker.swarm.service.name"] ?? "",
         isRunning: machine.phase.kind === "running",
+        isUnhealthy: machine.phase.kind === "running" && machine.phase.health?.status === "unhealthy",
         places: placesOf(machine.config, bridges),
       },
     ];

@@ -92,6 +92,7 @@ export class SimHost {
   #starts = 0;
   #isMember = true;
   #hasLeft = false;
+  #leavingDaemon: Daemon | undefined;
   #isEngineOut = false;
   /** The monotonic time of the last disturbance of the host. */
   #disturbedMs = Number.NEGATIVE_INFINITY;
@@ -155,6 +156,11 @@ export class SimHost {
   /** Whether the node is still in the swarm, even if it does not know that it was removed. */
   get isMember(): boolean {
     return this.#isMember;
+  }
+
+  /** Whether its daemon removes everything because the node leaves the swarm. */
+  get isLeaving(): boolean {
+    return this.#daemon !== undefined && this.#daemon === this.#leavingDaemon;
   }
 
   /** Somebody removed its node from the swarm. */
@@ -260,6 +266,7 @@ export class SimHost {
   async leave(): Promise<boolean> {
     const daemon = this.#daemon;
     if (!daemon) return false;
+    this.#leavingDaemon = daemon;
     this.disturb();
     const isOver = new Promise<void>((resolve) => daemon.program.onEnd(resolve));
     const { worker, life, program } = daemon;

@@ -70,6 +70,11 @@ export class SimKernel {
     };
   }
 
+  /** As in `tables`, without the cost of a copy. */
+  get balancerRules(): Tables["balancer"]["rules"] {
+    return this.#balancer.rules;
+  }
+
   /** Whether the daemon last found changes that were not its own. */
   get wasFoundAltered(): boolean {
     return this.#wasFoundAltered;

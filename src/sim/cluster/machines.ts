@@ -138,8 +138,14 @@ export class Machines {
         },
         onDaemon: (event) => this.managers.daemonDid(name, event),
         stateChanged: ({ node }) => node && this.managers.roleIs(host, node.role),
-        onEngineCall: (verb, what) => trace.say(`${name} engine`, `${verb} ${shown(host, what)}`),
-        onKernelChange: (what) => trace.say(`${name} kernel`, what),
+        onEngineCall: (verb, what) => {
+          trace.say(`${name} engine`, `${verb} ${shown(host, what)}`);
+          if (verb === "stop") checks.stops(host, what, this.hosts, this.moment);
+        },
+        onKernelChange: (what) => {
+          trace.say(`${name} kernel`, what);
+          checks.kernelChanged(host, this.managers.store);
+        },
         onBroken: (error) => checks.add("daemons live", `${name}: ${messageOf(error)}`),
         agentSaid: (message) => trace.agentSaid(name, message),
         managerSaid: (message) => {

@@ -6,6 +6,7 @@ import { NodeState } from "../../gen/skep/v1/objects.js";
 import { hasKilledEngines } from "../../model/index.js";
 import { SeededRandom } from "../random.js";
 import { unequalDigests } from "./checks/network.js";
+import { strayPacket } from "./checks/packets.js";
 import { checkSameRows } from "./checks/same.js";
 import { SimCluster } from "./cluster.js";
 import { type End, faultNamed } from "./faults/index.js";
@@ -53,7 +54,7 @@ interface Seen {
   readonly happened: number;
   readonly atMs: number;
   readonly problem: string | undefined;
-  /** A problem of the overlay networks. */
+  /** That problem, or otherwise a problem of the overlay networks, which is more costly to find. */
   readonly unequal: string | undefined;
 }
 
@@ -191,6 +192,8 @@ class Run {
         throw new Error(`${messageOf(error)}: ${problem}`, { cause: error });
       });
     await cluster.eventually("every kernel has what the rows say", () => this.#unequal() === undefined, catchUpMaxMs);
+    const stray = strayPacket(cluster.members, cluster.store);
+    if (stray !== undefined) throw new Error(stray);
     await cluster.eventually("all managers have all", () => behind(cluster).length === 0, catchUpMaxMs);
     await cluster.eventually("who leads is sure of it", () => cluster.leading !== undefined, catchUpMaxMs);
     await this.#checkMemories();
@@ -371,7 +374,7 @@ class Run {
         happened,
         atMs: clock.monotonic(),
         problem,
-        unequal: unsettledNetworks(this.cluster, this.#model),
+        unequal: problem ?? unsettledNetworks(this.cluster, this.#model),
       };
     }
     return this.#seen;

@@ -4,7 +4,8 @@
 import { type Service, type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { specOf } from "../../store/index.js";
-import { leakedAddress, unequalTables } from "./checks/network.js";
+import { leakedAddress } from "./checks/network.js";
+import { unequalTables } from "./checks/network-tables.js";
 import { satisfiesAll } from "./checks/placement.js";
 import type { SimCluster } from "./cluster.js";
 import type { SimContainer } from "./containers.js";

@@ -62,6 +62,16 @@ export function drawWish(
     ...(constraint !== "" && { constraints: [constraint] }),
     ...(random.chance(0.2) && { nanoCpus: 2e8 }),
     networks: networks.filter(() => random.chance(0.5)).slice(0, 2),
-    isDnsrr: random.chance(0.25),
+    ...drawEndpoint(name, random),
   };
+}
+
+function drawEndpoint(name: string, random: SeededRandom): Pick<ServiceWish, "isDnsrr" | "ports"> {
+  return random.chance(0.25) ? { isDnsrr: true } : { ports: drawPorts(name, random) };
+}
+
+/** Ingress ports that no other service asks for. */
+export function drawPorts(name: string, random: SeededRandom): readonly number[] {
+  const own = 1_000 + Number(name.slice(1));
+  return random.pick([[], [], [], [own], [0], [own, 0]]) ?? [];
 }

@@ -8,9 +8,9 @@ import type { SimCluster } from "./cluster.js";
 import type { SimHost } from "./host.js";
 import type { SimManager } from "./manager.js";
 import type { Model, Wanted } from "./model.js";
-import { isJob } from "./spec.js";
+import { isJob, serviceSpec } from "./spec.js";
 import type { User } from "./user.js";
-import { drawWish, wantedOf, zoneLabel, zones } from "./wishes.js";
+import { drawPorts, drawWish, wantedOf, zoneLabel, zones } from "./wishes.js";
 
 const servicesMax = 4;
 const replicasMax = 9;
@@ -30,6 +30,7 @@ const workload: Readonly<Record<string, readonly [weight: number, draw: Draw]>> 
   create: [6, create],
   scale: [6, scale],
   update: [5, update],
+  publish: [2, publish],
   remove: [2, remove],
   rollback: [1, rollback],
   availability: [3, setAvailability],
@@ -74,6 +75,18 @@ function update(cluster: SimCluster, model: Model, random: SeededRandom): Promis
   if (!wanted) return undefined;
   const image = `app:${1 + random.int(4)}`;
   return model.becomes(name, { ...wanted, image }, someUser(cluster, random).setImage(name, image));
+}
+
+/** Adds, changes or removes ingress ports. The checks read the ports from the stored spec. */
+function publish(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
+  const [name, wanted] = idleService(model, random);
+  if (!wanted || wanted.wish.isDnsrr) return undefined;
+  const { endpoint } = serviceSpec({ ...wanted.wish, ports: drawPorts(name, random) });
+  return model.becomes(
+    name,
+    wanted,
+    cluster.user.update(name, (spec) => ({ ...spec, endpoint })),
+  );
 }
 
 function remove(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {

@@ -275,6 +275,7 @@ describe("R-1110 a node", () => {
       parts.flatMap(({ rows }) => rows).reduce((sum, row) => sum + row.length, 0),
     );
     expect(bytes.length).toBeGreaterThan(2);
+    expect(changes.filter(({ isContinued }) => !isContinued)).toEqual(changes.slice(-1));
     expect(Math.max(...bytes)).toBeLessThan(64_000);
     expect(new Held(agent).read().text()).toHaveLength(4_001);
     expect(agent.assignments.flatMap(({ update }) => update)).toHaveLength(4_000);

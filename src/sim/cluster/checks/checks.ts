@@ -6,8 +6,10 @@ import { containersOf } from "../containers.js";
 import type { SimHost } from "../host.js";
 import type { AppliedEntry } from "../process.js";
 import type { Written } from "../recorder.js";
+import { BalancersCheck } from "./balancers.js";
 import { ConsensusCheck } from "./consensus.js";
 import { ContainersCheck } from "./containers.js";
+import { DetachCheck } from "./detach.js";
 import { backwardMoves } from "./forward.js";
 import { NetworkCheck } from "./network.js";
 import { foreignWrites } from "./ownership.js";
@@ -35,6 +37,8 @@ export class Checks {
   readonly #surplus = new SurplusCheck();
   readonly #consensus = new ConsensusCheck();
   readonly #networks = new NetworkCheck();
+  readonly #detach = new DetachCheck();
+  readonly #balancers = new BalancersCheck();
 
   /** `atMs`: the time of the run, for the texts of violations. */
   constructor(atMs: () => number) {
@@ -56,9 +60,23 @@ export class Checks {
       if (host && !host.isDisturbed) this.add("a node is given up for a reason", `${host.name} has long been well`);
     }
     for (const change of changes) for (const what of backwardMoves(change)) this.add("only forward", what);
+    this.#detach.committed(changes, store, moment);
+    this.#balancers.committed(changes, store);
     this.#slots.committed(changes, store, moment);
     for (const what of this.#networks.committed(changes, store, moment)) this.add("addresses rest", what);
     for (const what of doublePorts(store)) this.add("a host port is given once", what);
+  }
+
+  /** A host tells its engine to stop a container. It stops unhealthy containers by itself, and all when it leaves. */
+  stops(host: SimHost, containerId: string, hosts: readonly SimHost[], moment: Moment): void {
+    const container = containersOf([host]).find((each) => each.containerId === containerId);
+    if (!container?.isRunning || container.isUnhealthy || host.isLeaving) return;
+    for (const what of this.#detach.stops(container.taskId, hosts, moment)) this.add("balancers let go first", what);
+  }
+
+  /** A host's daemon has changed its kernel. */
+  kernelChanged(host: SimHost, view: View | undefined): void {
+    if (view) for (const what of this.#balancers.changed(host, view)) this.add("balancers stay filled", what);
   }
 
   /** A manager applied an entry to a store of this version. */

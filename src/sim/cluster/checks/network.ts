@@ -1,13 +1,12 @@
-// Checks overlay networks: who has which address, and the tables in the hosts' kernels. It works them out again from
-// the rows, in the simplest way. So it shares no code with the parts that it checks.
+// Checks the addresses of overlay networks: their owners, their rest, and the rows that hosts remember.
 
-import type { Address, Network, Node } from "../../../gen/skep/v1/objects.js";
+import type { Address, Network } from "../../../gen/skep/v1/objects.js";
 import { TaskState } from "../../../gen/skep/v1/objects.js";
 import { networkDigest, networkRowHash } from "../../../model/index.js";
 import type { RowChange, View } from "../../../store/index.js";
-import type { Tables } from "../../../worker/index.js";
 import type { SimContainer } from "../containers.js";
 import type { SimHost } from "../host.js";
+import { networksOf } from "./network-tables.js";
 import type { Moment } from "./slots.js";
 
 /** An ended address must rest for this long. */
@@ -95,16 +94,6 @@ function doubleAddresses(containers: readonly SimContainer[]): readonly string[]
   return wrong;
 }
 
-/** Compares a host's kernel and engine with the rows; undefined: they are equal, and nothing else is there. */
-export function unequalTables({ name, nodeId, kernel, engine }: SimHost, view: View): string | undefined {
-  const wanted = textOf(tablesFrom(view, nodeId));
-  const actual = textOf(kernel.tables);
-  if (wanted !== actual) return `${name} has the tables ${actual || "(none)"}, and not ${wanted || "(none)"}`;
-  const bridges = engine.localNetworks.length;
-  const networks = networksOf(view, nodeId).length;
-  return bridges === networks ? undefined : `${name} has ${bridges} bridges for ${networks} networks`;
-}
-
 /** Compares a host's digests with those that the leader sent last. */
 export async function unequalDigests(host: SimHost, view: View): Promise<string | undefined> {
   const held = await host.rememberedNetworks();
@@ -135,59 +124,4 @@ function isInUse(view: View, owner: NonNullable<Address["owner"]>): boolean {
   if (owner.$case === "nodeId") return view.table("node").get(owner.value) !== undefined;
   const state = view.table("task").get(owner.value)?.status?.state;
   return state !== undefined && state <= TaskState.RUNNING;
-}
-
-function networksOf(view: View, nodeId: string): readonly Network[] {
-  const isIn = ({ id }: Network): boolean =>
-    [...view.table("address").by("network", id)].some((each) => each.owner?.value === nodeId);
-  return [...view.table("network").all()].filter((network) => network.allocation && isIn(network));
-}
-
-function tablesFrom(view: View, nodeId: string): Omit<Tables, "balancer" | "fence"> {
-  const local = hostOf(view.table("node").get(nodeId));
-  const networks: Tables["networks"] extends ReadonlyMap<infer K, infer V> ? Map<K, V> : never = new Map();
-  const peers = new Set<string>();
-  for (const { id, allocation } of networksOf(view, nodeId)) {
-    const far = new Map<string, string>();
-    for (const address of view.table("address").by("network", id)) {
-      const host = hostOf(nodeWith(view, address));
-      if (host === "" || host === local) continue;
-      far.set(address.id.split("/")[1] ?? "", host);
-      peers.add(host);
-    }
-    const port = { local, udpPort: 4789, mtu: allocation?.mtu ?? 0, isPlugged: true };
-    networks.set(allocation?.vni ?? 0, { port, far });
-  }
-  const hasAny = networks.size > 0;
-  return {
-    networks,
-    guard: hasAny ? { udpPort: 4789, peers, ports: new Set(), isWhole: true } : undefined,
-    hasUplink: hasAny,
-  };
-}
-
-/** The node to which packets for the address must go. A service's own address has none yet. */
-function nodeWith(view: View, { owner, endedAt, endedOn }: Address): Node | undefined {
-  const nodes = view.table("node");
-  if (owner?.$case === "nodeId") return nodes.get(owner.value);
-  if (owner?.$case !== "taskId") return undefined;
-  if (endedAt) return nodes.get(endedOn);
-  const task = view.table("task").get(owner.value);
-  return task?.status && task.status.state >= TaskState.ASSIGNED ? nodes.get(task.nodeId) : undefined;
-}
-
-function hostOf(node: Node | undefined): string {
-  return node?.description?.overlay?.dataPathAddr ?? "";
-}
-
-/** Sorted, so that the order of the changes does not matter. */
-function textOf({ networks, guard, hasUplink }: Omit<Tables, "balancer" | "fence">): string {
-  const parts = [...networks].map(([vni, { port, far }]) => {
-    const entries = [...far].map(([ip, host]) => `${ip}→${host}`).sort();
-    return `${vni} ${port.local}:${port.udpPort}/${port.mtu}${port.isPlugged ? "" : " unplugged"} ${entries.join(" ")}`;
-  });
-  const rules = guard
-    ? `from ${[...guard.peers].sort().join(" ")}:${guard.udpPort}${guard.isWhole ? "" : " broken"}`
-    : "";
-  return [...parts.sort(), `${rules}${hasUplink ? " uplink" : ""}`].join("; ").replace(/^; $/, "");
 }

@@ -1,0 +1,65 @@
+// Checks that a balancer is never empty while its service has had serving tasks without a break. A host may be far
+// behind the store. Its last backends show how much it knew at least.
+
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { RowChange, View } from "../../../store/index.js";
+import type { BalancerRules } from "../../../worker/index.js";
+import type { SimHost } from "../host.js";
+import { ipOf, serves } from "./network-tables.js";
+
+export class BalancersCheck {
+  /** The fronts that should have backends now, each with the store's version since which that is so. */
+  #servedSince = new Map<string, number>();
+  /** The version at which an address first served for a front, by "front address". */
+  readonly #firstServed = new Map<string, number>();
+  /** The version at which a node last left a network. */
+  readonly #left = new Map<string, number>();
+  readonly #seen = new WeakMap<SimHost, BalancerRules | undefined>();
+
+  committed(changes: readonly RowChange[], view: View): void {
+    for (const change of changes) {
+      const owner = change.table === "address" && !change.row ? change.previous?.owner : undefined;
+      if (owner?.$case === "nodeId") this.#left.set(owner.value, view.version);
+    }
+    const before = this.#servedSince;
+    this.#servedSince = new Map();
+    for (const service of view.table("service").all()) {
+      for (const [front, ip] of backendsOf(view, service)) {
+        this.#servedSince.set(front, before.get(front) ?? view.version);
+        if (!this.#firstServed.has(`${front} ${ip}`)) this.#firstServed.set(`${front} ${ip}`, view.version);
+      }
+    }
+  }
+
+  /** The host's daemon has changed the kernel. */
+  changed(host: SimHost, view: View): readonly string[] {
+    const [before, now] = [this.#seen.get(host), host.kernel.balancerRules];
+    this.#seen.set(host, now);
+    if (!before || !now || before === now || host.isLeaving || !view.table("node").get(host.nodeId)) return [];
+    return [...before.fronts]
+      .filter(([front, backends]) => !now.fronts.has(front) && this.#isUnbroken(host, front, backends))
+      .map(([front]) => `${host.name} has no backend for ${front}, whose tasks served all the time`);
+  }
+
+  #isUnbroken({ nodeId }: SimHost, front: string, backends: readonly string[]): boolean {
+    const known = Math.max(...backends.map((each) => this.#firstServed.get(`${front} ${each.split(":")[0]}`) ?? 0));
+    const since = this.#servedSince.get(front);
+    return since !== undefined && since <= known && (this.#left.get(nodeId) ?? 0) < known;
+  }
+}
+
+/** Each front of the service, with each address of its serving tasks. */
+function* backendsOf(view: View, { id, endpoint }: Service): Iterable<readonly [front: string, ip: string]> {
+  const addresses = view.table("address");
+  for (const address of addresses.by("owner", id)) {
+    if (address.endedAt) continue;
+    const { spec, allocation } = view.table("network").get(address.networkId) ?? {};
+    const ports = endpoint?.ports.map(({ publishedPort }) => `tcp/${publishedPort}`) ?? [];
+    const fronts = spec?.ingress ? ports : [`ip/${allocation?.vni}/${ipOf(address)}`];
+    const tasks = [...view.table("task").by("service", id)].filter(
+      (task) => task.networkIds.includes(address.networkId) && serves(view, task),
+    );
+    const ips = tasks.flatMap((task) => Array.from(addresses.by("owner", task.id), ipOf));
+    for (const front of fronts) yield* ips.map((ip) => [front, ip] as const);
+  }
+}

@@ -1,0 +1,149 @@
+// Compares the tables in a host's kernel with the store. It works the tables out again from the rows, in the simplest
+// way, so it shares no code with the parts that it checks. Both sides are sets of lines, one line for each entry.
+
+import {
+  type Address,
+  type Network,
+  type Node,
+  NodeState,
+  type Task,
+  TaskState,
+} from "../../../gen/skep/v1/objects.js";
+import type { View } from "../../../store/index.js";
+import type { Balancer, Tables } from "../../../worker/index.js";
+import type { SimHost } from "../host.js";
+
+/** Undefined: the kernel and the engine have what the rows say, and nothing else. */
+export function unequalTables({ name, nodeId, kernel, engine }: SimHost, view: View): string | undefined {
+  const networks = networksOf(view, nodeId);
+  const wanted = new Set(networks.flatMap((network) => [...wantedLines(view, network, nodeId)]));
+  const surplus = [...kernelLines(kernel.tables)].filter((line) => !wanted.delete(line));
+  if (wanted.size > 0) return `${name} lacks: ${[...wanted].join("; ")}`;
+  if (surplus.length > 0) return `${name} should not have: ${surplus.join("; ")}`;
+  const bridges = engine.localNetworks.length;
+  return bridges === networks.length ? undefined : `${name} has ${bridges} bridges for ${networks.length} networks`;
+}
+
+/** The networks in which a node, task or service has an address. */
+export function networksOf(view: View, ownerId: string): readonly Network[] {
+  const addresses = [...view.table("address").by("owner", ownerId)];
+  return addresses.flatMap(({ networkId }) => view.table("network").get(networkId) ?? []);
+}
+
+export function ipOf({ id }: Address): string {
+  return id.slice(id.indexOf("/") + 1);
+}
+
+/** Whether balancers should lead to the task. */
+export function serves(view: View, { status, desiredState, nodeId }: Task): boolean {
+  if (status?.state !== TaskState.RUNNING || desiredState >= TaskState.SHUTDOWN) return false;
+  const node = view.table("node").get(nodeId);
+  return node !== undefined && node.status?.state !== NodeState.DOWN;
+}
+
+function* kernelLines({ networks, guard, hasUplink, balancer, fence }: Tables): Iterable<string> {
+  for (const [vni, { port, far }] of networks) {
+    yield `port ${vni} ${port.local}:${port.udpPort} mtu ${port.mtu}${port.isPlugged ? "" : " unplugged"}`;
+    for (const [ip, host] of far) yield `far ${vni} ${ip} on ${host}`;
+  }
+  if (hasUplink) yield "uplink";
+  if (guard) yield `guard ${guard.udpPort}${guard.isWhole ? "" : " broken"}`;
+  yield* each("peer", guard?.peers);
+  yield* each("open", guard?.ports);
+  if (fence) yield `fence ${fence.subnet}`;
+  yield* each("gate", fence?.balancers);
+  yield* balancerLines(balancer);
+}
+
+function* balancerLines({ legs, rules }: Balancer): Iterable<string> {
+  for (const [vni, { link, vips, standIns }] of legs) {
+    yield `leg ${vni} ${link.address} mtu ${link.mtu}${link.isPlugged ? "" : " unplugged"}`;
+    yield* each(`vip ${vni}`, vips);
+    yield* each(`stand-in ${vni}`, standIns);
+  }
+  if (rules) yield "rules";
+  for (const [front, backends] of rules?.fronts ?? []) yield* each(`${front} to`, backends);
+  yield* each("lost", rules?.lost);
+}
+
+function each(word: string, values: Iterable<string> = []): readonly string[] {
+  return Array.from(values, (value) => `${word} ${value}`);
+}
+
+/** One network on one node. */
+interface Site {
+  readonly view: View;
+  readonly nodeId: string;
+  readonly vni: number;
+  readonly isIngress: boolean;
+  readonly addresses: readonly Address[];
+}
+
+function* wantedLines(view: View, { id, spec, allocation }: Network, nodeId: string): Iterable<string> {
+  const { vni = 0, mtu = 0, subnet = "" } = allocation ?? {};
+  const addresses = [...view.table("address").by("network", id)];
+  const site = { view, nodeId, vni, isIngress: spec?.ingress ?? false, addresses };
+  yield* ["uplink", "rules", "guard 4789", `port ${vni} ${hostOf(view.table("node").get(nodeId))}:4789 mtu ${mtu}`];
+  if (site.isIngress) yield `fence ${subnet}`;
+  for (const address of addresses) {
+    const { owner, endedAt } = address;
+    if (owner?.value === nodeId) yield `leg ${vni} ${ipOf(address)}/${subnet.split("/")[1]} mtu ${mtu}`;
+    if (owner?.$case !== "serviceId") yield* endpointLines(site, address);
+    else if (!endedAt) yield* serviceLines(site, owner.value, ipOf(address));
+  }
+}
+
+function* endpointLines(site: Site, address: Address): Iterable<string> {
+  const { view, vni } = site;
+  const [node, ip, isTask] = [nodeWith(view, address), ipOf(address), address.owner?.$case === "taskId"];
+  if (node === undefined) return;
+  if (site.isIngress && !isTask) yield `gate ${ip}`;
+  if (node.id !== site.nodeId) {
+    yield* [`far ${vni} ${ip} on ${hostOf(node)}`, `peer ${hostOf(node)}`];
+    if (isTask && !address.endedAt && node.status?.state === NodeState.DOWN) yield `lost ${ip}`;
+    return;
+  }
+  const relay = relayOf(site, address);
+  if (relay || (isTask && address.endedAt)) yield `stand-in ${vni} ${ip}`;
+  if (relay) yield `ip/${vni}/${ip} to ${relay}`;
+}
+
+/** Simulated services publish only TCP ports. */
+function* serviceLines(site: Site, serviceId: string, vip: string): Iterable<string> {
+  const { view, vni, addresses } = site;
+  const backends = addresses.flatMap((address) => {
+    const task = taskWith(view, address);
+    return task?.serviceId === serviceId && serves(view, task) ? (relayOf(site, address) ?? ipOf(address)) : [];
+  });
+  if (!site.isIngress) return yield* [`vip ${vni} ${vip}`, ...each(`ip/${vni}/${vip} to`, backends)];
+  for (const { publishedPort, targetPort } of view.table("service").get(serviceId)?.endpoint?.ports ?? []) {
+    yield `open tcp/${publishedPort}`;
+    for (const ip of backends) yield `tcp/${publishedPort} to ${ip}:${targetPort}`;
+  }
+}
+
+/** For the ingress address of a local task with other networks: its address in the network with the lowest id. */
+function relayOf({ view, nodeId, isIngress }: Site, address: Address): string | undefined {
+  const task = isIngress ? taskWith(view, address) : undefined;
+  if (task?.nodeId !== nodeId) return undefined;
+  const vniOf = ({ networkId }: Address): number => view.table("network").get(networkId)?.allocation?.vni ?? 0;
+  const others = [...view.table("address").by("owner", task.id)].filter(({ id }) => id !== address.id);
+  return others.sort((a, b) => vniOf(a) - vniOf(b)).map(ipOf)[0];
+}
+
+function taskWith(view: View, { owner, endedAt }: Address): Task | undefined {
+  return owner?.$case === "taskId" && !endedAt ? view.table("task").get(owner.value) : undefined;
+}
+
+/** The node to which packets for the address must go. */
+function nodeWith(view: View, address: Address): Node | undefined {
+  const nodes = view.table("node");
+  if (address.owner?.$case === "nodeId") return nodes.get(address.owner.value);
+  if (address.endedAt) return nodes.get(address.endedOn);
+  const task = taskWith(view, address);
+  return task?.status && task.status.state >= TaskState.ASSIGNED ? nodes.get(task.nodeId) : undefined;
+}
+
+function hostOf(node: Node | undefined): string {
+  return node?.description?.overlay?.dataPathAddr ?? "";
+}

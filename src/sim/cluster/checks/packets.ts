@@ -1,0 +1,71 @@
+// Checks that packets arrive where users expect them, and nowhere else. The expectations come from the specs and the
+// running containers. The answers come from a walk through the kernels' tables.
+
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import { PublishMode } from "../../../gen/skep/v1/specs.js";
+import { specOf, type View } from "../../../store/index.js";
+import { containersOf, type SimContainer } from "../containers.js";
+import type { SimHost } from "../host.js";
+import { type Arrivals, Wires } from "../wires.js";
+import { ipOf } from "./network-tables.js";
+
+interface Scene {
+  readonly view: View;
+  readonly wires: Wires;
+  readonly hosts: readonly SimHost[];
+  readonly running: readonly SimContainer[];
+}
+
+/** The first packet that goes astray in a cluster at rest; undefined: there is none. */
+export function strayPacket(hosts: readonly SimHost[], view: View): string | undefined {
+  const running = containersOf(hosts).filter(({ isRunning }) => isRunning);
+  const scene = { view, hosts, running, wires: new Wires(hosts, running) };
+  const services = [...view.table("service").all()];
+  return [
+    ...running.flatMap((from) => running.flatMap((to) => (from === to ? [] : between(scene, from, to)))),
+    ...services.flatMap((service) => [...toVirtualAddresses(scene, service), ...toPorts(scene, service)]),
+  ][0];
+}
+
+function between({ view, wires }: Scene, from: SimContainer, to: SimContainer): readonly string[] {
+  return [...view.table("address").by("owner", to.taskId)].flatMap((address) => {
+    const wanted = joins(view, from, address.networkId) ? [to] : [];
+    return compared(`${from.name} to ${ipOf(address)}`, wires.fromContainer(from, ipOf(address)), wanted);
+  });
+}
+
+function toVirtualAddresses({ view, wires, running }: Scene, { id, name }: Service): readonly string[] {
+  const backends = running.filter(({ serviceName }) => serviceName === name);
+  return [...view.table("address").by("owner", id)].flatMap((address) =>
+    running.flatMap((from) => {
+      const wanted = !address.endedAt && joins(view, from, address.networkId) ? backends : [];
+      return compared(`${from.name} to the address of ${name}`, wires.fromContainer(from, ipOf(address)), wanted);
+    }),
+  );
+}
+
+function toPorts({ view, wires, running, hosts }: Scene, service: Service): readonly string[] {
+  const backends = running.filter(({ serviceName }) => serviceName === service.name);
+  const asked = specOf(view, service).endpoint?.ports.filter(({ publishMode }) => publishMode === PublishMode.INGRESS);
+  return (asked ?? []).flatMap(({ publishedPort }, at) => {
+    const port = publishedPort || service.endpoint?.ports[at]?.publishedPort;
+    if (!port) return `${service.name} has no number for a port`;
+    return hosts.flatMap(({ name }) => compared(`outside to ${name}:${port}`, wires.toPort(name, port), backends));
+  });
+}
+
+/** Whether the container's service names the network. No service names the ingress network. */
+function joins(view: View, { serviceName }: SimContainer, networkId: string): boolean {
+  const [service] = view.table("service").by("name", serviceName);
+  return (service && specOf(view, service).task?.networks.some(({ target }) => target === networkId)) ?? false;
+}
+
+function compared(way: string, arrivals: Arrivals, wanted: readonly SimContainer[]): readonly string[] {
+  const textOf = (all: Arrivals): string =>
+    all
+      .map((one) => one?.name ?? "nobody")
+      .sort()
+      .join(", ") || "nobody";
+  const [actual, expected] = [textOf(arrivals), textOf(wanted)];
+  return actual === expected ? [] : [`packets from ${way} reach ${actual}, and not ${expected}`];
+}

@@ -1,0 +1,97 @@
+// Follows packets through the tables of the simulated kernels: bridges, VXLAN ports, guards, fences and balancers.
+
+import { isInSubnet, parseIpv4, parseSubnet } from "../../model/index.js";
+import type { Leg, Tables } from "../../worker/index.js";
+import type { SimContainer } from "./containers.js";
+import type { SimHost } from "./host.js";
+import { addressOf } from "./network.js";
+
+/** The receiver for each choice that the balancers can make. Undefined: the packet or its answer is lost. */
+export type Arrivals = readonly (SimContainer | undefined)[];
+
+const lost: Arrivals = [undefined];
+/** A packet that passes more balancers goes round in a circle. */
+const balancersMax = 3;
+
+interface Station {
+  readonly address: string;
+  readonly tables: Tables;
+  readonly containers: readonly SimContainer[];
+}
+
+interface Packet {
+  readonly vni: number;
+  readonly source: string;
+  readonly target: string;
+  /** The number of balancers that it has passed. */
+  readonly passed: number;
+}
+
+export class Wires {
+  readonly #stations = new Map<string, Station>();
+
+  constructor(hosts: readonly SimHost[], running: readonly SimContainer[]) {
+    for (const { name, kernel } of hosts) {
+      const [address, containers] = [addressOf(name), running.filter(({ host }) => host === name)];
+      this.#stations.set(address, { address, tables: kernel.tables, containers });
+    }
+  }
+
+  /** The container tries each of its networks, also those to which the target does not belong. */
+  fromContainer({ host, places }: SimContainer, target: string): Arrivals {
+    const station = this.#stations.get(addressOf(host));
+    const tries = places.map(({ vni, ip }) =>
+      station ? this.#send(station, { vni, source: ip, target, passed: 0 }) : lost,
+    );
+    return tries.filter((arrivals) => arrivals.some(Boolean)).flat();
+  }
+
+  toPort(host: string, port: number): Arrivals {
+    const station = this.#stations.get(addressOf(host));
+    const isOpen = station?.tables.hasUplink && station.tables.guard?.ports.has(`tcp/${port}`);
+    return isOpen ? this.#balance(station, `tcp/${port}`, 0) : lost;
+  }
+
+  #send(from: Station, packet: Packet): Arrivals {
+    const { vni, source, target, passed } = packet;
+    const to = this.#carry(from, vni, target);
+    if (!to || this.#carry(to, vni, source) !== from || isFenced(from, packet) || isFenced(to, packet)) return lost;
+    const leg = to.tables.balancer.legs.get(vni);
+    const isForBalancer = leg?.link.isPlugged && (leg.vips.has(target) || leg.standIns.has(target));
+    if (isForBalancer) return this.#balance(to, `ip/${vni}/${target}`, passed);
+    return [to.containers.find(({ places }) => places.some((place) => place.vni === vni && place.ip === target))];
+  }
+
+  /** The host on whose bridge a frame for the address comes out. */
+  #carry(from: Station, vni: number, ip: string): Station | undefined {
+    const table = from.tables.networks.get(vni);
+    const host = table?.far.get(ip);
+    if (!table?.port.isPlugged || host === undefined) return from;
+    const to = this.#stations.get(host);
+    return to?.tables.guard?.peers.has(from.address) && to.tables.networks.get(vni)?.port.isPlugged ? to : undefined;
+  }
+
+  #balance(at: Station, front: string, passed: number): Arrivals {
+    const { legs, rules } = at.tables.balancer;
+    const backends = rules?.fronts.get(front);
+    if (!backends || passed >= balancersMax) return lost;
+    return backends.flatMap((backend) => {
+      const [target = ""] = backend.split(":");
+      const [vni = 0, leg] = [...legs].find(([, each]) => leadsTo(each, target)) ?? [];
+      const source = leg?.link.address.split("/")[0];
+      return source && !rules?.lost.has(target) ? this.#send(at, { vni, source, target, passed: passed + 1 }) : lost;
+    });
+  }
+}
+
+function leadsTo({ link }: Leg, target: string): boolean {
+  const [own = "", prefix] = link.address.split("/");
+  const networkOf = (ip: string): number => (parseIpv4(ip) ?? 0) >>> (32 - Number(prefix));
+  return link.isPlugged && networkOf(own) === networkOf(target);
+}
+
+function isFenced({ tables: { fence } }: Station, { source, target }: Packet): boolean {
+  const subnet = fence && parseSubnet(fence.subnet);
+  if (!subnet || !isInSubnet(parseIpv4(source) ?? 0, subnet)) return false;
+  return !fence.balancers.has(source) && !fence.balancers.has(target);
+}
