@@ -209,7 +209,13 @@ describe("a server that stops", () => {
   });
 
   test("ends a session in the middle of its messages at once, from both sides", async () => {
-    const server = await serve(echo);
+    // This clock stands still, so the server cannot close by a timeout.
+    const clock = new VirtualClock();
+    const server = await testServer({
+      identity: sourceOf(swarm.manager),
+      leader: { dispatcher: { session: echo } },
+      clock,
+    });
     const session = await dial(server);
     for (let number = 0; number < 50; number += 1) await session.send(heartbeat(number));
     let read = 0;
@@ -217,9 +223,8 @@ describe("a server that stops", () => {
       read += 1;
       if (read === 50) break;
     }
-    const started = performance.now();
     await Promise.all([session.close(), server.close()]);
-    expect(performance.now() - started).toBeLessThan(800);
+    expect(server.server.counts.all).toBe(0);
   });
 
   test("does not wait for a dispatcher that hangs", async () => {
