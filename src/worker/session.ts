@@ -7,7 +7,7 @@ import {
   type Assignments,
   type ManagerMessage,
   type NetworkChange,
-  NetworkPart,
+  type NetworkPart,
   type Refusal,
   type SessionState,
   type Welcome,

@@ -71,6 +71,8 @@ describe("R-501 the filters in order, with Docker's words", () => {
       "max replicas",
       // Docker does not have the next two.
       "engine",
+      "version",
+      "allowance",
       "network",
     ]);
   });

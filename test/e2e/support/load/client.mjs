@@ -6,6 +6,7 @@ import { Agent, createServer, get } from "node:http";
 import process from "node:process";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { callbackify } from "node:util";
 
 const timeoutMs = 10_000;
 const failuresMax = 50;
@@ -45,12 +46,15 @@ function ask(target, agent) {
 }
 
 /** Keeps the first address of a name for as long as the answer allows, and tries no other address. */
-function lookup(host, _options, done) {
+async function addressOf(host) {
   const askedMs = performance.now();
   const known = cache.get(host);
-  if (known?.untilMs > askedMs) return setImmediate(done, null, known.address, 4);
-  resolve4(host, { ttl: true }).then(([{ address, ttl }]) => {
-    cache.set(host, { address, untilMs: askedMs + 1000 * ttl });
-    done(null, address, 4);
-  }, done);
+  if (known?.untilMs > askedMs) return known.address;
+  const [{ address, ttl }] = await resolve4(host, { ttl: true });
+  cache.set(host, { address, untilMs: askedMs + 1000 * ttl });
+  return address;
+}
+
+function lookup(host, _options, done) {
+  callbackify(addressOf)(host, (error, address) => done(error, address, 4));
 }
