@@ -3,7 +3,7 @@
 
 import type { Clock } from "../../base/index.js";
 
-interface Moment {
+interface Instant {
   readonly monotonicMs: number;
   readonly wallMs: number;
 }
@@ -12,9 +12,9 @@ export class Heard {
   readonly #clock: Clock;
   readonly #startMs: number;
   readonly #startWallMs: number;
-  readonly #last = new Map<number, Moment>();
+  readonly #last = new Map<number, Instant>();
   /** Connections that broke, each until its member is heard again. */
-  readonly #broken = new Map<number, Moment>();
+  readonly #broken = new Map<number, Instant>();
 
   constructor(clock: Clock) {
     this.#clock = clock;

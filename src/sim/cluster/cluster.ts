@@ -310,7 +310,7 @@ export class SimCluster {
     this.#looked = { happened, atMs: nowMs };
     const { store, leader } = this.managers;
     this.#lookAtLeaders(leader);
-    this.checks.look(this.hosts, store, this.#machines.moment, {
+    this.checks.look(this.hosts, store, this.#machines.instant, {
       isLed: leader !== undefined,
       inTime: this.#isLedInTime(leader?.name),
     });

@@ -9,7 +9,7 @@ import { OwnClock } from "../own-clock.js";
 import type { SeededRandom } from "../random.js";
 import type { VirtualClock } from "../time.js";
 import type { Checks } from "./checks/checks.js";
-import type { Moment } from "./checks/slots.js";
+import type { Instant } from "./checks/slots.js";
 import { SimHost } from "./host.js";
 import { watchedLog } from "./log.js";
 import { SimManager } from "./manager.js";
@@ -67,7 +67,7 @@ export class Machines {
     this.observer = new Observer({
       committed: (changes, store) => {
         trace.committed(changes, store.version, store);
-        checks.committed(changes, store, this.hosts, this.moment);
+        checks.committed(changes, store, this.hosts, this.instant);
       },
       lost: (what) => checks.add("nothing applied is lost", what),
     });
@@ -103,7 +103,7 @@ export class Machines {
   }
 
   /** `gainedMs` is the sum over all clocks, so no single one has run further ahead. */
-  get moment(): Moment {
+  get instant(): Instant {
     const { clock } = this.#modules;
     let gainedMs = 0;
     for (const own of this.#clocks.values()) gainedMs += own.gainedMs;
@@ -140,7 +140,7 @@ export class Machines {
         stateChanged: ({ node }) => node && this.managers.roleIs(host, node.role),
         onEngineCall: (verb, what) => {
           trace.say(`${name} engine`, `${verb} ${shown(host, what)}`);
-          if (verb === "stop") checks.stops(host, what, this.hosts, this.moment);
+          if (verb === "stop") checks.stops(host, what, this.hosts, this.instant);
         },
         onKernelChange: (what) => {
           trace.say(`${name} kernel`, what);

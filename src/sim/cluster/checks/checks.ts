@@ -15,7 +15,7 @@ import { NetworkCheck } from "./network.js";
 import { foreignWrites } from "./ownership.js";
 import { doublePorts, misplacements } from "./placement.js";
 import { givenUp, needlessStops } from "./reasons.js";
-import { type Moment, SlotsCheck } from "./slots.js";
+import { type Instant, SlotsCheck } from "./slots.js";
 import { SurplusCheck } from "./surplus.js";
 import { WaitingCheck } from "./waiting.js";
 
@@ -54,24 +54,24 @@ export class Checks {
     for (const what of needlessStops(changes, view)) this.add("nothing is stopped without a reason", what);
   }
 
-  committed(changes: readonly RowChange[], store: Store, hosts: readonly SimHost[], moment: Moment): void {
+  committed(changes: readonly RowChange[], store: Store, hosts: readonly SimHost[], instant: Instant): void {
     for (const nodeId of givenUp(changes)) {
       const host = hosts.find((each) => each.nodeId === nodeId);
       if (host && !host.isDisturbed) this.add("a node is given up for a reason", `${host.name} has long been well`);
     }
     for (const change of changes) for (const what of backwardMoves(change)) this.add("only forward", what);
-    this.#detach.committed(changes, store, moment);
+    this.#detach.committed(changes, store, instant);
     this.#balancers.committed(changes, store);
-    this.#slots.committed(changes, store, moment);
-    for (const what of this.#networks.committed(changes, store, moment)) this.add("addresses rest", what);
+    this.#slots.committed(changes, store, instant);
+    for (const what of this.#networks.committed(changes, store, instant)) this.add("addresses rest", what);
     for (const what of doublePorts(store)) this.add("a host port is given once", what);
   }
 
   /** A host tells its engine to stop a container. It stops unhealthy containers by itself, and all when it leaves. */
-  stops(host: SimHost, containerId: string, hosts: readonly SimHost[], moment: Moment): void {
+  stops(host: SimHost, containerId: string, hosts: readonly SimHost[], instant: Instant): void {
     const container = containersOf([host]).find((each) => each.containerId === containerId);
     if (!container?.isRunning || container.isUnhealthy || host.isLeaving) return;
-    for (const what of this.#detach.stops(container.taskId, hosts, moment)) this.add("balancers let go first", what);
+    for (const what of this.#detach.stops(container.taskId, hosts, instant)) this.add("balancers let go first", what);
   }
 
   /** A host's daemon has changed its kernel. */
@@ -89,7 +89,7 @@ export class Checks {
     for (const what of this.#consensus.leads(name, term)) this.add("one leader in a term", what);
   }
 
-  look(hosts: readonly SimHost[], store: Store | undefined, moment: Moment, { isLed, inTime }: Leadership): void {
+  look(hosts: readonly SimHost[], store: Store | undefined, instant: Instant, { isLed, inTime }: Leadership): void {
     const containers = containersOf(hosts);
     for (const what of this.#containers.look(containers)) this.add("one container per task", what);
     for (const what of this.#networks.look(containers, hosts)) this.add("addresses lead to one container", what);
@@ -97,10 +97,10 @@ export class Checks {
       this.#surplus.reset();
       return this.#waiting.reset();
     }
-    for (const what of this.#surplus.look(containers, hosts, store, moment.nowMs)) this.add("surplus stops", what);
-    for (const what of this.#slots.look(containers, store, moment)) this.add("one task per slot", what);
+    for (const what of this.#surplus.look(containers, hosts, store, instant.nowMs)) this.add("surplus stops", what);
+    for (const what of this.#slots.look(containers, store, instant)) this.add("one task per slot", what);
     if (!inTime) return this.#waiting.reset();
-    for (const what of this.#waiting.look(store, moment.nowMs)) this.add("nothing waits silently", what);
+    for (const what of this.#waiting.look(store, instant.nowMs)) this.add("nothing waits silently", what);
   }
 
   add(rule: string, what: string): void {

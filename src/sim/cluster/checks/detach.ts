@@ -4,12 +4,12 @@ import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js
 import type { RowChange, View } from "../../../store/index.js";
 import type { SimHost } from "../host.js";
 import { ipOf, serves } from "./network-tables.js";
-import type { Moment } from "./slots.js";
+import type { Instant } from "./slots.js";
 
 const detachMs = 2_000;
 
 interface Leaving {
-  readonly at: Moment;
+  readonly at: Instant;
   /** The task's addresses, each with the nodes of its network that have not been down since. */
   readonly places: readonly { readonly ip: string; readonly nodeIds: Set<string> }[];
 }
@@ -17,7 +17,7 @@ interface Leaving {
 export class DetachCheck {
   readonly #leaving = new Map<string, Leaving>();
 
-  committed(changes: readonly RowChange[], view: View, at: Moment): void {
+  committed(changes: readonly RowChange[], view: View, at: Instant): void {
     for (const change of changes) {
       if (change.table === "node" && !isUp(view, change.id)) this.#excuse(change.id);
       if (change.table !== "task") continue;
@@ -29,7 +29,7 @@ export class DetachCheck {
   }
 
   /** A node sends the stop signal to the healthy container of this task. */
-  stops(taskId: string, hosts: readonly SimHost[], { nowMs, gainedMs }: Moment): readonly string[] {
+  stops(taskId: string, hosts: readonly SimHost[], { nowMs, gainedMs }: Instant): readonly string[] {
     const leaving = this.#leaving.get(taskId);
     if (leaving === undefined) return [];
     // The leader measures with its own clock, which may run fast.

@@ -7,7 +7,7 @@ import type { RowChange, View } from "../../../store/index.js";
 import type { SimContainer } from "../containers.js";
 import type { SimHost } from "../host.js";
 import { networksOf } from "./network-tables.js";
-import type { Moment } from "./slots.js";
+import type { Instant } from "./slots.js";
 
 /** An ended address must rest for this long. */
 const restMs = 30_000;
@@ -16,7 +16,7 @@ type Host = Pick<SimHost, "name" | "nodeId" | "kernel">;
 
 interface Ended {
   readonly ownerId: string;
-  readonly at: Moment;
+  readonly at: Instant;
 }
 
 /** The rules that must hold at any moment. */
@@ -26,26 +26,26 @@ export class NetworkCheck {
   readonly #ended = new Map<string, Ended>();
   readonly #seen = new WeakMap<object, number>();
 
-  committed(changes: readonly RowChange[], view: View, moment: Moment): readonly string[] {
+  committed(changes: readonly RowChange[], view: View, instant: Instant): readonly string[] {
     const wrong: string[] = [];
     for (const change of changes) {
       if (change.table !== "address") continue;
       if (!change.row) {
         const { id, owner, endedAt } = change.previous ?? {};
-        if (id !== undefined && !endedAt) this.#ended.set(id, { ownerId: owner?.value ?? "", at: moment });
+        if (id !== undefined && !endedAt) this.#ended.set(id, { ownerId: owner?.value ?? "", at: instant });
         continue;
       }
       const { id, networkId, owner, endedAt } = change.row;
       if (owner?.$case === "nodeId") this.#takesPart(view.table("network").get(networkId), owner.value);
       const ended = this.#ended.get(id);
       if (endedAt) {
-        if (!change.previous?.endedAt) this.#ended.set(id, { ownerId: owner?.value ?? "", at: moment });
+        if (!change.previous?.endedAt) this.#ended.set(id, { ownerId: owner?.value ?? "", at: instant });
         continue;
       }
       this.#ended.delete(id);
       if (!ended || ended.ownerId === owner?.value) continue;
       // The leader measures with its own clock, which may run fast.
-      const tookMs = moment.nowMs - ended.at.nowMs + (moment.gainedMs - ended.at.gainedMs);
+      const tookMs = instant.nowMs - ended.at.nowMs + (instant.gainedMs - ended.at.gainedMs);
       if (tookMs < restMs) wrong.push(`address ${id} is given again after ${Math.round(tookMs)} ms`);
     }
     return wrong;

@@ -12,7 +12,7 @@ import type { SimContainer } from "../containers.js";
 const stopWaitMaxMs = 60_000;
 
 /** The time of a check. */
-export interface Moment {
+export interface Instant {
   /** The time of the run. */
   readonly nowMs: number;
   readonly wallMs: number;
@@ -24,18 +24,18 @@ export class SlotsCheck {
   /** Tasks that were on a node when it was given up. */
   readonly #givenUp = new Set<string>();
   /** When each task was made. */
-  readonly #madeAt = new Map<string, Moment>();
+  readonly #madeAt = new Map<string, Instant>();
 
-  committed(changes: readonly RowChange[], view: View, moment: Moment): void {
+  committed(changes: readonly RowChange[], view: View, instant: Instant): void {
     for (const change of changes) {
-      if (change.table === "task" && !change.previous) this.#madeAt.set(change.id, moment);
+      if (change.table === "task" && !change.previous) this.#madeAt.set(change.id, instant);
       if (change.table === "task" && !change.row) this.#madeAt.delete(change.id);
       if (change.table === "node" && change.row?.status?.state !== NodeState.READY) this.#giveUp(change.id, view);
       if (change.table === "task" && isWrittenOff(change.row)) this.#givenUp.add(change.id);
     }
   }
 
-  look(containers: readonly SimContainer[], view: View, moment: Moment): readonly string[] {
+  look(containers: readonly SimContainer[], view: View, instant: Instant): readonly string[] {
     const wrong: string[] = [];
     const slots = new Map<string, Task[]>();
     const jobs = new Map<string, number>();
@@ -57,22 +57,22 @@ export class SlotsCheck {
     }
     for (const [key, tasks] of slots) {
       const max = Math.max(...tasks.map((task) => allowed(task, view)));
-      const counted = tasks.filter((task) => !this.#isNotWaitedFor(task, tasks, moment));
+      const counted = tasks.filter((task) => !this.#isNotWaitedFor(task, tasks, instant));
       if (counted.length > max) wrong.push(`slot ${key} runs ${counted.map(({ id }) => id).join(" and ")}`);
     }
     return wrong;
   }
 
   /** Whether the task was told to stop, and its successor has waited long enough for that. */
-  #isNotWaitedFor(task: Task, slot: readonly Task[], moment: Moment): boolean {
+  #isNotWaitedFor(task: Task, slot: readonly Task[], instant: Instant): boolean {
     return (
       task.desiredState >= TaskState.SHUTDOWN &&
-      slot.some((other) => other.id !== task.id && this.#waitedMs(other, moment) > stopWaitMaxMs)
+      slot.some((other) => other.id !== task.id && this.#waitedMs(other, instant) > stopWaitMaxMs)
     );
   }
 
   /** The wait as any leader's clock may have measured it. */
-  #waitedMs({ id, meta }: Task, { nowMs, wallMs, gainedMs }: Moment): number {
+  #waitedMs({ id, meta }: Task, { nowMs, wallMs, gainedMs }: Instant): number {
     const made = this.#madeAt.get(id);
     const byWallMs = wallMs - millis(meta?.createdAt);
     return made ? Math.max(byWallMs, nowMs - made.nowMs) + gainedMs - made.gainedMs : byWallMs;
