@@ -43,4 +43,5 @@ export type * from "./status.js";
 export type * from "./system.js";
 export * from "./task.js";
 export * from "./task-spec.js";
+export type * from "./usage.js";
 export * from "./words.js";

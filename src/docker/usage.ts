@@ -1,0 +1,29 @@
+// The answers of /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage. Docker has no such calls.
+
+/** The resources that containers use. Rates are means since the sample before. */
+export interface UsageSample {
+  /** 1e9 is one busy processor. */
+  readonly NanoCPUs: number;
+  /** Without the inactive file cache, as in `docker stats`. */
+  readonly MemoryBytes: number;
+  readonly RxBytesPerSecond: number;
+  readonly TxBytesPerSecond: number;
+}
+
+/** The sum of the sampled tasks of a node or a service. */
+export interface UsageSum extends UsageSample {
+  readonly Tasks: number;
+}
+
+/** The newest samples by id. An object without a recent sample is absent. */
+export interface Usage {
+  readonly Nodes: Readonly<Record<string, UsageSum>>;
+  readonly Services: Readonly<Record<string, UsageSum>>;
+  readonly Tasks: Readonly<Record<string, UsageSample>>;
+}
+
+/** Up to an hour in columns of equal length, oldest first. Null marks a time without a sample. */
+export interface UsageHistory extends Readonly<Record<keyof UsageSample, readonly (number | null)[]>> {
+  /** Seconds since 1970. */
+  readonly Times: readonly number[];
+}
