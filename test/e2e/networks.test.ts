@@ -2,19 +2,12 @@
 // else gets in.
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
+import { busybox, eventually, type Hosts, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
+import { devices, inContainer, inside, lockUp, type Place, placeOf, rulesOf, untilClean } from "./support/overlay.js";
 import { join, serviceContainers, startSwarm } from "./support/swarm.js";
 
 const waitMs = 60_000;
-
-interface Place {
-  readonly host: Host;
-  readonly id: string;
-  readonly pid: number;
-  readonly ip: string;
-  readonly mac: string;
-}
 
 onRealHosts("overlay networks", () => {
   let hosts: Hosts;
@@ -229,29 +222,6 @@ onRealHosts("overlay networks", () => {
   });
 });
 
-async function placeOf(host: Host, id: string): Promise<Place> {
-  const { json } = await host.engine.http.ok("GET", `/containers/${id}/json`);
-  const { State, NetworkSettings } = json as {
-    readonly State: { readonly Pid: number };
-    readonly NetworkSettings: {
-      readonly Networks: Readonly<Record<string, { IPAddress: string; MacAddress: string }>>;
-    };
-  };
-  const [network] = Object.values(NetworkSettings.Networks);
-  return { host, id, pid: State.Pid, ip: network?.IPAddress ?? "", mac: network?.MacAddress ?? "" };
-}
-
-/** Runs a command in the container's network, without its engine. */
-function inside({ host, pid }: Place, command: readonly string[]) {
-  return host.exec(["nsenter", `--target=${pid}`, "--net", ...command], { mayFail: true });
-}
-
-/** Runs a command as a program in the container would, with the engine's resolver. */
-function inContainer(place: Place | undefined, command: readonly string[]) {
-  if (!place) throw new Error("there is no container");
-  return place.host.docker(["exec", place.id, ...command], { to: "engine", mayFail: true });
-}
-
 /** Whether the container finds another by its name and reaches it there. */
 async function finds(place: Place, name: string): Promise<boolean> {
   const [, answers = ""] = (await inContainer(place, ["nslookup", name])).stdout.split("\n\n");
@@ -271,50 +241,4 @@ async function echoesIn(place: Place): Promise<number> {
 
 function macOf(ip: string): string {
   return ["02", "42", ...ip.split(".").map((part) => Number(part).toString(16).padStart(2, "0"))].join(":");
-}
-
-/** INPUT accepts only replies and the managers' port. FORWARD lets through only what Docker allows. */
-async function lockUp(host: Host): Promise<void> {
-  for (const rule of [
-    "-A INPUT -i lo -j ACCEPT",
-    "-A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT",
-    "-A INPUT -p tcp --dport 2377 -j ACCEPT",
-    "-P INPUT DROP",
-    "-P FORWARD DROP",
-  ]) {
-    await host.exec(["iptables", ...rule.split(" ")]);
-  }
-}
-
-async function devices(host: Host, prefix: string): Promise<readonly string[]> {
-  const { stdout } = await host.exec(["ip", "-o", "link", "show"]);
-  return [...stdout.matchAll(/^\d+: ([^:@]+)/gm)]
-    .map(([, name = ""]) => name)
-    .filter((name) => name.startsWith(prefix));
-}
-
-async function rulesOf(host: Host): Promise<string> {
-  const { stdout } = await host.exec(["iptables-save"]);
-  return (
-    stdout
-      .split("\n")
-      .filter((line) => line.startsWith("-A"))
-      // With each network, the engine adds its own jumps again, in any order.
-      .toSorted((a, b) => (a < b ? -1 : 1))
-      .join("\n")
-  );
-}
-
-async function untilClean(host: Host): Promise<void> {
-  await eventually(
-    async () => {
-      expect(await devices(host, "sk")).toEqual([]);
-      expect((await host.exec(["nft", "list", "tables"])).stdout).not.toContain("skep");
-      expect(await rulesOf(host)).not.toContain("SKEP");
-      const filters = encodeURIComponent(JSON.stringify({ label: ["skep.network"] }));
-      expect((await host.engine.http.ok("GET", `/networks?filters=${filters}`)).json).toEqual([]);
-      return true;
-    },
-    { what: `nothing of overlay networks is on ${host.name}`, withinMs: waitMs, everyMs: 500 },
-  );
 }
