@@ -1,7 +1,7 @@
 // The interfaces through which the API reaches this node, its engine and the managers.
 
 import type { Clock, Ending, Log, Metrics } from "../base/index.js";
-import type { Explanation, Planned, SystemStatus } from "../docker/index.js";
+import type { DrainPlan, Explanation, OverviewChange, Planned, SystemStatus } from "../docker/index.js";
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { ClusterSpec, NodeAvailability } from "../gen/skep/v1/specs.js";
 import type { Control, ServiceWish, View } from "../manager/control/index.js";
@@ -37,12 +37,15 @@ export interface NetworkInterface {
   readonly addresses: readonly string[];
 }
 
-/** Explains why a service is not as asked, and what a change would do. Both are pure functions of the applied state. */
+/** Explains why a service is not as asked, and what a change would do. It only reads the applied state. */
 export interface Insight {
   /** `service`: id, name or start of an id. `nowMs`: wall time. */
   explain(view: View, service: string, nowMs: number): Explanation;
   /** Refuses what the change itself would refuse, with the same texts. Writes nothing. */
   plan(control: Control, wish: ServiceWish, nowMs: number): Promise<Planned>;
+  planDrain(view: View, node: string, nowMs: number): Promise<DrainPlan>;
+  /** For one reader. `changes` first gives all rows, and then the rows that changed since its last call. */
+  overview(control: Control): { changes(nowMs: number): Iterable<OverviewChange> };
 }
 
 /** This node's relation to a swarm. */

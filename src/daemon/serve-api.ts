@@ -6,7 +6,7 @@ import { type ListenAddress as ApiAddress, type ApiServer, createApiServer } fro
 import { type MetricsRegistry, systemRandom } from "../base/host/index.js";
 import { type Clock, decodePem, type Log, messageOf, newId, SwarmError } from "../base/index.js";
 import { type DockerEngine, type EmbeddedEngine, type EngineAddress, handleEmbedded } from "../engine/index.js";
-import { explain, plan } from "../manager/insight/index.js";
+import { createInsight } from "../manager/insight/index.js";
 import { nextTurn } from "../raft/host/index.js";
 import { type DaemonOptions, defaults, type ListenAddress } from "./flags.js";
 import type { LocalNode } from "./node.js";
@@ -48,7 +48,7 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
       defaultAdvertiseAddr: options.defaultAdvertiseAddr,
       engine: apiEngine(options.engine, address, engine),
       newId: () => newId(systemRandom),
-      insight: { explain, plan: (control, wish, nowMs) => plan(control, wish, nowMs, () => new Promise(nextTurn)) },
+      insight: createInsight(() => new Promise(nextTurn)),
       status: () =>
         systemStatus({
           name: options.name,

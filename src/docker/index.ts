@@ -27,6 +27,7 @@ export type { Meta, TLSInfo, Version } from "./meta.js";
 export type * from "./mount.js";
 export * from "./network.js";
 export * from "./node.js";
+export type * from "./overview.js";
 export {
   decodePayloadSpec,
   encodePayload,

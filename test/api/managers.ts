@@ -5,7 +5,7 @@ import { Api, type ApiRequest, type ApiResponse, type SwarmNode, type SwarmNodeS
 import { newId, SwarmError, silentLog, silentMetrics } from "../../src/base/index.js";
 import { Cluster } from "../../src/gen/skep/v1/objects.js";
 import { Control, predefinedNetworks } from "../../src/manager/control/index.js";
-import { explain, plan } from "../../src/manager/insight/index.js";
+import { createInsight } from "../../src/manager/insight/index.js";
 import { initialClusterSpec, type Quorum } from "../../src/model/index.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { NotLeader, type ReplicatedLog, Store, type Writer } from "../../src/store/index.js";
@@ -167,7 +167,7 @@ export class Managers {
         interfaces: () => [],
         status: () => Promise.reject(new Error("not asked for")),
         newId: () => newId(this.random),
-        insight: { explain, plan: (control, wish, nowMs) => plan(control, wish, nowMs, async () => undefined) },
+        insight: createInsight(async () => undefined),
       },
     );
   }

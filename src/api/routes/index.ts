@@ -8,6 +8,7 @@ import { insightRoutes } from "./insight.js";
 import { logRoutes } from "./logs.js";
 import { networkRoutes } from "./networks.js";
 import { nodeRoutes } from "./nodes.js";
+import { overviewRoutes } from "./overview.js";
 import { payloadRoutes } from "./payloads.js";
 import { rotationRoutes } from "./rotations.js";
 import { serviceRoutes } from "./services.js";
@@ -30,6 +31,7 @@ export const routes: readonly RouteSpec[] = [
   ...swarmNetworkRoutes,
   ...volumeRoutes,
   ...insightRoutes,
+  ...overviewRoutes,
   ...backupRoutes,
   ...payloadRoutes,
   ...rotationRoutes,

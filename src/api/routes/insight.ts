@@ -1,5 +1,4 @@
-// /skep/v1/services/{id}/explain and /skep/v1/services/plan: explains a service's state, and a change before it is
-// made. Docker has no such calls.
+// Explains a service's state, and a change of a service or a drain before it is made. Docker has no such calls.
 
 import {
   decodeService,
@@ -22,6 +21,7 @@ import { type ApiResponse, jsonText } from "../http.js";
 export const insightRoutes: readonly RouteSpec[] = [
   atLeader("GET", "/skep/v1/services/{id}/explain", explain),
   atLeader("POST", "/skep/v1/services/plan", plan),
+  atLeader("GET", "/skep/v1/nodes/{id}/drain-plan", planDrain),
 ];
 
 function explain({ control, id, shared }: LeaderCall): ApiResponse {
@@ -35,6 +35,11 @@ async function plan(call: LeaderCall): Promise<ApiResponse> {
   const planned = await insight.plan(call.control, wishOf(call, nowMs), nowMs);
   const answer: Plan = { ...planned.plan, Changes: changes(planned.before, planned.after) };
   return jsonText(toJson(answer));
+}
+
+async function planDrain({ control, id, shared }: LeaderCall): Promise<ApiResponse> {
+  const { insight, clock } = shared.modules;
+  return jsonText(JSON.stringify(await insight.planDrain(control.view, id, clock.now())));
 }
 
 function wishOf({ control, request, version }: LeaderCall, nowMs: number): ServiceWish {

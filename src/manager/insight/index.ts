@@ -1,6 +1,7 @@
 /**
  * Answers to users' questions about services: why one is not as they asked (`skep service explain`) and what a change
- * would do (`skep service plan`). `skep system status` gets its count of all tasks here, too.
+ * would do (`skep service plan`). `skep system status` gets its count of all tasks here, and the boards get their
+ * overview.
  *
  * What must stay true:
  * I1  nothing is written: explanations read a view; plans write to a draft that is thrown away.
@@ -11,5 +12,6 @@
  * Start at explain.ts and plan.ts.
  */
 export { explain } from "./explain.js";
+export { createInsight } from "./insight.js";
 export { plan, type Turn } from "./plan.js";
 export { summarizeTasks } from "./summary.js";

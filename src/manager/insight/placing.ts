@@ -83,7 +83,7 @@ function settleDraft(
   }
 }
 
-function countByNode(view: View, placements: readonly PlannedPlacement[]): readonly PlacedTasks[] {
+export function countByNode(view: View, placements: readonly PlannedPlacement[]): readonly PlacedTasks[] {
   const counts = new Map<string, number>();
   for (const { nodeId } of placements) if (nodeId !== undefined) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
   return [...counts]

@@ -30,7 +30,7 @@ export async function plan(control: Control, wish: ServiceWish, nowMs: number, t
   return inTurns(planned(wish, { before, nodes, nowMs }, draft, id), turn);
 }
 
-async function inTurns<T>(steps: Generator<void, T>, turn: Turn): Promise<T> {
+export async function inTurns<T>(steps: Generator<void, T>, turn: Turn): Promise<T> {
   for (;;) {
     const { done, value } = steps.next();
     if (done) return value;

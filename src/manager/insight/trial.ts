@@ -69,7 +69,11 @@ function settle(
   return { taskId: task.taskId, nodeId: undefined, reason: explainRefusals(refused), refused };
 }
 
-export function toPlace(view: View, { service, spec }: ServiceChange, tasks: readonly Task[]): readonly ToPlace[] {
+export function toPlace(
+  view: View,
+  { service, spec }: Omit<ServiceChange, "between">,
+  tasks: readonly Task[],
+): readonly ToPlace[] {
   const networkIds = networkIdsOf(view, spec);
   return tasks.map(({ id, slot, nodeId }) => ({
     taskId: `new-${id}`,

@@ -10,7 +10,7 @@ import { describe, expect, test } from "vitest";
 import { createApiServer, type HandlerRequest } from "../../../src/api/host/index.js";
 import { systemClock } from "../../../src/base/host/index.js";
 import { silentLog, silentMetrics } from "../../../src/base/index.js";
-import { explain } from "../../../src/manager/insight/index.js";
+import { createInsight } from "../../../src/manager/insight/index.js";
 import { apiFixture, FakeNode } from "../fixture.js";
 
 const modules = {
@@ -21,7 +21,7 @@ const modules = {
   metrics: silentMetrics,
   status: () => Promise.reject(new Error("none")),
   newId: () => "id",
-  insight: { explain, plan: () => Promise.reject(new Error("none")) },
+  insight: createInsight(async () => undefined),
 };
 
 test("the unix socket is for its owner and its group", async () => {

@@ -1,0 +1,46 @@
+// /skep/v1/overview: a stream of the whole cluster in short rows, and then of its changes. Docker has no such call.
+
+import { sleep } from "../../base/index.js";
+import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { bytesOf } from "../http.js";
+
+export const overviewRoutes: readonly RouteSpec[] = [
+  atLeader("GET", "/skep/v1/overview", (call) => ({
+    status: 200,
+    headers: { "Content-Type": "application/x-ndjson" },
+    body: { kind: "stream", stream: batches(call) },
+  })),
+];
+
+/** The pause between two batches. */
+const batchEveryMs = 200;
+/** An empty batch is sent after this time, so that a reader can tell a quiet cluster from a lost leader. */
+const heartbeatMs = 1_000;
+/** After this much work the stream pauses for the same time, so that the leader's other work goes on. */
+const turnMs = 4;
+
+/** Ends when this manager no longer leads. A manager without a leader sends one batch. */
+async function* batches({ control, request, shared }: LeaderCall): AsyncGenerator<Uint8Array, void, void> {
+  const { clock, insight, node } = shared.modules;
+  const overview = insight.overview(control);
+  let sentAtMs = Number.NEGATIVE_INFINITY;
+  do {
+    let turnAtMs = clock.monotonic();
+    let isDue = turnAtMs - sentAtMs >= heartbeatMs;
+    let text = "";
+    for (const change of overview.changes(clock.now())) {
+      isDue = true;
+      text += `${JSON.stringify(change)}\n`;
+      if (clock.monotonic() - turnAtMs < turnMs) continue;
+      yield bytesOf(text);
+      text = "";
+      await sleep(clock, turnMs);
+      turnAtMs = clock.monotonic();
+    }
+    if (isDue) {
+      yield bytesOf(`${text}${JSON.stringify({ At: clock.now() })}\n`);
+      sentAtMs = clock.monotonic();
+    }
+    await sleep(clock, batchEveryMs);
+  } while (node.control() === control && !request.closed().aborted);
+}

@@ -1,0 +1,107 @@
+// The answers of /skep/v1/overview and /skep/v1/nodes/{id}/drain-plan. Docker has no such calls.
+
+import type { Labels } from "./fields.js";
+import type { Explanation, PlacedTasks, ServiceModeWord } from "./insight.js";
+import type { NodeAvailability, NodeRole, NodeState, Reachability } from "./node.js";
+import type { UpdateStatus } from "./service.js";
+import type { PortConfig } from "./service-spec.js";
+import type { TaskState } from "./task.js";
+
+/**
+ * One line of JSON. The stream consists of batches, and `At` ends a batch. The first batch has all rows, and later
+ * batches have the changed rows. Times without a text form are milliseconds since 1970.
+ */
+export type OverviewLine = OverviewChange | { readonly At: number };
+
+export interface OverviewRows {
+  readonly nodes: NodeOverview;
+  readonly services: ServiceOverview;
+  readonly tasks: TaskOverview;
+  readonly networks: NetworkOverview;
+}
+
+/** A change without `Row` removes the row. */
+export type OverviewChange = {
+  [T in keyof OverviewRows]: { readonly Table: T; readonly ID: string; readonly Row?: OverviewRows[T] | undefined };
+}[keyof OverviewRows];
+
+export interface Capacity {
+  readonly NanoCPUs: number;
+  readonly MemoryBytes: number;
+}
+
+export interface NodeOverview {
+  readonly ID: string;
+  readonly Name: string;
+  readonly Role: NodeRole;
+  readonly Availability: NodeAvailability;
+  readonly State: NodeState;
+  readonly Message: string;
+  /** When the state or the message last changed. */
+  readonly Since: number;
+  readonly Manager?: Reachability | "leader" | undefined;
+  readonly Addr: string;
+  readonly EngineVersion: string;
+  readonly Labels: Labels;
+  readonly Capacity: Capacity;
+  readonly Reserved: Capacity;
+}
+
+export interface ServiceOverview {
+  readonly ID: string;
+  readonly Name: string;
+  /** Empty for a service outside of stacks. */
+  readonly Stack: string;
+  readonly Image: string;
+  readonly Mode: ServiceModeWord;
+  readonly Revision: number;
+  /** When the current revision was made. */
+  readonly RevisedAt: number;
+  readonly PreviousRevision?: number | undefined;
+  readonly NetworkIDs: readonly string[];
+  readonly Ports: readonly PortConfig[];
+  readonly Update?: UpdateStatus | undefined;
+  /** Has the numbers of running and desired tasks. Its lists are shorter than those of `explain`. */
+  readonly Explanation: Omit<Explanation, "At">;
+}
+
+export interface TaskOverview {
+  readonly ID: string;
+  readonly ServiceID: string;
+  /** Empty while the task has no node. */
+  readonly NodeID: string;
+  /** Absent in a global service. */
+  readonly Slot?: number | undefined;
+  readonly Revision: number;
+  readonly State: TaskState;
+  readonly DesiredState: TaskState;
+  /** When the task reached its state. */
+  readonly Since: number;
+  readonly Error?: string | undefined;
+}
+
+/** An overlay network. */
+export interface NetworkOverview {
+  readonly ID: string;
+  readonly Name: string;
+  readonly Stack: string;
+  readonly Subnet: string;
+  readonly Ingress: boolean;
+}
+
+/** The effect of a drain on the tasks of a node. */
+export interface DrainPlan {
+  readonly Services: readonly DrainedService[];
+  /** Tasks that were not placed on trial. */
+  readonly LeftOut: number;
+}
+
+export interface DrainedService {
+  readonly Name: string;
+  /** Tasks of a global service. They stop without a replacement. */
+  readonly Stopped: number;
+  readonly Placed: readonly PlacedTasks[];
+  /** Replacements that no node would take, and the reason. */
+  readonly Unplaced: number;
+  readonly Reason?: string | undefined;
+}

@@ -1,0 +1,93 @@
+// Finds the rows of the overview that changed since one reader last asked. Stored rows never change, so their identity
+// is compared. A slow reader skips states and needs no queue.
+
+import type { OverviewChange } from "../../docker/index.js";
+import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
+import type { Control } from "../control/index.js";
+import { networkOverview, nodeOverview, serviceOverview, taskOverview } from "./overview-rows.js";
+
+/** An explanation also depends on the time and on other services. It is made again after this time. */
+const explainAgainMs = 5_000;
+
+export class Overview {
+  readonly #control: Pick<Control, "view" | "managerStatuses">;
+  readonly #nodes = new Map<string, Node>();
+  readonly #services = new Map<string, Service>();
+  readonly #tasks = new Map<string, Task>();
+  readonly #networks = new Map<string, Network>();
+  /** When each service with waits or failures was last explained. */
+  readonly #explainedAtMs = new Map<string, number>();
+  #version = -1;
+  #managers = "";
+
+  constructor(control: Pick<Control, "view" | "managerStatuses">) {
+    this.#control = control;
+  }
+
+  /** The first call gives all rows. The store may change between two rows, and the next call reports that. */
+  *changes(nowMs: number): Generator<OverviewChange, void> {
+    const { view, managerStatuses } = this.#control;
+    const managers = managerStatuses.all();
+    const managersText = JSON.stringify([...managers]);
+    const nodeIds = new Set(managersText === this.#managers ? [] : this.#nodes.keys());
+    this.#managers = managersText;
+    const serviceIds = new Set<string>();
+    for (const [id, atMs] of this.#explainedAtMs) if (Math.abs(nowMs - atMs) >= explainAgainMs) serviceIds.add(id);
+    if (view.version !== this.#version) yield* this.#storedChanges(nodeIds, serviceIds);
+
+    for (const ID of nodeIds) {
+      const node = this.#nodes.get(ID);
+      yield { Table: "nodes", ID, Row: node && nodeOverview(view, node, managers.get(ID)) };
+    }
+    for (const ID of serviceIds) {
+      const service = view.table("service").get(ID);
+      const Row = service && serviceOverview(view, service, nowMs);
+      if (Row?.Explanation.Waits.length || Row?.Explanation.Failures.length) this.#explainedAtMs.set(ID, nowMs);
+      else this.#explainedAtMs.delete(ID);
+      yield { Table: "services", ID, Row };
+    }
+  }
+
+  /** Gives the changed tasks and networks. Adds the nodes and services that the changes affect to the sets. */
+  *#storedChanges(nodeIds: Set<string>, serviceIds: Set<string>): Generator<OverviewChange, void> {
+    const { view } = this.#control;
+    this.#version = view.version;
+    const nodes = catchUp(this.#nodes, view.table("node"));
+    const services = catchUp(this.#services, view.table("service"));
+    const tasks = catchUp(this.#tasks, view.table("task"));
+    const networks = catchUp(this.#networks, view.table("network"));
+    for (const { id } of services) serviceIds.add(id);
+    for (const { id } of nodes) nodeIds.add(id);
+    // The state of a node decides which tasks count as running, and where tasks could go.
+    if (nodes.length > 0) for (const id of this.#services.keys()) serviceIds.add(id);
+    for (const task of tasks) {
+      serviceIds.add(task.serviceId);
+      if (task.nodeId !== "") nodeIds.add(task.nodeId);
+      yield { Table: "tasks", ID: task.id, Row: this.#tasks.has(task.id) ? taskOverview(task) : undefined };
+    }
+    for (const network of networks) {
+      const Row = this.#networks.has(network.id) ? networkOverview(network) : undefined;
+      yield { Table: "networks", ID: network.id, Row };
+    }
+  }
+}
+
+/** Makes `known` equal to the table. Returns the rows that were added, replaced or deleted. */
+function catchUp<Row extends { readonly id: string }>(
+  known: Map<string, Row>,
+  table: { readonly size: number; all(): Iterable<Row>; get(id: string): Row | undefined },
+): readonly Row[] {
+  const changed: Row[] = [];
+  for (const row of table.all()) {
+    if (known.get(row.id) === row) continue;
+    known.set(row.id, row);
+    changed.push(row);
+  }
+  for (const row of known.values()) {
+    if (known.size === table.size) break;
+    if (table.get(row.id) !== undefined) continue;
+    known.delete(row.id);
+    changed.push(row);
+  }
+  return changed;
+}
