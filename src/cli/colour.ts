@@ -6,7 +6,7 @@ export interface Paint {
   bad(text: string): string;
 }
 
-const plain: Paint = { good: (text) => text, bad: (text) => text };
+export const plain: Paint = { good: (text) => text, bad: (text) => text };
 const coloured: Paint = { good: (text) => `\x1b[32m${text}\x1b[0m`, bad: (text) => `\x1b[31m${text}\x1b[0m` };
 
 export function paintFor({ stdout, env }: Pick<World, "stdout" | "env">): Paint {

@@ -26,7 +26,16 @@ export function explanationText(explanation: Explanation, paint: Paint): string 
   return `${lines.join("\n")}\n`;
 }
 
-function headline({ Name, Mode, Running, Desired, Job, Waits, LeftOut, Failures }: Explanation): string {
+export function headline({
+  Name,
+  Mode,
+  Running,
+  Desired,
+  Job,
+  Waits,
+  LeftOut,
+  Failures,
+}: Omit<Explanation, "At">): string {
   const waiting = Waits.reduce((sum, { TaskCount }) => sum + TaskCount, 0) + LeftOut.Waits;
   const failing = Failures.length + LeftOut.Failures;
   const of = Job?.Total === undefined ? `${Job?.Completed} completed` : `${Job.Completed} of ${Job.Total} completed`;
@@ -43,7 +52,7 @@ function headline({ Name, Mode, Running, Desired, Job, Waits, LeftOut, Failures 
   return `${Name}: ${parts.join("; ")}.${isWell ? " Nothing waits." : ""}`;
 }
 
-function updateLines({ State, Message, Total, Done, Failed, Next }: UpdateExplanation): readonly string[] {
+export function updateLines({ State, Message, Total, Done, Failed, Next }: UpdateExplanation): readonly string[] {
   const counts = Total === 0 ? "" : ` (${Done} of ${Total} done, ${Failed} failed)`;
   return [`${updateWords[State] ?? State}: ${Message}${counts}.`, `  Next: ${Next}.`];
 }
@@ -74,7 +83,7 @@ export function waitLines(wait: ExplainedWait, nowMs: number, paint: Paint): rea
   ];
 }
 
-function failureLine(failure: ExplainedFailure, service: string, nowMs: number): string {
+export function failureLine(failure: ExplainedFailure, service: string, nowMs: number): string {
   const { Task, Node, State, Error, ExitCode, At, Ended, NextAt, AttemptsLeft, GivenUp } = failure;
   const code = ExitCode === undefined || Error.includes(String(ExitCode)) ? "" : `, exit code ${ExitCode}`;
   const where = Ended === 1 ? `on ${Node}` : `${Ended} times, last on ${Node}`;

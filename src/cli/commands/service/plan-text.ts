@@ -6,7 +6,8 @@ import { showDuration } from "../../flags/quantities.js";
 import { changeLines } from "./change-lines.js";
 import { helpLines, plural, waitLines } from "./explain-text.js";
 
-export function planText(plan: Plan, paint: Paint): string {
+/** `end`: the last sentences. By default they name the command that makes the change. */
+export function planText(plan: Plan, paint: Paint, end = endText(plan)): string {
   const lines = [
     ...changeLines(plan.Changes, paint),
     sentences([...tasksText(plan), ...(plan.Rollout === undefined ? [] : rolloutText(plan.Rollout))]),
@@ -14,7 +15,7 @@ export function planText(plan: Plan, paint: Paint): string {
     ...(plan.UnplacedWhy === undefined ? [] : unplacedLines(plan, paint)),
     ...plan.Warnings.map((warning) => `WARNING: ${warning}`),
     ...helpLines(plan.WouldHelp),
-    sentences([...(plan.Rollout === undefined ? [] : [failureText(plan.Rollout)]), ...endText(plan)]),
+    sentences([...(plan.Rollout === undefined ? [] : [failureText(plan.Rollout)]), ...end]),
   ];
   return `${lines.filter((line) => line !== "").join("\n")}\n`;
 }

@@ -65,7 +65,7 @@ async function scaleOne({ name, count }: Target, client: Client, world: World): 
   return service.ID;
 }
 
-function replicasOf(count: string): number {
+export function replicasOf(count: string): number {
   try {
     return parseUint(count, 64, 10);
   } catch (error) {
@@ -73,7 +73,7 @@ function replicasOf(count: string): number {
   }
 }
 
-function scaledMode(mode: ServiceMode, replicas: number): ServiceMode {
+export function scaledMode(mode: ServiceMode, replicas: number): ServiceMode {
   if (mode.Replicated) return { Replicated: { ...mode.Replicated, Replicas: replicas } };
   if (mode.ReplicatedJob) return { ReplicatedJob: { ...mode.ReplicatedJob, TotalCompletions: replicas } };
   throw new CliError("scale can only be used with replicated or replicated-job mode");

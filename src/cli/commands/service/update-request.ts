@@ -1,5 +1,11 @@
 // Makes the request of `service update` from its flags and the present service. `service plan` uses the same request.
-import type { ConfigReference, SecretReference, Service, ServiceSpec } from "../../../docker/index.js";
+import type {
+  ConfigReference,
+  SecretReference,
+  Service,
+  ServiceSpec,
+  ServiceUpdateResponse,
+} from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import { CliError } from "../../errors.js";
 import type { World } from "../../world.js";
@@ -34,6 +40,22 @@ export async function updateRequest(
   if (flags.image === undefined) return { service, spec, auth };
   const resolves = flags["no-resolve-image"] !== true;
   return { service, spec: await withResolvedImage(spec, { resolves, auth }, { client, world }), auth };
+}
+
+export function sendUpdate(
+  client: Client,
+  { service, spec, auth }: UpdateRequest,
+  isRollback: boolean,
+): Promise<ServiceUpdateResponse> {
+  return client.post(`/services/${service.ID}/update`, {
+    query: {
+      registryAuthFrom: auth === undefined ? "spec" : undefined,
+      rollback: isRollback ? "previous" : undefined,
+      version: service.Version.Index,
+    },
+    headers: auth === undefined ? {} : { "X-Registry-Auth": auth },
+    body: spec,
+  });
 }
 
 function refuseOthers(flags: UpdateValues): void {

@@ -1,0 +1,78 @@
+// The live model of the cluster that `skep top` and `skep ui` show. This file also runs in the browser.
+
+import type { OverviewChange, OverviewRows, Usage } from "../../docker/index.js";
+
+/** A board never changes. The next board shares the maps and rows that stayed the same. */
+export interface Board extends Tables {
+  /** The leader's time at its last answer. 0: there was no answer yet. */
+  readonly atMs: number;
+  /** Newest first. */
+  readonly events: readonly BoardEvent[];
+  readonly usage: Usage;
+  /** Why the rows may be out of date. Empty while they are current. */
+  readonly stale: string;
+}
+
+export type Tables = { readonly [T in keyof OverviewRows]: ReadonlyMap<string, OverviewRows[T]> };
+
+/** `busy` ends by itself. `idle` is as asked and does no work. */
+export type Health = "ok" | "idle" | "busy" | "warning" | "failed";
+
+export interface BoardEvent {
+  readonly atMs: number;
+  /** The events of tasks belong to their service. */
+  readonly kind: "node" | "service" | "network";
+  readonly id: string;
+  readonly name: string;
+  readonly health: Health;
+  /** Follows the name: `is down: heartbeat failure`. */
+  readonly text: string;
+}
+
+/** The difference between two boards, as plain JSON. `events` has only the new events. */
+export interface BoardUpdate extends Partial<Omit<Board, keyof Tables>> {
+  readonly changes?: readonly OverviewChange[];
+}
+
+const eventsMax = 500;
+const tableNames = ["nodes", "services", "tasks", "networks"] as const;
+
+export const emptyBoard: Board = {
+  nodes: new Map(),
+  services: new Map(),
+  tasks: new Map(),
+  networks: new Map(),
+  atMs: 0,
+  events: [],
+  usage: { Nodes: {}, Services: {}, Tasks: {} },
+  stale: "",
+};
+
+export function applyUpdate(board: Board, { changes = [], events = [], ...rest }: BoardUpdate): Board {
+  const copies: { -readonly [T in keyof Tables]?: Map<string, unknown> } = {};
+  for (const { Table, ID, Row } of changes) {
+    const rows = (copies[Table] ??= new Map<string, unknown>(board[Table]));
+    if (Row === undefined) rows.delete(ID);
+    else rows.set(ID, Row);
+  }
+  const kept = events.length === 0 ? board.events : [...events, ...board.events].slice(0, eventsMax);
+  return { ...board, ...(copies as Partial<Tables>), ...rest, events: kept };
+}
+
+/** The update that turns an empty board into this board. */
+export function snapshotOf(board: Board): Required<BoardUpdate> {
+  const { atMs, events, usage, stale } = board;
+  const changes = tableNames.flatMap((Table) =>
+    [...board[Table].values()].map((Row) => ({ Table, ID: Row.ID, Row }) as OverviewChange),
+  );
+  return { atMs, events, usage, stale, changes };
+}
+
+/** Adds a removal for each row of the board that `all` lacks. */
+export function withRemovals(board: Board, all: readonly OverviewChange[]): readonly OverviewChange[] {
+  const kept = new Set(all.map(({ ID }) => ID));
+  const gone = tableNames.flatMap((Table) =>
+    [...board[Table].keys()].filter((ID) => !kept.has(ID)).map((ID) => ({ Table, ID })),
+  );
+  return [...all, ...gone];
+}

@@ -1,0 +1,92 @@
+// Describes the changes between two boards. On the first board, the times in the rows give the earlier events.
+
+import type { NodeOverview, OverviewChange, ServiceOverview, TaskOverview } from "../../docker/index.js";
+import { familiarImage } from "../commands/image.js";
+import { timeOf } from "../words.js";
+import type { Board, BoardEvent, Health } from "./board.js";
+import { nodeHealth, taskHealth } from "./health.js";
+import { groupBy, nodeNameOf, taskNameOf } from "./select.js";
+
+/** Newest first. */
+export function eventsBetween(before: Board, after: Board, changes: readonly OverviewChange[]): readonly BoardEvent[] {
+  const isFirst = before.atMs === 0;
+  const events: BoardEvent[] = [];
+  const add = (kind: BoardEvent["kind"], row: { ID: string; Name: string }, notes: Iterable<Note>): void => {
+    for (const [health, text, storedMs] of notes) {
+      const atMs = isFirst ? storedMs : after.atMs;
+      if (atMs !== undefined) events.push({ atMs, kind, id: row.ID, name: row.Name, health, text });
+    }
+  };
+  const tasks: TaskOverview[] = [];
+  for (const { Table, ID, Row } of changes) {
+    if (Table === "tasks") {
+      if (Row && taskWord(Row) !== "" && taskWord(Row) !== taskWord(before.tasks.get(ID))) tasks.push(Row);
+    } else if (Row === undefined) {
+      const old = before[Table].get(ID);
+      if (old) add(kinds[Table], old, [["idle", "was removed"]]);
+    } else if (Table === "nodes") add("node", Row, nodeNotes(before.nodes.get(ID), Row));
+    else if (Table === "services") add("service", Row, serviceNotes(before.services.get(ID), Row));
+    else if (!before.networks.has(ID)) add("network", Row, [["ok", "was created"]]);
+  }
+  for (const alike of groupBy(tasks, (task) => `${task.ServiceID} ${taskWord(task)}`).values()) {
+    const last = alike.reduce((a, b) => (b.Since > a.Since ? b : a));
+    const service = after.services.get(last.ServiceID);
+    if (service) add("service", service, [taskNote(after, last, alike.length - 1)]);
+  }
+  return events.reverse().sort((a, b) => b.atMs - a.atMs);
+}
+
+const kinds = { nodes: "node", services: "service", networks: "network" } as const;
+
+type Note = readonly [health: Health, text: string, storedMs?: number];
+
+function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview): Generator<Note> {
+  const { State, Message, Availability, Role, Manager } = node;
+  if (old?.State !== State || old.Message !== Message) {
+    yield [nodeHealth(node), `is ${State}${Message && `: ${Message}`}`, node.Since];
+  }
+  if (old === undefined) return;
+  if (old.Availability !== Availability) yield ["idle", `was set to ${Availability}`];
+  if (old.Role !== Role) yield ["idle", `becomes a ${Role}`];
+  if (old.Manager !== Manager && Manager === "leader") yield ["ok", "is the new leader"];
+  if (old.Manager !== Manager && Manager === "unreachable") yield ["warning", "is unreachable as a manager"];
+}
+
+function* serviceNotes(old: ServiceOverview | undefined, service: ServiceOverview): Generator<Note> {
+  const { Revision, RevisedAt, Update } = service;
+  if (old?.Revision !== Revision) yield ["busy", revisionText(old, service), RevisedAt];
+  if (Update?.State === undefined) return;
+  if (Update.State === old?.Update?.State && Update.StartedAt === old.Update.StartedAt) return;
+  const health = Update.State.endsWith("paused") ? "warning" : Update.State.endsWith("completed") ? "ok" : "busy";
+  yield [health, Update.Message ?? Update.State, timeOf(Update.CompletedAt ?? Update.StartedAt)];
+}
+
+function revisionText(old: ServiceOverview | undefined, service: ServiceOverview): string {
+  const image = familiarImage(service.Image);
+  if (old === undefined && service.PreviousRevision === undefined) return `was created with ${image}`;
+  if (old?.Image !== service.Image) return `has revision ${service.Revision} with ${image}`;
+  const [from, to] = [old.Explanation.Desired, service.Explanation.Desired];
+  const isScaled = service.Mode === "replicated" && from !== to;
+  return isScaled ? `was scaled from ${from} to ${to}` : `has revision ${service.Revision}`;
+}
+
+const taskWords: Partial<Record<TaskOverview["State"], string>> = {
+  running: "started",
+  complete: "completed",
+  failed: "failed",
+  rejected: "could not start",
+};
+
+/** Empty for a state that is worth no event. */
+function taskWord(task: TaskOverview | undefined): string {
+  if (task === undefined) return "";
+  return task.State === "pending" && task.Error ? "must wait" : (taskWords[task.State] ?? "");
+}
+
+function taskNote(board: Board, task: TaskOverview, others: number): Note {
+  const name = taskNameOf(board, task);
+  const where = others === 0 && task.NodeID !== "" ? ` on ${nodeNameOf(board, task.NodeID)}` : "";
+  const text = `${others === 0 ? `task ${name}` : `tasks ${name} and ${others} more`} ${taskWord(task)}${where}`;
+  if (task.State === "running") return ["ok", text, task.Since];
+  return [taskHealth(board, task), task.Error ? `${text}: ${task.Error}` : text, task.Since];
+}

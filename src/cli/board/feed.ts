@@ -1,0 +1,138 @@
+// Keeps a board current. It follows the leader's overview, connects again after a break, and marks the board as stale.
+
+import { messageOf } from "../../base/index.js";
+import type { OverviewChange, OverviewLine, Usage } from "../../docker/index.js";
+import type { Client } from "../client.js";
+import { CliError, isNotFound } from "../errors.js";
+import type { World } from "../world.js";
+import { applyUpdate, type Board, type BoardUpdate, emptyBoard, withRemovals } from "./board.js";
+import { eventsBetween } from "./events.js";
+import { linesOf } from "./lines.js";
+
+/** The leader sends a batch every second. After this silence the board is stale, and the feed connects again. */
+const staleAfterMs = 3_000;
+/** The longest wait for an answer. A manager may first wait some seconds for a leader. */
+const connectMs = 30_000;
+const reconnectMs = 250;
+/** Without a leader each answer has all rows, so the feed asks less often. */
+const noLeaderRetryMs = 1_000;
+const usageEveryMs = 5_000;
+
+export interface FeedModules {
+  readonly client: Client;
+  readonly world: Pick<World, "sleep" | "monotonic">;
+}
+
+export class BoardFeed {
+  readonly #modules: FeedModules;
+  readonly #signal: AbortSignal;
+  readonly #listeners = new Set<(update: BoardUpdate) => void>();
+  #board = emptyBoard;
+
+  /** Resolves when the board has its rows, and rejects if the first try fails. The feed runs until `signal` aborts. */
+  static open(modules: FeedModules, signal: AbortSignal): Promise<BoardFeed> {
+    const feed = new BoardFeed(modules, signal);
+    return new Promise((resolve, reject) => {
+      const unsubscribe = feed.subscribe(() => {
+        unsubscribe();
+        feed.#pollUsage().catch(reject);
+        resolve(feed);
+      });
+      feed.#follow().catch(reject);
+    });
+  }
+
+  private constructor(modules: FeedModules, signal: AbortSignal) {
+    this.#modules = modules;
+    this.#signal = signal;
+  }
+
+  get board(): Board {
+    return this.#board;
+  }
+
+  /** Calls the listener after each update, about one to five times a second. Returns a function that stops this. */
+  subscribe(listener: (update: BoardUpdate) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  async #follow(): Promise<never> {
+    for (;;) {
+      const stale = await this.#read().catch((error: unknown) => {
+        const failure = isNotFound(error) ? new CliError(tooOld) : error;
+        if (this.#board.atMs === 0 || this.#signal.aborted) throw failure;
+        return failure instanceof CliError ? failure.message : `The connection broke: ${messageOf(failure)}.`;
+      });
+      if (this.#board.atMs === 0) throw new CliError(stale);
+      if (stale !== this.#board.stale) this.#publish({ stale });
+      await this.#modules.world.sleep(stale === noLeader ? noLeaderRetryMs : reconnectMs, this.#signal);
+    }
+  }
+
+  /** Reads one answer to its end. Returns why the board is stale from then on. */
+  async #read(): Promise<string> {
+    const { client, world } = this.#modules;
+    const connection = new AbortController();
+    const { signal } = connection;
+    const close = (): void => connection.abort();
+    this.#signal.addEventListener("abort", close);
+    let deadlineMs = world.monotonic() + connectMs;
+    this.#until(() => deadlineMs, signal).then(close, () => undefined);
+    try {
+      const { headers, body } = await client.streamOwn("/skep/v1/overview", { signal });
+      const stale = headers["skep-stale"] === undefined ? "" : noLeader;
+      let changes: OverviewChange[] = [];
+      let isFirst = true;
+      for await (const lines of linesOf(body)) {
+        for (const line of lines.map((text) => JSON.parse(text) as OverviewLine)) {
+          if ("At" in line) {
+            this.#publishBatch(isFirst ? withRemovals(this.#board, changes) : changes, line.At, stale);
+            [changes, isFirst] = [[], false];
+          } else if (line.Table in emptyBoard) changes.push(line);
+        }
+        deadlineMs = world.monotonic() + (isFirst ? connectMs : staleAfterMs);
+      }
+      return stale || "The leader has stepped down.";
+    } catch (error) {
+      throw signal.aborted ? new CliError("The leader does not answer.") : error;
+    } finally {
+      this.#signal.removeEventListener("abort", close);
+      close();
+    }
+  }
+
+  /** Resolves after a deadline that may move. */
+  async #until(deadlineMs: () => number, signal: AbortSignal): Promise<void> {
+    const { world } = this.#modules;
+    while (world.monotonic() < deadlineMs()) {
+      await world.sleep(Math.min(staleAfterMs, deadlineMs() - world.monotonic()), signal);
+    }
+  }
+
+  /** The board shows no usage while the leader gives none. */
+  async #pollUsage(): Promise<never> {
+    const { client, world } = this.#modules;
+    const signal = this.#signal;
+    for (;;) {
+      const usage = await client.getOwn<Usage>("/skep/v1/usage", { signal }).catch(() => emptyBoard.usage);
+      signal.throwIfAborted();
+      this.#publish({ usage });
+      await world.sleep(usageEveryMs, signal);
+    }
+  }
+
+  #publishBatch(changes: readonly OverviewChange[], atMs: number, stale: string): void {
+    const after = applyUpdate(this.#board, { changes, atMs, stale });
+    const events = eventsBetween(this.#board, after, changes);
+    this.#publish({ changes, atMs, stale, events }, applyUpdate(after, { events }));
+  }
+
+  #publish(update: BoardUpdate, board = applyUpdate(this.#board, update)): void {
+    this.#board = board;
+    for (const listener of [...this.#listeners]) listener(update);
+  }
+}
+
+const noLeader = "The swarm has no leader. 'skep system status' shows which managers are missing.";
+const tooOld = "A manager runs a release of Skep without the board. Upgrade the managers first.";

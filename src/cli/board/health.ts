@@ -1,0 +1,94 @@
+// Judges the rows of a board, and says why a row is not as asked.
+
+import type { NodeOverview, ServiceOverview, TaskOverview } from "../../docker/index.js";
+import { plain } from "../colour.js";
+import { failureLine, headline, updateLines, waitLines } from "../commands/service/explain-text.js";
+import { timeOf } from "../words.js";
+import type { Board, Health, Tables } from "./board.js";
+import { byName, hasEnded, isWanted } from "./select.js";
+
+/** A task that waits for longer counts as stuck, whatever the reason is. */
+const stuckAfterMs = 60_000;
+
+export function nodeHealth({ State, Manager, Availability, Message }: NodeOverview): Health {
+  if (State === "down") return "failed";
+  if (State !== "ready" || Manager === "unreachable" || Message !== "") return "warning";
+  return Availability === "active" ? "ok" : "idle";
+}
+
+export function taskHealth({ nodes }: Tables, task: TaskOverview): Health {
+  if (task.State === "failed" || task.State === "rejected") return "failed";
+  if (hasEnded(task)) return "idle";
+  if (nodes.get(task.NodeID)?.State === "down") return "failed";
+  if (!isWanted(task)) return "idle";
+  if (task.State === "running") return "ok";
+  return task.Error === undefined ? "busy" : "warning";
+}
+
+export function serviceHealth({ Explanation }: ServiceOverview, nowMs: number): Health {
+  const { Running, Desired, Waits, Failures, Update, Job } = Explanation;
+  const isStuck = Waits.some(
+    ({ Reason, Since }) => Reason.startsWith("no suitable node") || nowMs - timeOf(Since) > stuckAfterMs,
+  );
+  if (isStuck || Failures.length > 0 || Update?.State.endsWith("paused")) return Running === 0 ? "failed" : "warning";
+  if (Waits.length > 0 || Update?.State === "updating" || Update?.State === "rollback_started") return "busy";
+  if (Job === undefined && Running < Desired) return "warning";
+  return Running === 0 ? "idle" : "ok";
+}
+
+/** A node or service that is not as asked. */
+export interface Problem {
+  readonly kind: "node" | "service";
+  readonly id: string;
+  readonly health: Health;
+  /** `web: 2 of 3 tasks run; 1 waits.` */
+  readonly title: string;
+  /** Whole sentences, the most important first. */
+  readonly reasons: readonly string[];
+  readonly wouldHelp: readonly string[];
+}
+
+/** The worst problems come first. Services that only start or roll out come last, as `busy`. */
+export function problemsOf({ nodes, services, atMs }: Board): readonly Problem[] {
+  const isProblem = (health: Health): boolean => health !== "ok" && health !== "idle";
+  const all = [
+    ...byName([...nodes.values()].filter((node) => isProblem(nodeHealth(node)))).map(nodeProblem),
+    ...byName([...services.values()].filter((service) => isProblem(serviceHealth(service, atMs)))).map((service) =>
+      serviceProblem(service, atMs),
+    ),
+  ];
+  return ["failed", "warning", "busy"].flatMap((wanted) => all.filter(({ health }) => health === wanted));
+}
+
+function nodeProblem(node: NodeOverview): Problem {
+  const { ID, Name, State, Message, Manager, Role } = node;
+  const removal = `${Role === "manager" ? `'skep node demote ${Name}' and ` : ""}'skep node rm ${Name}'`;
+  return {
+    kind: "node",
+    id: ID,
+    health: nodeHealth(node),
+    title: State === "ready" ? `${Name} works only in part.` : `${Name} is ${State}.`,
+    reasons: [
+      ...(Message === "" ? [] : [`Status: ${Message}.`]),
+      ...(Manager === "unreachable" ? ["The other managers cannot reach this manager."] : []),
+    ],
+    wouldHelp: [`'skep system status' on ${Name}`, ...(State === "down" ? [`${removal} if it is gone for good`] : [])],
+  };
+}
+
+function serviceProblem(service: ServiceOverview, nowMs: number): Problem {
+  const { Name, Update, Waits, Failures, WouldHelp } = service.Explanation;
+  const isRolling = Update !== undefined && Update.State !== "rollback_completed";
+  return {
+    kind: "service",
+    id: service.ID,
+    health: serviceHealth(service, nowMs),
+    title: headline(service.Explanation),
+    reasons: [
+      ...(isRolling ? [updateLines(Update).join("").replace("  Next", " Next")] : []),
+      ...Failures.map((failure) => failureLine(failure, Name, nowMs)),
+      ...Waits.flatMap((wait) => waitLines(wait, nowMs, plain).slice(0, 1)),
+    ],
+    wouldHelp: WouldHelp,
+  };
+}

@@ -1,0 +1,37 @@
+// Follows the merged log of a service for a board.
+
+import { type Client, segment } from "../client.js";
+import { logFrames } from "../commands/service/log-frames.js";
+import { timeOf } from "../words.js";
+import { linesOf } from "./lines.js";
+
+export interface LogEntry {
+  readonly atMs: number;
+  readonly taskId: string;
+  readonly isStderr: boolean;
+  /** Unchanged, so it may contain control characters. */
+  readonly text: string;
+}
+
+/** `tail`: the earlier lines of each task. Throws when the stream breaks or `signal` aborts. */
+export async function* followLog(
+  client: Client,
+  serviceId: string,
+  { tail, signal }: { readonly tail: number; readonly signal: AbortSignal },
+): AsyncGenerator<LogEntry, void> {
+  const query = { details: 1, follow: 1, stderr: 1, stdout: 1, tail, timestamps: 1 };
+  const path = `/services/${segment(serviceId)}/logs`;
+  const { headers, body } = await client.stream(path, { query, signal, isEndless: true });
+  if (headers["skep-log-framed"] === "false") {
+    for await (const lines of linesOf(body)) for (const line of lines) yield entryOf(line, false);
+    return;
+  }
+  const decoder = new TextDecoder();
+  for await (const { stream, payload } of logFrames(body)) yield entryOf(decoder.decode(payload), stream === "stderr");
+}
+
+/** `line` is `timestamp details text`, or an error of the daemon. */
+function entryOf(line: string, isStderr: boolean): LogEntry {
+  const [head = "", time, taskId = ""] = /^(\S+) \S*?com\.docker\.swarm\.task\.id=(\w+)\S* /.exec(line) ?? [];
+  return { atMs: timeOf(time), taskId, isStderr, text: line.slice(head.length).replace(/\r?\n$|\r$/, "") };
+}

@@ -1,0 +1,61 @@
+// Names, groups and orders the rows of a board. No order depends on a state, so rows stay in place while they change.
+
+import type { NetworkOverview, ServiceOverview, TaskOverview } from "../../docker/index.js";
+import { compareNatural, shortId } from "../words.js";
+import type { Tables } from "./board.js";
+
+export function byName<Row extends { readonly ID: string; readonly Name: string }>(rows: Iterable<Row>): Row[] {
+  return [...rows].sort((a, b) => compareNatural(a.Name, b.Name) || (a.ID < b.ID ? -1 : 1));
+}
+
+export function groupBy<Row>(rows: Iterable<Row>, keyOf: (row: Row) => string): ReadonlyMap<string, Row[]> {
+  const groups = new Map<string, Row[]>();
+  for (const row of rows) {
+    const group = groups.get(keyOf(row));
+    if (group === undefined) groups.set(keyOf(row), [row]);
+    else group.push(row);
+  }
+  return groups;
+}
+
+export function nodeNameOf({ nodes }: Tables, id: string): string {
+  return nodes.get(id)?.Name ?? shortId(id);
+}
+
+/** `web.3`, or `web.h2` in a global service. */
+export function taskNameOf(board: Tables, { ServiceID, Slot, NodeID }: TaskOverview): string {
+  return `${board.services.get(ServiceID)?.Name ?? shortId(ServiceID)}.${Slot ?? nodeNameOf(board, NodeID)}`;
+}
+
+export function isWanted({ DesiredState }: TaskOverview): boolean {
+  return DesiredState !== "shutdown" && DesiredState !== "remove";
+}
+
+const endStates: ReadonlySet<string> = new Set(["complete", "shutdown", "failed", "rejected", "remove", "orphaned"]);
+
+export function hasEnded({ State }: TaskOverview): boolean {
+  return endStates.has(State);
+}
+
+/** The number of tasks that should run and do not run yet. */
+export function waitingOf({ Explanation: { Waits, LeftOut } }: ServiceOverview): number {
+  return Waits.reduce((sum, { TaskCount }) => sum + TaskCount, LeftOut.Waits);
+}
+
+export interface Stack {
+  /** Empty for the services outside of stacks. They come last. */
+  readonly name: string;
+  readonly services: readonly ServiceOverview[];
+  /** The networks that the stack made or uses. */
+  readonly networks: readonly NetworkOverview[];
+}
+
+export function stacksOf(board: Tables): readonly Stack[] {
+  const made = groupBy(board.networks.values(), ({ Stack }) => Stack);
+  return [...groupBy(byName(board.services.values()), ({ Stack }) => Stack)]
+    .sort(([a], [b]) => Number(a === "") - Number(b === "") || compareNatural(a, b))
+    .map(([name, services]) => {
+      const used = services.flatMap(({ NetworkIDs }) => NetworkIDs.flatMap((id) => board.networks.get(id) ?? []));
+      return { name, services, networks: byName(new Set([...used, ...((name && made.get(name)) || [])])) };
+    });
+}

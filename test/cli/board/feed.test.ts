@@ -1,0 +1,106 @@
+// The live board, from the leader's store to the client's model.
+
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { applyUpdate, emptyBoard, snapshotOf } from "../../../src/cli/board/board.js";
+import { problemsOf } from "../../../src/cli/board/health.js";
+import { linesOf } from "../../../src/cli/board/lines.js";
+import { stacksOf } from "../../../src/cli/board/select.js";
+import { WaitStage } from "../../../src/gen/skep/v1/objects.js";
+import { workerId } from "../../api/fixture.js";
+import { aNode, aService, aTask, putService } from "../../support/memory.js";
+import { chunks } from "../support/world.js";
+import { boardFixture } from "./support.js";
+
+const running = (slot: number) => aTask({ id: `t${slot}`, serviceId: "s1", slot, nodeId: workerId, state: "RUNNING" });
+
+async function withWeb() {
+  const fixture = await boardFixture();
+  await fixture.writer.update((tx) => {
+    putService(tx, aService({ id: "s1", name: "web", replicas: 2, memoryBytes: 100 }));
+    for (const slot of [1, 2]) tx.put("task", running(slot));
+  });
+  return { ...fixture, feed: await fixture.openFeed() };
+}
+
+test("the first board has all rows, and survives JSON", async () => {
+  const { board } = (await withWeb()).feed;
+  expect(board.nodes.get(workerId)).toMatchObject({ Name: "h2", Reserved: { MemoryBytes: 200 } });
+  expect(board.services.get("s1")?.Explanation).toMatchObject({ Running: 2, Desired: 2 });
+  expect(stacksOf(board)).toMatchObject([{ name: "", services: [{ Name: "web" }] }]);
+  expect(problemsOf(board)).toEqual([]);
+  expect(applyUpdate(emptyBoard, JSON.parse(JSON.stringify(snapshotOf(board))))).toEqual(board);
+});
+
+test("a quiet cluster sends no rows, and a changed task sends only the rows that it affects", async () => {
+  const { feed, clock, writer } = await withWeb();
+  const sent: string[] = [];
+  feed.subscribe(({ changes = [] }) => sent.push(...changes.map(({ ID }) => ID)));
+  await clock.advance(20_000);
+  expect([sent, feed.board.stale]).toEqual([[], ""]);
+  await writer.update((tx) => tx.delete("task", "t2"));
+  await clock.advance(200);
+  expect(sent).toEqual(["t2", workerId, "s1"]);
+  expect([...feed.board.tasks.keys()]).toEqual(["t1"]);
+});
+
+test("a lost node and a stuck task are problems and events within 200 ms", async () => {
+  const { feed, clock, writer } = await withWeb();
+  await writer.update((tx) => {
+    tx.put("node", {
+      ...aNode({ id: workerId, hostname: "h2", state: "DOWN" }),
+      meta: tx.table("node").get(workerId)?.meta,
+    });
+    const wait = { stage: WaitStage.SCHEDULER, reason: "no suitable node" };
+    tx.put("task", aTask({ serviceId: "s1", state: "PENDING", task: { wait } }));
+  });
+  await clock.advance(200);
+  expect(problemsOf(feed.board)).toMatchObject([
+    { health: "failed", title: "h2 is down." },
+    { health: "failed", title: "web: 0 of 2 tasks run; 1 waits.", reasons: [expect.stringContaining("no suitable")] },
+  ]);
+  expect(feed.board.events.slice(0, 2).map(({ name, text }) => `${name} ${text}`)).toEqual([
+    "web task web.1 must wait: no suitable node",
+    "h2 is down",
+  ]);
+});
+
+test("a silent leader makes the board stale, and the next connection drops the removed rows", async () => {
+  const { feed, clock, writer, link } = await withWeb();
+  const { events } = feed.board;
+  link.isSilent = true;
+  await writer.update((tx) => tx.delete("task", "t2"));
+  await clock.advance(3_100);
+  expect([feed.board.stale, feed.board.tasks.size]).toEqual(["The leader does not answer.", 2]);
+  link.isSilent = false;
+  await clock.advance(500);
+  expect([feed.board.stale, feed.board.tasks.size, feed.board.events]).toEqual(["", 1, events]);
+});
+
+test("without a leader the board keeps its rows and says so", async () => {
+  const { feed, clock, node, control } = await withWeb();
+  node.leading = undefined;
+  node.localControl = () => control;
+  await clock.advance(5_000);
+  expect([feed.board.stale, feed.board.tasks.size]).toEqual([expect.stringContaining("no leader"), 2]);
+  node.leading = control;
+  await clock.advance(1_500);
+  expect(feed.board.stale).toBe("");
+});
+
+test("a node outside of a swarm gives no board", async () => {
+  const { node, openFeed } = await boardFixture();
+  node.leading = undefined;
+  node.current = { local: "inactive" };
+  await expect(openFeed()).rejects.toThrow("not a swarm manager");
+});
+
+test("lines stay whole wherever the chunks end", async () => {
+  const property = fc.asyncProperty(fc.array(fc.string({ unit: "grapheme" })), fc.nat(200), async (lines, at) => {
+    const bytes = Buffer.from(lines.map((line) => `${line}\n`).join(""));
+    const read: string[] = [];
+    for await (const some of linesOf(chunks([bytes.subarray(0, at), bytes.subarray(at)]))) read.push(...some);
+    expect(read).toEqual(lines);
+  });
+  await fc.assert(property, { seed: 1 });
+});

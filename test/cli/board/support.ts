@@ -1,0 +1,63 @@
+// A leader's API and a client in memory, on virtual time.
+
+import { onTestFinished } from "vitest";
+import { Api } from "../../../src/api/api.js";
+import { systemRandom } from "../../../src/base/host/index.js";
+import { newId, silentLog, silentMetrics, sleep } from "../../../src/base/index.js";
+import { BoardFeed } from "../../../src/cli/board/feed.js";
+import { Client } from "../../../src/cli/client.js";
+import type { HttpTransport } from "../../../src/cli/index.js";
+import { createInsight } from "../../../src/manager/insight/index.js";
+import { VirtualClock } from "../../../src/sim/index.js";
+import { FakeNode, swarmOfTwo } from "../../api/fixture.js";
+import { answer, chunks, fakeWorld } from "../support/world.js";
+
+export async function boardFixture() {
+  const over = new AbortController();
+  onTestFinished(() => over.abort());
+  const clock = new VirtualClock();
+  const swarm = await swarmOfTwo(over.signal);
+  const node = new FakeNode();
+  node.leading = swarm.control;
+  const absent = () => Promise.reject(new Error("not in this test"));
+  const api = new Api(
+    { version: "0.1.0" },
+    {
+      node,
+      clock,
+      engine: { address: "none", fetch: absent },
+      log: silentLog,
+      metrics: silentMetrics,
+      interfaces: () => [],
+      status: absent,
+      newId: () => newId(systemRandom),
+      insight: createInsight(async () => undefined),
+    },
+  );
+  const link = { isSilent: false };
+  async function* carried(stream: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    for await (const chunk of stream) {
+      if (link.isSilent) await sleep(clock, 3_600_000, signal);
+      yield chunk;
+    }
+  }
+  const transport: HttpTransport = async (_, { method, path: url, body = "", signal = over.signal }) => {
+    const [path = "", query = ""] = url.split("?");
+    if (path === "/_ping") return answer(200, undefined, { "api-version": "1.50" });
+    const request = { id: newId(systemRandom), method, path, query, body: Buffer.from(body), closed: () => signal };
+    const reply = await api.handle({ ...request, headers: { "content-type": "application/json" } });
+    if ("passOn" in reply) return answer(404, "no engine");
+    const { status, body: sent } = reply;
+    const headers = Object.fromEntries(new Headers(reply.headers));
+    if (sent.kind === "stream") return { status, headers, body: carried(sent.stream, signal) };
+    return { status, headers, body: chunks(sent.kind === "bytes" ? [sent.bytes] : [...sent.pieces]) };
+  };
+  const world = {
+    ...fakeWorld({ transport }),
+    monotonic: () => clock.monotonic(),
+    sleep: (ms: number, signal?: AbortSignal) => sleep(clock, ms, signal),
+  };
+  const client = new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, world);
+  const openFeed = () => clock.finish(BoardFeed.open({ client, world }, over.signal), 10_000);
+  return { ...swarm, clock, node, link, client, world, openFeed };
+}
