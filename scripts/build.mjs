@@ -1,4 +1,4 @@
-// Builds dist/: cli.js (a single file), daemon.js with its native part, and the licence notices of their packages.
+// Builds dist/: cli.js with its chunks, daemon.js with its native part, and the licence notices of their packages.
 // Usage: npm run build. npm also runs it as `prepare`: after `npm ci`, and for a package from a git repository.
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import process from "node:process";
@@ -28,7 +28,15 @@ const shared = {
 
 rmSync(`${root}dist`, { recursive: true, force: true });
 
-const cli = await build({ ...shared, entryPoints: ["src/cli/index.ts"], outfile: "dist/cli.js", minifySyntax: true });
+// Code behind an `import()` goes into dist/cli/, so that the other commands do not load it.
+const cli = await build({
+  ...shared,
+  entryPoints: { cli: "src/cli/index.ts" },
+  outdir: "dist",
+  splitting: true,
+  chunkNames: "cli/[name]-[hash]",
+  minifySyntax: true,
+});
 
 // One file for the daemon, too: Node spends most of a start finding, reading and scanning the many small files of its
 // packages. What is CommonJS inside asks for `require` and `__dirname`, which ES modules do not have.
@@ -55,6 +63,8 @@ for (const name of ["build/Release", "prebuilds"]) {
 
 const inputs = [cli, daemon].flatMap(({ metafile }) => Object.keys(metafile.inputs));
 writeFileSync(`${root}dist/THIRD-PARTY-NOTICES.txt`, noticesOf(root, inputs, [native]));
+// stage-image.mjs finds the packages that a build needs in this list.
+writeFileSync(`${root}dist/inputs.json`, JSON.stringify(inputs));
 
 function isForHosts(path) {
   return !/\/prebuilds\/(android|win32)/.test(path) && !/\/Release\/(obj|\.deps)/.test(path);

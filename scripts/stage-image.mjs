@@ -10,12 +10,9 @@ rmSync(target, { recursive: true, force: true });
 const sent = readFileSync(".dockerignore", "utf8").match(/(?<=^!).+/gm) ?? [];
 for (const path of ["Dockerfile", ...sent]) cpSync(path, join(target, path), { recursive: true });
 
-const bundled = JSON.parse(readFileSync("dist/daemon.js.map", "utf8")).sources.map((path) =>
-  packageOf(relative(".", join("dist", path))),
-);
+const bundled = JSON.parse(readFileSync("dist/inputs.json", "utf8")).map(packageOf);
 const builders = readdirSync("node_modules/@esbuild").map((name) => `node_modules/@esbuild/${name}`);
 const packages = new Set([...bundled, ...builders, "node_modules/esbuild", "node_modules/napi-macros"]);
-// The sources of a package may be named by the path they had when it was built.
 const found = [...packages].filter((path) => path !== undefined && existsSync(join(path, "package.json")));
 for (const path of found) {
   // A package inside another package is on the list itself.

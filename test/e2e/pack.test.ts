@@ -26,7 +26,7 @@ describe("the package that npm pack makes", () => {
   }, installMs);
 
   test("holds what a host needs and nothing of the workshop, and needs no other package", () => {
-    expect(filesBelow(installation.file("")).filter((path) => !path.startsWith("dist/prebuilds/"))).toEqual([
+    expect(filesBelow(installation.file("")).filter((path) => !/^dist\/(prebuilds|cli)\//.test(path))).toEqual([
       ...[
         "LICENSE",
         "README.md",
