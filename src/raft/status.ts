@@ -24,9 +24,17 @@ export interface StatusFacts {
 export function statusOf({ core, snapshotIndex, tickMs, isRunning }: StatusFacts): RaftStatus {
   if (!core) return { ...unknown, snapshotIndex };
   const { role, term, leader, noLeaderTicks, commit, applied, lastIndex, membership } = core.status;
-  const state = { term, commit, applied, lastIndex, snapshotIndex, membership, noLeaderForMs: noLeaderTicks * tickMs };
-  if (!isRunning) return { ...state, role: "follower", leader: undefined };
-  return { ...state, role: roles[role], leader: leader === 0 ? undefined : leader };
+  return {
+    role: isRunning ? roles[role] : "follower",
+    leader: isRunning && leader !== 0 ? leader : undefined,
+    term,
+    commit,
+    applied,
+    lastIndex,
+    snapshotIndex,
+    membership,
+    noLeaderForMs: noLeaderTicks * tickMs,
+  };
 }
 
 const unknown: Omit<RaftStatus, "snapshotIndex"> = {
