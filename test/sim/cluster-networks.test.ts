@@ -206,3 +206,17 @@ describe("a bug in overlay networks is found", () => {
     );
   });
 });
+
+test("a node that lost the engine's answer to the removal of a bridge blames no other program", async () => {
+  const cluster = await networked();
+  const { engine } = cluster.host("w1");
+  const remove = engine.removeNetwork.bind(engine);
+  const removal = vi.spyOn(engine, "removeNetwork").mockImplementation((...args) => {
+    engine.loseAnswers(1);
+    return remove(...args);
+  });
+  await cluster.do(cluster.user.remove("web"));
+  await cluster.advance(65_000);
+  expect(removal).toHaveBeenCalled();
+  expect(problems(cluster)).toEqual([]);
+});

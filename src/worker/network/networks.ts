@@ -354,7 +354,8 @@ export class Networks {
       kernel,
       signal,
     );
-    if (isChanged) this.#tables.forget();
+    // A call that failed may have changed a bridge, too.
+    if (isChanged !== false) this.#tables.forget();
     try {
       // The tables are updated even when the engine is silent, because containers run on without their engine.
       await this.#program(kernel);
