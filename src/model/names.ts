@@ -6,12 +6,11 @@ import { adjectives, surnames } from "./name-words.js";
 /** Characters in a service's or network's name: one DNS label. */
 const nameLengthMax = 63;
 
-const dnsName = /^[a-zA-Z0-9](?:[-_]*[A-Za-z0-9]+)*$/;
+const dnsName = /^[a-zA-Z0-9](?:[\w-]*[a-zA-Z0-9])?$/;
 
 /** Refuses an invalid name with Docker's text. Whether it is unique is checked in the store. */
 export function validateName(name: string): void {
   if (name === "") throw rpcError("InvalidArgument", "meta: name must be provided");
-  // The length comes first, because the regular expression is fast only on short input.
   if (name.length > nameLengthMax) {
     throw rpcError(
       "InvalidArgument",
