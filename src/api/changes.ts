@@ -41,7 +41,7 @@ interface Change {
 }
 
 /** Undefined: the request changes nothing. */
-export function changeOf({ method, path }: Pick<ApiRequest, "method" | "path">): Change | undefined {
+function changeOf({ method, path }: Pick<ApiRequest, "method" | "path">): Change | undefined {
   if (method !== "POST" && method !== "DELETE") return undefined;
   const segments = splitVersion(path)
     .rest.replace(/^\/skep\/v1/, "")
@@ -55,7 +55,7 @@ export function changeOf({ method, path }: Pick<ApiRequest, "method" | "path">):
 export function noteChange(call: LeaderCall): (answer: Answer) => void {
   const change = changeOf(call.request);
   if (change === undefined) return () => undefined;
-  const { control, request, shared } = call;
+  const { control, shared } = call;
   const { view } = control;
   const before = thingOf(view, change.noun, call.id);
   return (answer) => {
@@ -63,16 +63,23 @@ export function noteChange(call: LeaderCall): (answer: Answer) => void {
     if (change.verb === "rotated" && call.query.flag("dryRun")) return;
     const now = thingOf(view, change.noun, before?.id ?? (call.id || createdId(answer)));
     const changes = before?.spec && now?.spec && specChanges(before.spec, now.spec).join(", ");
-    const state = shared.modules.node.state();
-    const askedAt = request.headers[askedAtHeader] ?? ("nodeId" in state ? state.nodeId : "");
     const { id, name } = now ?? before ?? { id: call.id || createdId(answer), name: undefined };
     shared.modules.log.info(`${change.noun} ${change.verb}`, {
       ...(id && { id }),
       ...(name && { name }),
       ...(changes && { changes }),
-      from: request.headers[askedByHeader] ?? "unknown",
-      at: view.table("node").get(askedAt)?.description?.hostname || askedAt,
+      ...askerOf(call),
     });
+  };
+}
+
+/** For the log: the client, and the manager that got its request. */
+export function askerOf({ request, control, shared }: LeaderCall): { readonly from: string; readonly at: string } {
+  const state = shared.modules.node.state();
+  const askedAt = request.headers[askedAtHeader] ?? ("nodeId" in state ? state.nodeId : "");
+  return {
+    from: request.headers[askedByHeader] ?? "unknown",
+    at: control.view.table("node").get(askedAt)?.description?.hostname || askedAt,
   };
 }
 

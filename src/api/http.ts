@@ -16,6 +16,8 @@ export interface ApiRequest {
    * The body as a stream of any size, to be read once. Only on routes that take an upload. Throws when it breaks off.
    */
   readonly upload?: AsyncIterable<Uint8Array>;
+  /** Set if the request has an effect and a streamed answer. Otherwise a forwarded request would run twice. */
+  readonly needsOwnStream?: true;
   /** Aborts when the client is gone. */
   closed(): AbortSignal;
   /** Calls `fn` when the client is gone. It is cheaper than a signal. Returns a function that stops this. */

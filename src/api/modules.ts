@@ -5,7 +5,7 @@ import type { DrainPlan, Explanation, OverviewChange, Planned, SystemStatus } fr
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { ClusterSpec, NodeAvailability } from "../gen/skep/v1/specs.js";
 import type { Control, ServiceWish, View } from "../manager/control/index.js";
-import type { LogPart, LogSelector, Quorum } from "../model/index.js";
+import type { Execs, LogPart, LogSelector, Quorum } from "../model/index.js";
 import type { ApiRequest, ApiResponse } from "./http.js";
 
 export interface ApiOptions {
@@ -76,6 +76,8 @@ export interface SwarmNode {
   control(): Control | undefined;
   /** Logs of services and tasks, while this node leads. */
   logs?(): Logs | undefined;
+  /** Commands in the containers of tasks, while this node leads. */
+  execs?(): Execs | undefined;
   /** The connection to the leader, while another node is known to lead. */
   leader(): LeaderProxy | undefined;
   /**

@@ -4,7 +4,7 @@
 import { Ending, rpcError, SwarmError } from "../base/index.js";
 import { lostLeadership } from "../manager/control/index.js";
 import type { Answer, Call, Handler } from "./call.js";
-import { askedAtHeader, changeOf, noteChange } from "./changes.js";
+import { askedAtHeader, askedByHeader, noteChange } from "./changes.js";
 import type { ApiRequest, ApiResponse } from "./http.js";
 import { isSame, type Reached, reach } from "./leader-watch.js";
 import type { NotLeading, SwarmNode } from "./modules.js";
@@ -179,8 +179,9 @@ function handOn(
   });
 }
 
-function askedOn({ id, method, path, query, headers, body }: ApiRequest, over: Ending, node: SwarmNode): ApiRequest {
-  const state = changeOf({ method, path }) && node.state();
+function askedOn(request: ApiRequest, over: Ending, node: SwarmNode): ApiRequest {
+  const { id, method, path, query, headers, body, needsOwnStream } = request;
+  const state = headers[askedByHeader] !== undefined && node.state();
   const askedAt = state && "nodeId" in state ? { [askedAtHeader]: state.nodeId } : undefined;
   return {
     id,
@@ -189,6 +190,7 @@ function askedOn({ id, method, path, query, headers, body }: ApiRequest, over: E
     query,
     headers: askedAt ? { ...headers, ...askedAt } : headers,
     body,
+    ...(needsOwnStream && { needsOwnStream }),
     closed: () => over.signal,
   };
 }

@@ -71,12 +71,13 @@ export class Client {
   async postOwn<T>(path: string, options: CallOptions = {}): Promise<T> {
     const response = await this.send("POST", path, options);
     await this.refuseFailure(response);
-    return parseAnswer(await textOf(response)) as T;
+    const text = await textOf(response);
+    return (text === "" ? undefined : parseAnswer(text)) as T;
   }
 
   /** Returns an answer of any length, to be read as it comes. */
-  async streamOwn(path: string, options: CallOptions = {}): Promise<HttpResponse> {
-    const response = await this.send("GET", path, options);
+  async streamOwn(path: string, options: CallOptions = {}, method = "GET"): Promise<HttpResponse> {
+    const response = await this.send(method, path, options);
     await this.refuseFailure(response);
     return response;
   }

@@ -5,16 +5,28 @@ export interface Output {
   /** The width of the terminal; 80 if there is none. */
   readonly columns: number;
   write(text: string | Uint8Array): void;
+  /** Resolves when the reader has room for more. Absent: it always has. */
+  drained?(): Promise<void>;
 }
 
 export interface Input {
   readonly isTerminal: boolean;
-  /** All bytes up to the end. */
-  bytes(): AsyncIterable<Uint8Array>;
+  /** All bytes up to the end. The signal stops the reading, so that the process can end. */
+  bytes(signal?: AbortSignal): AsyncIterable<Uint8Array>;
   /** Reads one line; "" at the end. */
   readLine(): Promise<string>;
   /** Reads one line without showing it. */
   readSecret(prompt: string): Promise<string>;
+}
+
+/** The user's terminal, for commands that pass it on to a container. */
+export interface Terminal {
+  /** 0 where the output is no terminal. */
+  size(): { readonly rows: number; readonly columns: number };
+  /** Calls `callback` after each change of the size, until the signal aborts. */
+  onResize(callback: () => void, signal: AbortSignal): void;
+  /** Passes every key on unchanged, also Ctrl-C, until the returned function is called. */
+  makeRaw(): Promise<() => void>;
 }
 
 export interface HttpRequest {
@@ -56,6 +68,7 @@ export interface World {
   readonly stdin: Input;
   readonly stdout: Output;
   readonly stderr: Output;
+  readonly terminal: Terminal;
   readonly transport: HttpTransport;
   /** Milliseconds since 1970. */
   now(): number;

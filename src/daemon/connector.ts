@@ -2,7 +2,14 @@
 
 import { type Clock, Queue, type Random, SwarmError } from "../base/index.js";
 import { type AgentMessage, type ManagerPeer, RefusalKind } from "../gen/skep/v1/dispatcher.js";
-import { type Credentials, type DispatcherCalls, type LogsCalls, NotTheLeader, openSession } from "../rpc/index.js";
+import {
+  type Credentials,
+  type DispatcherCalls,
+  type ExecCalls,
+  type LogsCalls,
+  NotTheLeader,
+  openSession,
+} from "../rpc/index.js";
 import { type Connection, SessionRefused } from "../worker/index.js";
 import { firstOpen } from "./first-open.js";
 
@@ -16,6 +23,7 @@ const patienceMs = 250;
 interface Local {
   readonly dispatcher: DispatcherCalls;
   readonly logs: LogsCalls;
+  readonly execs: ExecCalls;
   readonly address: string;
 }
 
@@ -142,7 +150,7 @@ function leaderless(): SessionRefused {
 
 /** The session of a manager with its own agent: the same messages without a network. */
 function localConnection(
-  { dispatcher, logs, address }: Local,
+  { dispatcher, logs, execs, address }: Local,
   { nodeId, role }: Credentials,
   signal: AbortSignal,
 ): Connection {
@@ -157,6 +165,7 @@ function localConnection(
     send: async (message) => toManager.push(message),
     messages: dispatcher.session({ nodeId, role, address }, toManager, over.signal),
     publish: (batches, until) => logs.publish(nodeId, batches, AbortSignal.any([until, over.signal])),
+    attach: (reports) => execs.attach(nodeId, reports),
     close: () => end(new SwarmError("Unavailable", "the session was closed")),
   };
 }

@@ -14,7 +14,7 @@ import {
 import { type Clock, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
-import type { Quorum } from "../model/index.js";
+import type { Execs, Quorum } from "../model/index.js";
 import { hostOf } from "./address.js";
 import { backupOf } from "./backup.js";
 import { NodeLockedError } from "./keys/index.js";
@@ -102,6 +102,10 @@ export class LocalNode implements SwarmNode {
 
   control(): Control | undefined {
     return this.member?.control();
+  }
+
+  execs(): Execs | undefined {
+    return this.member?.manager?.leading?.execs;
   }
 
   logs(): Logs | undefined {

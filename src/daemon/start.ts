@@ -256,8 +256,8 @@ export class MemberStarter {
       local: () => {
         const leading = manager()?.leading;
         if (leading === undefined) return undefined;
-        const { dispatcher, logs } = leading;
-        return { dispatcher, logs, address: hostOf(record.current.advertiseAddr) };
+        const { dispatcher, logs, execs } = leading;
+        return { dispatcher, logs, execs, address: hostOf(record.current.advertiseAddr) };
       },
       own: () => ({
         addr: part.state === "no" ? "" : record.current.advertiseAddr,

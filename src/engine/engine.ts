@@ -3,6 +3,8 @@
 // AlreadyExists: the name is taken. InvalidArgument: the engine refused the request. Unavailable: the engine does not
 // answer.
 
+import type { ExecConfig, ExecProcess } from "./exec.js";
+
 /** Body of `POST /containers/create`. It uses Docker's own field names, so the real client sends it unchanged. */
 export interface CreateContainer {
   readonly Image: string;
@@ -280,6 +282,8 @@ export interface Engine {
   /** Events from now on for containers with these labels. Ends with an error when the engine goes away. */
   events(labels: Readonly<Record<string, string>>, signal: AbortSignal): AsyncIterable<ContainerEvent>;
   logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<LogLine>;
+  /** Starts a process in a container. The signal closes its streams. Absent: the engine has no processes. */
+  exec?(config: ExecConfig, signal: AbortSignal): Promise<ExecProcess>;
   /** Makes a network of this host and returns its id. AlreadyExists when the name is taken. */
   createNetwork(config: CreateNetwork, signal: AbortSignal): Promise<string>;
   /** A missing network is no error; a network with running containers is refused. */

@@ -8,4 +8,5 @@ export { bounds as engineBounds } from "./bounds.js";
 export { DockerEngine } from "./docker/index.js";
 export * from "./embedded/index.js";
 export type * from "./engine.js";
+export type { ExecProcess } from "./exec.js";
 export { openEngine } from "./open.js";

@@ -7,6 +7,7 @@ import { Allocator } from "./allocator/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { Control, type ManagerStatuses, VersionReaper } from "./control/index.js";
 import { Dispatcher } from "./dispatcher/index.js";
+import { ExecBroker } from "./exec/index.js";
 import { LogBroker } from "./logs/index.js";
 import {
   type Consensus,
@@ -46,6 +47,7 @@ export class Leading {
   readonly ca: Ca;
   readonly members: Members;
   readonly logs: LogBroker;
+  readonly execs: ExecBroker;
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
 
@@ -57,6 +59,7 @@ export class Leading {
     this.logs = new LogBroker({}, modules);
     const toldToAgents = { managers: () => managerPeers(managerStatuses), logs: this.logs };
     this.dispatcher = new Dispatcher({}, { ...modulesOf("dispatcher"), ...toldToAgents });
+    this.execs = new ExecBroker({}, { ...modules, offer: (nodeId, id) => this.dispatcher.offerExec(nodeId, id) });
     this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });
     this.members = new Members({}, { ...modulesOf("members"), signal: this.#scope.signal });
     this.#parts = {
@@ -71,6 +74,7 @@ export class Leading {
       ca: this.ca,
       rotator: new RootRotator({}, modulesOf("ca")),
       logs: this.logs,
+      execs: this.execs,
     };
   }
 

@@ -21,6 +21,14 @@ export * from "./duration.js";
 export { engineDiedTwice, hasKilledEngines } from "./engine-deaths.js";
 export { type EngineNeed, engineNeedOf, isEngineTooOld } from "./engine-needs.js";
 export { type DirtyInput, deepEqual, isDirty } from "./equal.js";
+export {
+  type ExecHandle,
+  type ExecOutput,
+  type ExecRequest,
+  type Execs,
+  execPieceBytesMax,
+  execPiecesMax,
+} from "./exec.js";
 export { crashesEngine, validateHealthTest } from "./health.js";
 export { type Held, heldBy, heldByPredecessor, nodeName, type Predecessor, stopWaitOf } from "./held.js";
 export * from "./image.js";

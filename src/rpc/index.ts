@@ -39,6 +39,7 @@ export { caBinding } from "./services/ca-binding.js";
 export { fetchRoot, issueCertificate } from "./services/ca-client.js";
 export { dispatcherBinding } from "./services/dispatcher-binding.js";
 export { openSession, type SessionStream } from "./services/dispatcher-client.js";
+export { type ExecCalls, execBinding } from "./services/exec-binding.js";
 export { logsBinding } from "./services/logs-binding.js";
 export type {
   CaCalls,

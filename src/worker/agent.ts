@@ -11,6 +11,7 @@ import {
   type SessionState,
 } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
+import type { AttachExec } from "./exec.js";
 import type { LogReadings } from "./logs/index.js";
 import type { Networks } from "./network/networks.js";
 import type { Reporter } from "./reporter.js";
@@ -40,6 +41,8 @@ export interface AgentModules {
   readonly assigned: (assignments: Assignments) => void;
   readonly stateChanged: (state: SessionState) => void;
   readonly logs: LogReadings;
+  /** Runs a command that the leader offers. It may outlive the session. */
+  readonly exec: (execId: string, attach: AttachExec) => void;
   /** Another manager leads; empty: none is known. */
   readonly leaderIs: (addr: string) => void;
   /** The node was removed from the cluster. */
@@ -155,6 +158,9 @@ export class Agent {
       assigned,
       acknowledged: (number) => reporter.acknowledge(number),
       stateChanged,
+      execOffered: (execId) => {
+        if (connection.attach) this.#modules.exec(execId, connection.attach);
+      },
       logsWanted: ({ subscriptions }) => {
         if (connection.publish) logs.want(subscriptions, connection.publish.bind(connection));
       },

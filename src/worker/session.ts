@@ -13,6 +13,7 @@ import {
   type Welcome,
 } from "../gen/skep/v1/dispatcher.js";
 import type { LogBatch, LogSubscriptions } from "../gen/skep/v1/logs.js";
+import type { AttachExec } from "./exec.js";
 
 /** The leader's first message must come within this time. */
 const welcomeMs = 5_000;
@@ -37,6 +38,8 @@ export interface Connection {
    * Absent: logs cannot be sent.
    */
   publish?(batches: AsyncIterable<LogBatch>, signal: AbortSignal): Promise<void>;
+  /** Absent: commands cannot be run. */
+  readonly attach?: AttachExec;
   close(): void;
 }
 
@@ -50,6 +53,7 @@ export interface SessionEvents {
   readonly assigned: (assignments: Assignments) => void;
   readonly acknowledged: (reportNumber: number) => void;
   readonly stateChanged: (state: SessionState) => void;
+  readonly execOffered: (execId: string) => void;
   readonly logsWanted: (wanted: LogSubscriptions) => void;
 }
 
@@ -142,6 +146,8 @@ export class AgentSession {
         return this.#events.acknowledged(message.value.number);
       case "state":
         return this.#learn(message.value);
+      case "exec":
+        return this.#events.execOffered(message.value.execId);
       case "logs":
         return this.#events.logsWanted(message.value);
       case "networks":

@@ -8,6 +8,7 @@ import { Agent } from "./agent.js";
 import { type DaemonFacts, describeNode } from "./description.js";
 import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
+import { ExecRun } from "./exec.js";
 import { LogReadings } from "./logs/index.js";
 import type { DataPath, Kernel } from "./network/kernel.js";
 import type { NameHost } from "./network/names.js";
@@ -96,6 +97,9 @@ export class Worker {
     this.#agent = new Agent(options, {
       ...modules,
       logs: this.#logs,
+      exec: (execId, attach) => {
+        if (this.#life) void new ExecRun(execId, modules).run(attach, this.#life);
+      },
       reporter: this.#reporter,
       held: () => this.#tasks.held,
       describe: () => this.#describe(),

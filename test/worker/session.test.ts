@@ -15,6 +15,7 @@ const silentEvents = {
   acknowledged: () => {},
   stateChanged: () => {},
   logsWanted: () => {},
+  execOffered: () => {},
 };
 const removal: ManagerMessage = {
   message: { $case: "refusal", value: { kind: RefusalKind.NODE_REMOVED, message: "removed", leaderAddr: "" } },

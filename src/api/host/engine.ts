@@ -2,8 +2,8 @@
 
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { messageOf, SwarmError } from "../../base/index.js";
+import { type Connection, connectPatiently } from "../../engine/docker/index.js";
 import type { EngineHttp, EngineRequest, EngineResponse } from "../index.js";
-import { type Connection, connectPatiently } from "./patient-socket.js";
 
 export type EngineAddress =
   | { readonly kind: "socket"; readonly path: string }

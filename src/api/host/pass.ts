@@ -3,9 +3,9 @@
 
 import { request as httpRequest, type IncomingMessage, type ServerResponse } from "node:http";
 import { pipeline } from "node:stream";
+import { type Connection, connectPatiently } from "../../engine/docker/index.js";
 import { errorResponse } from "../index.js";
 import { engineGone } from "./engine.js";
-import { type Connection, connectPatiently } from "./patient-socket.js";
 import { respond } from "./respond.js";
 
 /** Headers that belong to a single connection, not to the request. */

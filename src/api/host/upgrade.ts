@@ -4,9 +4,9 @@
 import type { IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { Connection } from "../../engine/docker/index.js";
 import { errorResponse } from "../index.js";
 import { engineGone } from "./engine.js";
-import type { Connection } from "./patient-socket.js";
 
 export interface UpgradePassage {
   readonly connection: Connection;

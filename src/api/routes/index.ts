@@ -3,6 +3,7 @@
 import type { RouteSpec } from "../call.js";
 import { backupRoutes } from "./backup.js";
 import { containerRoutes } from "./containers.js";
+import { execRoutes } from "./exec.js";
 import { historyRoutes } from "./history.js";
 import { insightRoutes } from "./insight.js";
 import { logRoutes } from "./logs.js";
@@ -26,6 +27,7 @@ export const routes: readonly RouteSpec[] = [
   ...historyRoutes,
   ...taskRoutes,
   ...logRoutes,
+  ...execRoutes,
   ...containerRoutes,
   ...networkRoutes,
   ...swarmNetworkRoutes,

@@ -1,7 +1,9 @@
 // The real world: the streams, clock and files of this process, and the sockets of daemons.
 import type { Interface } from "node:readline";
+import { addAbortSignal, Writable } from "node:stream";
 import type { Input, Output, World } from "../world.js";
 import { openFile, writeSecretFile } from "./files.js";
+import { realTerminal } from "./terminal.js";
 import { httpTransport } from "./transport.js";
 
 const defaultColumns = 80;
@@ -12,6 +14,7 @@ export function realWorld(loadDaemon: World["loadDaemon"]): World {
     stdin: realInput(),
     stdout: realOutput(process.stdout),
     stderr: realOutput(process.stderr),
+    terminal: realTerminal,
     transport: httpTransport(),
     now: () => Date.now(),
     monotonic: () => performance.now(),
@@ -32,6 +35,7 @@ function realOutput(stream: NodeJS.WriteStream): Output {
   return {
     isTerminal: stream.isTTY === true,
     columns: stream.columns ?? defaultColumns,
+    drained: () => new Promise((resolve) => (stream.writableNeedDrain ? stream.once("drain", resolve) : resolve())),
     write: (text) => {
       stream.write(text);
     },
@@ -41,7 +45,7 @@ function realOutput(stream: NodeJS.WriteStream): Output {
 function realInput(): Input {
   return {
     isTerminal: process.stdin.isTTY === true,
-    bytes: () => process.stdin,
+    bytes: (signal) => (signal ? addAbortSignal(signal, process.stdin) : process.stdin),
     readLine,
     readSecret,
   };
@@ -74,7 +78,7 @@ async function readLine(): Promise<string> {
 
 /** A line editor without output reads the characters; Ctrl-C cancels. */
 async function readSecret(prompt: string): Promise<string> {
-  const [{ createInterface }, { Writable }] = await Promise.all([import("node:readline"), import("node:stream")]);
+  const { createInterface } = await import("node:readline");
   process.stderr.write(prompt);
   const unseen = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({ input: process.stdin, output: unseen, terminal: process.stdin.isTTY === true });

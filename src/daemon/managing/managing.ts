@@ -9,6 +9,7 @@ import { atOnce, nextTurn } from "../../raft/host/index.js";
 import {
   caBinding,
   dispatcherBinding,
+  execBinding,
   type ForwardHandler,
   forwardBinding,
   joinMembers,
@@ -229,6 +230,7 @@ export class Managing {
         dispatcherBinding(calls, log),
         membersBinding(calls, log),
         logsBinding(calls, log),
+        execBinding(() => manager.leading?.execs, log),
         forwardBinding(
           { handle: answer, leaderAddr: () => manager.leaderAddr(), isWorker: (id) => isWorker(id, manager) },
           log,

@@ -18,9 +18,11 @@ import type {
   Outage,
   PullProgress,
 } from "../engine.js";
+import type { ExecConfig, ExecProcess } from "../exec.js";
 import { containerOf, eventNames, eventOf, summaryOf } from "./container.js";
 import { refuseIgnored } from "./create.js";
 import { pullFailure, unreachable } from "./errors.js";
+import { type ExecCalls, startExec } from "./exec.js";
 import { type Answer, type Call, EngineHttp, path, type Query } from "./http.js";
 import { infoOf } from "./info.js";
 import { items, object, parseJson, text } from "./json.js";
@@ -103,6 +105,15 @@ export class DockerEngine implements Engine {
     const bound = graceSeconds === undefined ? {} : { boundMs: graceSeconds * 1000 + bounds.stopMarginMs };
     const request = { what: `stop ${id}`, signal, query: { t: graceSeconds }, ...bound };
     await this.#send("POST", path`/containers/${id}/stop`, request);
+  }
+
+  exec(config: ExecConfig, signal: AbortSignal): Promise<ExecProcess> {
+    const calls: ExecCalls = {
+      clock: this.#clock,
+      send: (method, to, call) => this.#send(method, to, call),
+      upgrade: async (to, call) => this.#http.upgrade(await this.#versioned(to, signal), call),
+    };
+    return startExec(config, calls, signal);
   }
 
   async kill(id: string, signalName: string, signal: AbortSignal): Promise<void> {

@@ -2,10 +2,12 @@
 // liveness check. That check is for long calls, in case the engine falls silent.
 
 import { Agent, type IncomingMessage, request } from "node:http";
+import type { Socket } from "node:net";
 import { type Clock, SwarmError } from "../../base/index.js";
 import type { SocketAddress } from "../address.js";
 import { answerBytesMax } from "../bounds.js";
 import { refusal, silent, tooLong, unreachable } from "./errors.js";
+import { connectPatiently } from "./patient-socket.js";
 
 export type Query = Readonly<Record<string, string | number | undefined>>;
 
@@ -29,6 +31,13 @@ export interface Answer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly body: string;
+}
+
+/** A connection that carries raw bytes in both directions. */
+export interface RawConnection {
+  readonly socket: Socket;
+  /** Aborts when the caller's signal or the engine's silence has closed the connection. */
+  readonly ended: AbortSignal;
 }
 
 /** The most open connections: each stop under way and each stream needs one. */
@@ -83,19 +92,37 @@ export class EngineHttp {
     }
   }
 
+  /** Posts a request after which the connection is raw. The call's bound counts only until then. */
+  async upgrade(path: string, call: Call): Promise<RawConnection> {
+    const exchange = this.#begin("POST", path, { ...call, headers: { Connection: "Upgrade", Upgrade: "tcp" } });
+    try {
+      const response = await exchange.response;
+      const { statusCode = 0, socket } = response;
+      if (statusCode !== 101) throw refusal(statusCode, await readAll(response), call.what);
+      exchange.liftBound();
+      return { socket: socket.once("close", () => exchange.close()), ended: exchange.ended };
+    } catch (error) {
+      exchange.close();
+      throw exchange.reasonOf(error);
+    }
+  }
+
   close(): void {
     this.#agent.destroy();
   }
 
   #begin(method: string, path: string, call: Call): Exchange {
     const end = new AbortController();
-    const closers = [this.#deadline(end, call), call.quick ? nothing : this.#watch.watch(end)];
+    const liftBound = this.#deadline(end, call);
+    const closers = [liftBound, call.quick ? nothing : this.#watch.watch(end)];
     const onAbort = (): void => end.abort(call.signal.reason);
     call.signal.addEventListener("abort", onAbort, { once: true });
     if (call.signal.aborted) onAbort();
     const wire = exchangeOf(this.#address, this.#agent, method, path, call, end.signal);
     return {
       response: wire.response,
+      ended: end.signal,
+      liftBound,
       reasonOf: (error) => this.#reasonOf(error, end.signal),
       close: () => {
         call.signal.removeEventListener("abort", onAbort);
@@ -122,6 +149,8 @@ export class EngineHttp {
 
 interface Exchange {
   readonly response: Promise<IncomingMessage>;
+  readonly ended: AbortSignal;
+  liftBound(): void;
   /** The reason for the end: the signal, the bound, the engine's refusal, or a broken connection. */
   reasonOf(error: unknown): unknown;
   close(): void;
@@ -138,9 +167,11 @@ function exchangeOf(
   end: AbortSignal,
 ): { readonly response: Promise<IncomingMessage>; destroy(): void } {
   const body = call.body === undefined ? undefined : Buffer.from(JSON.stringify(call.body));
+  const target = address.kind === "unix" ? { socketPath: address.path } : { host: address.host, port: address.port };
+  const raw = call.headers?.["Upgrade"] === undefined ? undefined : connectPatiently(target).on("error", nothing);
   const outgoing = request({
-    ...(address.kind === "unix" ? { socketPath: address.path } : { host: address.host, port: address.port }),
-    agent,
+    ...target,
+    ...(raw ? { createConnection: () => raw } : { agent }),
     method,
     path: path + queryText(call.query),
     headers: {
@@ -150,9 +181,16 @@ function exchangeOf(
       ...call.headers,
     },
   });
-  const destroy = (): void => void outgoing.destroy();
+  const destroy = (): void => {
+    outgoing.destroy();
+    raw?.destroy();
+  };
   const response = new Promise<IncomingMessage>((resolve, reject) => {
     outgoing.on("response", resolve).on("error", reject);
+    outgoing.on("upgrade", (upgraded, socket, head) => {
+      socket.unshift(head);
+      resolve(upgraded);
+    });
     if (end.aborted) destroy();
     end.addEventListener("abort", destroy, { once: true });
   });

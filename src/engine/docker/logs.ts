@@ -64,7 +64,7 @@ interface Frame {
   readonly payload: Uint8Array;
 }
 
-async function* frames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame, void, undefined> {
+export async function* frames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame, void, undefined> {
   let rest: Uint8Array = new Uint8Array();
   for await (const chunk of chunks) {
     rest = joined(rest, chunk);

@@ -107,6 +107,11 @@ export class Dispatcher {
     return this.#sessions.serve(peer, incoming, signal);
   }
 
+  /** Asks the node to open a stream for a command. False: the node has no session that listens. */
+  offerExec(nodeId: string, execId: string): boolean {
+    return this.#sessions.of(nodeId)?.offerExec(execId) ?? false;
+  }
+
   /**
    * Runs while this manager leads. Rejects with the signal's reason, with NotLeader, or with the error that ended it.
    */

@@ -14,6 +14,8 @@ import { TaskSet, touchedMax } from "./task-set.js";
 
 /** The most reports that an agent may have under way. A correct agent waits for each one before it sends the next. */
 const reportsMax = 16;
+/** The most offers of commands that wait for an agent that does not read. */
+const execOffersMax = 100;
 
 export type ManagerSays = NonNullable<ManagerMessage["message"]>;
 
@@ -42,6 +44,7 @@ export class Session implements Speaker {
   readonly #tasks: TaskSet;
   readonly #networks: NetworkSet;
   readonly #bell = new Wake();
+  readonly #execOffers: string[] = [];
   #end: End | undefined;
   #beat = { heard: 0, answered: 0, toldMs: 0 };
   #reports = { heard: 0, stored: 0, acknowledged: 0, waiting: 0 };
@@ -168,6 +171,14 @@ export class Session implements Speaker {
     this.#bell.ring();
   }
 
+  /** False: the agent will not get the offer. */
+  offerExec(execId: string): boolean {
+    if (this.isOver || this.#execOffers.length >= execOffersMax) return false;
+    this.#execOffers.push(execId);
+    this.#bell.ring();
+    return true;
+  }
+
   /** session → no session, with a reason for the agent. */
   refuse(refusal: Refusal): void {
     this.#finish({ kind: "refused", refusal });
@@ -196,7 +207,7 @@ export class Session implements Speaker {
 
   /** A heartbeat's answer never waits behind an assignment. Messages about tasks wait for the session's turn. */
   #next(): ManagerSays | undefined {
-    return this.#heartbeat() ?? this.#stateChange() ?? this.#speech() ?? this.#logsChange();
+    return this.#heartbeat() ?? this.#stateChange() ?? this.#execOffer() ?? this.#speech() ?? this.#logsChange();
   }
 
   /** In one turn: an acknowledgement, a part about networks, and a part about tasks once the networks are complete. */
@@ -227,6 +238,11 @@ export class Session implements Speaker {
     if (stored === acknowledged) return undefined;
     this.#reports.acknowledged = stored;
     return { $case: "statuses", value: { number: stored } };
+  }
+
+  #execOffer(): ManagerSays | undefined {
+    const execId = this.#execOffers.shift();
+    return execId === undefined ? undefined : { $case: "exec", value: { execId } };
   }
 
   #stateChange(): ManagerSays | undefined {

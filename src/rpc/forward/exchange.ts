@@ -81,7 +81,7 @@ export class Exchange {
   /** Whether the request may use the line: it is short, and not too many are open. */
   takes(request: ForwardRequest): boolean {
     if (this.#over !== undefined || this.#open.size >= exchangedMax) return false;
-    return requestBytes(request) <= shortRequestBytesMax;
+    return !request.needsOwnStream && requestBytes(request) <= shortRequestBytesMax;
   }
 
   /**

@@ -10,6 +10,8 @@ export interface ForwardRequest {
   /** Lower-case names. */
   readonly headers: Readonly<Record<string, string | undefined>>;
   readonly body: Uint8Array;
+  /** Keeps the request off the shared line, which drops a streamed answer and has the request repeated. */
+  readonly needsOwnStream?: true;
 }
 
 /** It has the same fields as the API's answer. */

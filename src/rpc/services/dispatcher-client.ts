@@ -4,12 +4,14 @@ import { type ClientDuplexStream, Metadata, type ServiceError } from "@grpc/grpc
 import { type Clock, SwarmError } from "../../base/index.js";
 import { type AgentMessage, type ManagerMessage, RefusalKind } from "../../gen/skep/v1/dispatcher.js";
 import { DispatcherClient } from "../../gen/skep/v1/dispatcher_service.js";
+import type { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.js";
 import type { LogBatch } from "../../gen/skep/v1/logs.js";
 import type { Credentials, ManagerTarget } from "../connection/credentials.js";
 import { clientTo } from "../connection/dial.js";
 import { dialError } from "../connection/dial-error.js";
 import { NodeRemoved } from "../connection/status.js";
 import { readAll, write } from "../connection/stream.js";
+import { attachExec } from "./exec-client.js";
 import { publishLogs } from "./logs-client.js";
 
 /**
@@ -27,6 +29,8 @@ export interface SessionStream {
   readonly messages: AsyncIterable<ManagerMessage>;
   /** Sends log lines to the same manager, on a stream of their own (logs-client.ts). */
   publish(batches: AsyncIterable<LogBatch>, signal: AbortSignal): Promise<void>;
+  /** Opens the stream of a command to the same manager (exec-client.ts). Absent for a removed node. */
+  readonly attach?: (reports: AsyncIterable<ExecReport>) => AsyncIterable<ExecOrder>;
   /** Ends the session from this side. Resolves once the manager has all messages, or after a second. */
   close(): Promise<void>;
 }
@@ -77,6 +81,7 @@ export async function openSession(
     send: (message) => write(stream, message, over.signal),
     messages: withRemoval(readAll<ManagerMessage>(stream, over.signal)),
     publish: (batches, until) => publishLogs({ addr, credentials: present() }, batches, until),
+    attach: (reports) => attachExec({ addr, credentials: present() }, reports),
     close: async () => {
       if (!over.signal.aborted && !hasEnded) await sayNoMore(stream, { clock, over: over.signal });
       end(new SwarmError("Unavailable", "the session was closed"));

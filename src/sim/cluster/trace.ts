@@ -118,6 +118,8 @@ function managerText(message: ManagerSays): string | undefined {
       return `report ${message.value.number} is committed`;
     case "state":
       return "the cluster's state";
+    case "exec":
+      return "exec offered";
     case "logs":
       return `logs wanted: ${message.value.subscriptions.map(({ id }) => id).join(", ")}`;
     case "networks": {

@@ -52,6 +52,7 @@ export function fakeWorld(options: FakeWorldOptions): FakeWorld {
     },
     stdout: output("out"),
     stderr: output("err"),
+    terminal: { size: () => ({ rows: 24, columns: 80 }), onResize: () => {}, makeRaw: async () => () => {} },
     transport: options.transport,
     now: () => startMs + clockMs,
     monotonic: () => clockMs,

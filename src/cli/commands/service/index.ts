@@ -1,6 +1,7 @@
 // `skep service …`
 import type { Noun } from "../../command.js";
 import { create } from "./create.js";
+import { exec } from "./exec.js";
 import { explain } from "./explain.js";
 import { history } from "./history.js";
 import { inspect } from "./inspect.js";
@@ -16,5 +17,5 @@ import { update } from "./update.js";
 export const service: Noun = {
   name: "service",
   about: "Manage Swarm services",
-  verbs: [create, explain, history, inspect, logs, ls, plan, ps, rm, rollback, scale, update],
+  verbs: [create, exec, explain, history, inspect, logs, ls, plan, ps, rm, rollback, scale, update],
 };

@@ -12,12 +12,16 @@ const frameBytesMax = 16 * 1024 * 1024;
 
 /** @throws CliError when the daemon reports an error in the stream (stream 3), or the stream has no frames */
 export async function* logFrames(body: AsyncIterable<Uint8Array>): AsyncGenerator<LogFrame> {
+  for await (const { kind, payload } of rawFrames(body)) yield toFrame(kind, payload);
+}
+
+export async function* rawFrames(body: AsyncIterable<Uint8Array>): AsyncGenerator<RawFrame> {
   let held = Buffer.alloc(0);
   for await (const chunk of body) {
     held = held.length === 0 ? Buffer.from(chunk) : Buffer.concat([held, chunk]);
     for (let frame = firstFrame(held); frame !== undefined; frame = firstFrame(held)) {
       held = held.subarray(headerBytes + frame.length);
-      yield toFrame(frame.kind, frame.payload);
+      yield frame;
     }
   }
 }

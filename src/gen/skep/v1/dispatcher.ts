@@ -8,6 +8,7 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Duration } from "../../google/protobuf/duration.js";
+import { ExecOffer } from "./exec.js";
 import { LogSubscriptions } from "./logs.js";
 import { Node, NodeDescription, TaskState, taskStateFromJSON, taskStateToJSON, TaskStatus } from "./objects.js";
 import {
@@ -264,6 +265,7 @@ export interface ManagerMessage {
     | { readonly $case: "refusal"; readonly value: Refusal }
     | { readonly $case: "logs"; readonly value: LogSubscriptions }
     | { readonly $case: "networks"; readonly value: NetworkChange }
+    | { readonly $case: "exec"; readonly value: ExecOffer }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -1346,6 +1348,9 @@ export const ManagerMessage = {
       case "networks":
         NetworkChange.encode(message.message.value, writer.uint32(66).fork()).ldelim();
         break;
+      case "exec":
+        ExecOffer.encode(message.message.value, writer.uint32(242).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -1414,6 +1419,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "networks", value: NetworkChange.decode(reader, reader.uint32()) };
           continue;
+        case 30:
+          if (tag !== 242) {
+            break;
+          }
+
+          message.message = { $case: "exec", value: ExecOffer.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1441,6 +1453,8 @@ export const ManagerMessage = {
         ? { $case: "logs", value: LogSubscriptions.fromJSON(object.logs) }
         : isSet(object.networks)
         ? { $case: "networks", value: NetworkChange.fromJSON(object.networks) }
+        : isSet(object.exec)
+        ? { $case: "exec", value: ExecOffer.fromJSON(object.exec) }
         : undefined,
     };
   },
@@ -1470,6 +1484,9 @@ export const ManagerMessage = {
     }
     if (message.message?.$case === "networks") {
       obj.networks = NetworkChange.toJSON(message.message.value);
+    }
+    if (message.message?.$case === "exec") {
+      obj.exec = ExecOffer.toJSON(message.message.value);
     }
     return obj;
   },
@@ -1507,6 +1524,9 @@ export const ManagerMessage = {
     }
     if (object.message?.$case === "networks" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "networks", value: NetworkChange.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "exec" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "exec", value: ExecOffer.fromPartial(object.message.value) };
     }
     return message;
   },

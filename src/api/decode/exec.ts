@@ -1,0 +1,54 @@
+// Reads the command of `service exec`. The fields have the names of Docker's ExecConfig.
+
+import { SwarmError } from "../../base/index.js";
+import type { TerminalSize } from "../../gen/skep/v1/exec.js";
+import type { ExecRequest } from "../../model/index.js";
+import type { ApiRequest } from "../http.js";
+import { readBody } from "./body.js";
+import type { Query } from "./query.js";
+
+const commandBytesMax = 512 * 1024;
+const userLengthMax = 256;
+/** The kernel stores a terminal's size in 16 bits. */
+const sizeMax = 65_535;
+
+export function decodeExec(request: ApiRequest, query: Query): ExecRequest["command"] {
+  if (request.body.length > commandBytesMax) throw invalid(`the command is larger than ${commandBytesMax} bytes`);
+  const body = readBody(request, "ExecConfig");
+  const [argv, env, user, dir] = [body.texts("Cmd"), body.texts("Env"), body.text("User"), body.text("WorkingDir")];
+  if (!argv[0]) throw invalid("No exec command specified");
+  if (body.flag("Privileged")) throw invalid("Privileged: a command gets only the privileges of its service");
+  if (dir !== "" && !dir.startsWith("/")) throw invalid("WorkingDir must be an absolute path");
+  if (user.length > userLengthMax) throw invalid(`User is longer than ${userLengthMax} characters`);
+  if (env.some((entry) => entry === "" || entry.startsWith("="))) throw invalid("Env: each entry needs a name");
+  if ([...argv, ...env, user, dir].some((text) => text.includes("\0")))
+    throw invalid("Cmd, Env, User and WorkingDir cannot contain a null byte");
+  return {
+    argv,
+    env,
+    user,
+    dir,
+    hasInput: body.flag("AttachStdin"),
+    terminal: body.flag("Tty") ? decodeSize(query) : undefined,
+  };
+}
+
+export function decodeSize(query: Query): TerminalSize {
+  return {
+    rows: wholeNumber("h", query.get("h") || "0", sizeMax),
+    columns: wholeNumber("w", query.get("w") || "0", sizeMax),
+  };
+}
+
+export function decodeOffset(query: Query): number {
+  return wholeNumber("offset", query.get("offset"), Number.MAX_SAFE_INTEGER);
+}
+
+function wholeNumber(name: string, text: string, max: number): number {
+  if (/^\d+$/.test(text) && Number(text) <= max) return Number(text);
+  throw invalid(`${name} must be a whole number from 0 to ${max}`);
+}
+
+function invalid(text: string): SwarmError {
+  return new SwarmError("InvalidArgument", text);
+}

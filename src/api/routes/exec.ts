@@ -1,0 +1,93 @@
+// /skep/v1/services/{id}/exec and /skep/v1/exec/{id}/…: runs a command in a task. All are plain requests, so every
+// manager can forward them (docs/design/exec.md).
+
+import { messageOf } from "../../base/index.js";
+import { findService } from "../../manager/control/index.js";
+import type { ExecOutput, Execs } from "../../model/index.js";
+import { atLeader, type Call, type LeaderCall, type RouteSpec } from "../call.js";
+import { askerOf } from "../changes.js";
+import { printable } from "../decode/body.js";
+import { decodeExec, decodeOffset, decodeSize } from "../decode/exec.js";
+import { type ApiResponse, bytesOf, done, jsonText } from "../http.js";
+import { unavailable } from "../texts.js";
+
+export const execRoutes: readonly RouteSpec[] = [
+  atLeader("POST", "/skep/v1/services/{id}/exec", create),
+  {
+    method: "POST",
+    path: "/skep/v1/exec/{id}/start",
+    handler: { where: "leader", handle: start, prepare: onOwnStream },
+  },
+  atLeader("POST", "/skep/v1/exec/{id}/input", input),
+  atLeader("POST", "/skep/v1/exec/{id}/close", close),
+  atLeader("POST", "/skep/v1/exec/{id}/resize", resize),
+];
+
+/** The first three kinds are Docker's. */
+const frameKinds = { stdout: 1, stderr: 2, failure: 3, exitCode: 4 } as const;
+
+/** The name of a service has no dot, so the rest of `{id}` is the slot. */
+function create(call: LeaderCall): ApiResponse {
+  const { control, request, query } = call;
+  const command = decodeExec(request, query);
+  const [service = "", ...slot] = call.id.split(".");
+  const serviceId = findService(control.view, service).id;
+  const claimedName = printable(query.get("by"));
+  const asker = { ...askerOf(call), ...(claimedName && { claimedName }) };
+  const { id, taskId } = execsOf(call).create({ serviceId, slot: slot.join("."), command, asker });
+  return jsonText(JSON.stringify({ ID: id, TaskID: taskId }), 201);
+}
+
+async function onOwnStream(call: Call): Promise<Call> {
+  return { ...call, request: { ...call.request, needsOwnStream: true } };
+}
+
+async function start(call: LeaderCall): Promise<ApiResponse> {
+  const output = await execsOf(call).get(call.id).start(call.request.closed());
+  return {
+    status: 200,
+    headers: { "Content-Type": "application/octet-stream" },
+    body: { kind: "stream", stream: framed(output) },
+  };
+}
+
+async function input(call: LeaderCall): Promise<ApiResponse> {
+  const { id, query, request } = call;
+  const offset = decodeOffset(query);
+  return jsonText(
+    JSON.stringify({ Offset: await execsOf(call).get(id).write(offset, request.body, request.closed()) }),
+  );
+}
+
+function close(call: LeaderCall): ApiResponse {
+  execsOf(call).get(call.id).endInput();
+  return done();
+}
+
+function resize(call: LeaderCall): ApiResponse {
+  const size = decodeSize(call.query);
+  execsOf(call).get(call.id).resize(size);
+  return done();
+}
+
+function execsOf({ shared }: LeaderCall): Execs {
+  const execs = shared.modules.node.execs?.();
+  if (execs === undefined) throw unavailable("commands run through the leader, and there is none: try again");
+  return execs;
+}
+
+async function* framed(output: AsyncIterable<ExecOutput>): AsyncGenerator<Uint8Array, void, void> {
+  try {
+    for await (const { $case, value } of output)
+      yield frame($case, $case === "exitCode" ? bytesOf(String(value)) : value);
+  } catch (error) {
+    yield frame("failure", bytesOf(messageOf(error)));
+  }
+}
+
+function frame(kind: keyof typeof frameKinds, payload: Uint8Array): Uint8Array {
+  const header = Buffer.alloc(8);
+  header[0] = frameKinds[kind];
+  header.writeUInt32BE(payload.length, 4);
+  return Buffer.concat([header, payload]);
+}

@@ -1,0 +1,87 @@
+// Connects this process with a command in a container: output, input, and the size of the terminal.
+import { messageOf } from "../../../base/index.js";
+import type { Client } from "../../client.js";
+import { CliError, isNotFound } from "../../errors.js";
+import type { World } from "../../world.js";
+import { rawFrames } from "./log-frames.js";
+
+const frameKinds = { stderr: 2, failure: 3, exitCode: 4 } as const;
+/** As in `ssh`, so that a script can tell a lost connection from the usual exit codes of its command. */
+const brokenOffCode = 255;
+
+export interface CreatedExec {
+  readonly path: string;
+  readonly hasInput: boolean;
+  readonly hasTty: boolean;
+}
+
+interface Parts {
+  readonly client: Client;
+  readonly world: World;
+}
+
+/** Starts the command, and resolves with its exit code. */
+export async function runExec({ path, hasInput, hasTty }: CreatedExec, parts: Parts): Promise<number> {
+  const { client, world } = parts;
+  const over = new AbortController();
+  const { signal } = over;
+  // An unknown exec has ended, and its output says how.
+  const fail = (error: unknown): void => (isNotFound(error) ? undefined : over.abort(error));
+  const { body } = await client.streamOwn(`${path}/start`, { isEndless: true, signal }, "POST");
+  const restore = hasTty && hasInput ? await world.terminal.makeRaw() : undefined;
+  // The terminal must be restored before the same signal closes the input.
+  signal.addEventListener("abort", () => restore?.(), { once: true });
+  try {
+    if (hasInput) sendInput(path, parts, signal).catch(fail);
+    if (hasTty) sendSizes(path, parts, signal);
+    return await showOutput(body, world);
+  } catch (error) {
+    const cause: unknown = signal.aborted ? signal.reason : error;
+    const reason =
+      cause instanceof CliError || signal.aborted ? messageOf(cause) : "the connection to the leader was lost";
+    throw new CliError(`exec broke off: ${reason}\nThe command may still be running.`, brokenOffCode);
+  } finally {
+    over.abort();
+  }
+}
+
+async function showOutput(body: AsyncIterable<Uint8Array>, { stdout, stderr }: World): Promise<number> {
+  for await (const { kind, payload } of rawFrames(body)) {
+    if (kind === frameKinds.exitCode) return Number(Buffer.from(payload).toString());
+    if (kind === frameKinds.failure) throw new CliError(Buffer.from(payload).toString());
+    const output = kind === frameKinds.stderr ? stderr : stdout;
+    output.write(payload);
+    await output.drained?.();
+  }
+  throw new CliError("the output ended without an exit code");
+}
+
+/** The daemon takes only as much as the command reads. The rest is offered again. */
+async function sendInput(path: string, { client, world }: Parts, signal: AbortSignal): Promise<void> {
+  let offset = 0;
+  for await (const chunk of world.stdin.bytes(signal)) {
+    for (const first = offset; offset < first + chunk.length; ) {
+      const rest = only(chunk.subarray(offset - first));
+      offset = (
+        await client.uploadOwn<{ readonly Offset: number }>(`${path}/input`, rest, { query: { offset }, signal })
+      ).Offset;
+    }
+  }
+  await client.postOwn(`${path}/close`, { signal });
+}
+
+async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield bytes;
+}
+
+/** One request runs at a time, so that the last size wins. A wrong size is no reason to end the command. */
+function sendSizes(path: string, { client, world: { terminal } }: Parts, signal: AbortSignal): void {
+  let sending: Promise<unknown> = Promise.resolve();
+  const send = (): Promise<unknown> => {
+    const { rows: h, columns: w } = terminal.size();
+    return client.postOwn(`${path}/resize`, { query: { h, w }, signal }).catch(() => undefined);
+  };
+  terminal.onResize(() => {
+    sending = sending.then(send);
+  }, signal);
+}

@@ -1,0 +1,19 @@
+// The terminal of this process.
+import type { Terminal } from "../world.js";
+
+const sttyMs = 2_000;
+
+export const realTerminal: Terminal = {
+  size: () => ({ rows: process.stdout.rows ?? 0, columns: process.stdout.columns ?? 0 }),
+  onResize(callback, signal) {
+    process.stdout.on("resize", callback);
+    signal.addEventListener("abort", () => process.stdout.off("resize", callback), { once: true });
+  },
+  async makeRaw() {
+    const { spawnSync } = await import("node:child_process");
+    process.stdin.setRawMode(true);
+    // Node's raw mode still adds a carriage return to each line feed, which misplaces the text of full-screen programs.
+    spawnSync("stty", ["-opost"], { stdio: ["inherit", "ignore", "ignore"], timeout: sttyMs });
+    return () => process.stdin.setRawMode(false);
+  },
+};

@@ -1,0 +1,72 @@
+// Runs a process in a container with Docker's calls: create, start on a raw connection, resize, and inspect.
+
+import type { Socket } from "node:net";
+import { type Clock, SwarmError, sleep, Wake } from "../../base/index.js";
+import { bounds } from "../bounds.js";
+import type { ExecConfig, ExecProcess } from "../exec.js";
+import { tooLong } from "./errors.js";
+import { type Answer, type Call, path, type RawConnection } from "./http.js";
+import { object, parseJson, text } from "./json.js";
+import { frames } from "./logs.js";
+
+/** The engine may end the output a moment before it knows the exit code. */
+const exitMs = 30_000;
+const exitPollMs = 20;
+
+export interface ExecCalls {
+  readonly clock: Clock;
+  send(method: string, to: string, call: Call): Promise<Answer>;
+  upgrade(to: string, call: Call): Promise<RawConnection>;
+}
+
+export async function startExec(config: ExecConfig, calls: ExecCalls, signal: AbortSignal): Promise<ExecProcess> {
+  const { containerId, argv: Cmd, env: Env, user: User, dir: WorkingDir, hasInput, terminal } = config;
+  const call = { what: `exec in ${containerId}`, signal, quick: false, boundMs: bounds.workMs };
+  const tty = terminal && { Tty: true, ConsoleSize: [terminal.rows, terminal.columns] };
+  const body = { Cmd, Env, User, WorkingDir, AttachStdin: hasInput, AttachStdout: true, AttachStderr: true, ...tty };
+  const created = await calls.send("POST", path`/containers/${containerId}/exec`, { ...call, body });
+  const id = text(object(parseJson(created.body))["Id"]);
+  const { socket, ended } = await calls.upgrade(path`/exec/${id}/start`, { ...call, body: { ...tty } });
+  const chunks = chunksOf(socket, ended);
+  return {
+    output: terminal ? asStdout(chunks) : frames(chunks),
+    write: (bytes) => new Promise((resolve) => (socket.writable ? socket.write(bytes, () => resolve()) : resolve())),
+    endInput: () => void socket.end(),
+    resize: async ({ rows: h, columns: w }) => {
+      await calls.send("POST", path`/exec/${id}/resize`, { ...call, query: { h, w } });
+    },
+    exitCode: () => exitCodeOf(id, calls, call),
+  };
+}
+
+/** The engine resets the connection if the process left input unread. Node's own iterator would then drop output. */
+async function* chunksOf(socket: Socket, ended: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
+  const bell = new Wake();
+  for (const event of ["readable", "end", "close"]) socket.on(event, () => bell.ring());
+  for (;;) {
+    ended.throwIfAborted();
+    const chunk = socket.read() as Buffer | null;
+    if (chunk !== null) yield chunk;
+    else if (socket.readableEnded || socket.destroyed) return;
+    else await bell.next();
+  }
+}
+
+async function* asStdout(chunks: AsyncIterable<Uint8Array>): ExecProcess["output"] {
+  for await (const payload of chunks) yield { stream: "stdout", payload };
+}
+
+async function exitCodeOf(id: string, calls: ExecCalls, call: Call): Promise<number> {
+  const { clock } = calls;
+  const untilMs = clock.monotonic() + exitMs;
+  while (clock.monotonic() < untilMs) {
+    const { body } = await calls.send("GET", path`/exec/${id}/json`, call).catch((error: unknown) => {
+      const isGone = error instanceof SwarmError && error.kind === "NotFound";
+      throw isGone ? new SwarmError("Aborted", "the task's container has ended") : error;
+    });
+    const { Running, ExitCode } = object(parseJson(body));
+    if (Running === false && typeof ExitCode === "number") return ExitCode;
+    await sleep(clock, exitPollMs, call.signal);
+  }
+  throw tooLong(call.what, exitMs);
+}

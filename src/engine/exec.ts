@@ -1,0 +1,28 @@
+// A further process in a running container.
+
+export interface ExecConfig {
+  readonly containerId: string;
+  readonly argv: readonly string[];
+  readonly env: readonly string[];
+  /** Empty: as the container. */
+  readonly user: string;
+  readonly dir: string;
+  readonly hasInput: boolean;
+  readonly terminal: ExecSize | undefined;
+}
+
+export interface ExecSize {
+  readonly rows: number;
+  readonly columns: number;
+}
+
+export interface ExecProcess {
+  /** Read it once. The process waits while nobody reads. A terminal has only `stdout`. */
+  readonly output: AsyncIterable<{ readonly stream: "stdout" | "stderr"; readonly payload: Uint8Array }>;
+  /** Resolves when the engine has taken the bytes, or never will. Never rejects. */
+  write(bytes: Uint8Array): Promise<void>;
+  endInput(): void;
+  resize(size: ExecSize): Promise<void>;
+  /** Call it after the end of the output. */
+  exitCode(): Promise<number>;
+}

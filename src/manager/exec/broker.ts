@@ -1,0 +1,66 @@
+// The commands that this leader knows. They live in memory, so they end with the leadership.
+
+import { type Gauge, type Metrics, newId, type Random, SwarmError, Wake } from "../../base/index.js";
+import type { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.js";
+import type { ExecHandle, ExecRequest, Execs } from "../../model/index.js";
+import type { View } from "../../store/index.js";
+import { Relay, type RelayModules } from "./relay.js";
+import { targetOf } from "./target.js";
+
+const execsMax = 100;
+
+export interface ExecBrokerModules extends Omit<RelayModules, "ended"> {
+  readonly store: View;
+  readonly random: Random;
+  readonly metrics: Metrics;
+}
+
+export class ExecBroker implements Execs {
+  readonly #modules: ExecBrokerModules;
+  readonly #relays = new Map<string, Relay>();
+  readonly #count: Gauge;
+
+  constructor(_options: Record<string, never>, modules: ExecBrokerModules) {
+    this.#modules = modules;
+    this.#count = modules.metrics.gauge("skep_execs", "Commands of service exec in progress.");
+  }
+
+  create(request: ExecRequest): ExecHandle {
+    const { store, random } = this.#modules;
+    if (this.#relays.size >= execsMax) {
+      throw new SwarmError("ResourceExhausted", `${execsMax} commands run already: try again when one has ended`);
+    }
+    const target = targetOf(store, request.serviceId, request.slot);
+    const id = newId(random);
+    const relay = new Relay({ id, target, request }, { ...this.#modules, ended: () => this.#forget(id) });
+    this.#count.set(this.#relays.set(id, relay).size);
+    return relay;
+  }
+
+  get(id: string): Relay {
+    const relay = this.#relays.get(id);
+    if (relay) return relay;
+    throw new SwarmError("NotFound", "No such exec instance: it has ended, or the swarm has another leader");
+  }
+
+  /** Serves the stream that a node opens after an offer. */
+  async *attach(nodeId: string, incoming: AsyncIterable<ExecReport>): AsyncGenerator<ExecOrder, void, void> {
+    const reports = incoming[Symbol.asyncIterator]();
+    const first = await reports.next();
+    const report = first.done ? undefined : first.value.report;
+    yield* this.get(report?.$case === "execId" ? report.value : "").attach(nodeId, reports);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    try {
+      await new Wake().wait(signal);
+    } finally {
+      for (const relay of this.#relays.values()) relay.fail("the swarm changed its leader");
+    }
+  }
+
+  #forget(id: string): void {
+    this.#relays.delete(id);
+    this.#count.set(this.#relays.size);
+  }
+}

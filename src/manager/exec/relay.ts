@@ -1,0 +1,207 @@
+// Carries one command between its client and its node: created → offered → attached → running → over.
+
+import {
+  type Clock,
+  type Log,
+  type LogFields,
+  messageOf,
+  Queue,
+  SwarmError,
+  type Timer,
+  Wake,
+} from "../../base/index.js";
+import type { ExecOrder, ExecReport, TerminalSize } from "../../gen/skep/v1/exec.js";
+import {
+  type ExecHandle,
+  type ExecOutput,
+  type ExecRequest,
+  execPieceBytesMax,
+  execPiecesMax,
+} from "../../model/index.js";
+import type { ExecTarget } from "./target.js";
+
+/** The time from the creation until the command runs. */
+const startMs = 20_000;
+/** A write waits this long for the command to read. Then the client asks again, so that no request runs too long. */
+const writeMs = 10_000;
+const ordersMax = 100;
+const programLengthMax = 200;
+
+export interface RelayOptions {
+  readonly id: string;
+  readonly target: ExecTarget;
+  readonly request: ExecRequest;
+}
+
+export interface RelayModules {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Asks the node to open a stream. False: the node has no session. */
+  readonly offer: (nodeId: string, execId: string) => boolean;
+  readonly ended: () => void;
+}
+
+export class Relay implements ExecHandle {
+  readonly id: string;
+  readonly taskId: string;
+  readonly #options: RelayOptions;
+  readonly #modules: RelayModules;
+  readonly #orders = new Queue<ExecOrder>("orders of an exec", ordersMax);
+  /** It has one more place, for the exit code. */
+  readonly #output = new Queue<ExecOutput>("output of an exec", execPiecesMax + 1);
+  readonly #late: Timer;
+  readonly #started = new Wake();
+  readonly #inputTaken = new Wake();
+  #phase: "created" | "offered" | "attached" | "running" | "over" = "created";
+  #failure: SwarmError | undefined;
+  #inputBytes = 0;
+  #isInputUnderWay = false;
+  #isInputOpen: boolean;
+
+  constructor(options: RelayOptions, modules: RelayModules) {
+    const { id, target, request } = options;
+    this.id = id;
+    this.taskId = target.taskId;
+    this.#options = options;
+    this.#modules = modules;
+    this.#isInputOpen = request.command.hasInput;
+    this.#order({ $case: "start", value: { ...request.command, containerId: target.containerId } });
+    this.#late = modules.clock.after(startMs, () =>
+      this.fail(`node ${target.nodeName} did not start the command within ${startMs / 1000} s`),
+    );
+  }
+
+  /** created → offered (X1). */
+  async start(signal: AbortSignal): Promise<AsyncIterable<ExecOutput>> {
+    const { nodeId, nodeName } = this.#options.target;
+    signal.throwIfAborted();
+    if (this.#phase !== "created") throw new SwarmError("AlreadyExists", "this exec was started already");
+    this.#phase = "offered";
+    this.#logStart();
+    signal.addEventListener("abort", () => this.fail("the client has gone"), { once: true });
+    if (!this.#modules.offer(nodeId, this.id)) this.fail(`node ${nodeName} is not connected to the leader: try again`);
+    await this.#started.next();
+    if (this.#failure) throw this.#failure;
+    return this.#read();
+  }
+
+  async write(offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number> {
+    if (this.#isInputUnderWay) await this.#inputTaken.waitAtMost(this.#modules.clock, writeMs, signal);
+    if (!this.#isInputOpen) throw new SwarmError("FailedPrecondition", "the input of this exec is closed");
+    if (offset > this.#inputBytes)
+      throw new SwarmError("InvalidArgument", `offset: the next byte of input is ${this.#inputBytes}`);
+    // X1: a repeated request brings bytes that were taken already.
+    const piece = bytes.subarray(this.#inputBytes - offset).subarray(0, execPieceBytesMax);
+    if (piece.length > 0 && !this.#isInputUnderWay) {
+      this.#order({ $case: "input", value: Buffer.from(piece) });
+      this.#isInputUnderWay = true;
+      this.#inputBytes += piece.length;
+    }
+    return this.#inputBytes;
+  }
+
+  endInput(): void {
+    if (this.#isInputOpen) this.#order({ $case: "inputEnd", value: true });
+    this.#isInputOpen = false;
+  }
+
+  resize(size: TerminalSize): void {
+    if (this.#options.request.command.terminal === undefined)
+      throw new SwarmError("FailedPrecondition", "this exec has no terminal");
+    this.#order({ $case: "resize", value: size });
+  }
+
+  /** offered → attached (X3). */
+  attach(nodeId: string, reports: AsyncIterator<ExecReport>): AsyncIterable<ExecOrder> {
+    const { target } = this.#options;
+    if (this.#phase !== "offered" || nodeId !== target.nodeId) {
+      throw new SwarmError("PermissionDenied", "Permission denied: this exec does not wait for this node");
+    }
+    this.#phase = "attached";
+    this.#listen(reports).catch((error: unknown) =>
+      this.fail(`the connection to node ${target.nodeName} broke: ${messageOf(error)}`),
+    );
+    return this.#orders;
+  }
+
+  fail(reason: string): void {
+    if (this.#phase === "over") return;
+    this.#failure = new SwarmError("Aborted", reason);
+    this.#end({ reason });
+  }
+
+  async #listen(reports: AsyncIterator<ExecReport>): Promise<void> {
+    for (;;) {
+      const step = await reports.next();
+      if (this.#phase === "over") return;
+      if (step.done) throw new SwarmError("Unavailable", "the stream has ended");
+      if (step.value.report) this.#hear(step.value.report);
+    }
+  }
+
+  #hear(report: NonNullable<ExecReport["report"]>): void {
+    switch (report.$case) {
+      case "execId":
+        return;
+      case "started":
+        this.#phase = "running";
+        this.#late.cancel();
+        return this.#started.ring();
+      case "stdout":
+      case "stderr":
+        return this.#output.push(report);
+      case "inputTaken":
+        this.#isInputUnderWay = false;
+        return this.#inputTaken.ring();
+      case "exitCode":
+        this.#output.push(report);
+        return this.#end({ exitCode: report.value });
+      case "failure":
+        return this.fail(`node ${this.#options.target.nodeName}: ${report.value}`);
+      default:
+        return report satisfies never;
+    }
+  }
+
+  /** X4: the node may send another piece when the client asks for the next piece. */
+  async *#read(): AsyncGenerator<ExecOutput, void, void> {
+    try {
+      for await (const piece of this.#output) {
+        yield piece;
+        this.#order({ $case: "outputTaken", value: true });
+      }
+    } finally {
+      this.fail("the client has gone");
+    }
+  }
+
+  #order(order: ExecOrder["order"]): void {
+    this.#orders.push({ order });
+  }
+
+  /** X2. A user may put a whole command line into the first word by mistake, so the name ends at a blank. */
+  #logStart(): void {
+    const { target, request } = this.#options;
+    const { argv, user, terminal } = request.command;
+    const program = argv[0]?.split(/[\s=]/, 1)[0]?.slice(0, programLengthMax);
+    const where = { exec: this.id, task: target.taskName, node: target.nodeId };
+    this.#modules.log.info("exec started", {
+      ...where,
+      program,
+      ...(user && { user }),
+      tty: terminal !== undefined,
+      ...request.asker,
+    });
+  }
+
+  #end(outcome: LogFields): void {
+    if (this.#phase !== "created") this.#modules.log.info("exec ended", { exec: this.id, ...outcome });
+    this.#phase = "over";
+    this.#late.cancel();
+    this.#orders.end();
+    this.#output.end(this.#failure);
+    this.#started.ring();
+    this.#inputTaken.ring();
+    this.#modules.ended();
+  }
+}

@@ -1,0 +1,64 @@
+// Chooses the task in which a command runs. Pure.
+
+import { SwarmError } from "../../base/index.js";
+import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { isWanted, shownSlot, stateOf, taskName } from "../../model/index.js";
+import { levelIn, type View } from "../../store/index.js";
+
+/** An agent of a lower level ignores the offer of a command. */
+const execLevel = 2;
+
+export interface ExecTarget {
+  readonly taskId: string;
+  readonly taskName: string;
+  readonly containerId: string;
+  readonly nodeId: string;
+  readonly nodeName: string;
+}
+
+/** Among the tasks that match, the best has a usable node, is not being stopped, is healthy, and has the lowest slot. */
+export function targetOf(view: View, serviceId: string, slot: string): ExecTarget {
+  const service = view.table("service").get(serviceId)?.name ?? serviceId;
+  const found = [...view.table("task").by("service", serviceId)].flatMap((task) => {
+    const node = view.table("node").get(task.nodeId);
+    return node && hasContainer(task) && matches(slot, task, node) ? [{ task, node, rank: rankOf(task, node) }] : [];
+  });
+  const [best] = found.sort((a, b) => a.rank - b.rank || a.task.slot - b.task.slot);
+  if (best === undefined) {
+    const name = slot === "" ? service : `${service}.${slot}`;
+    throw new SwarmError("NotFound", `${name} has no running task: 'skep service ps ${service}' shows the tasks`);
+  }
+  const { task, node } = best;
+  const [name, nodeName] = [taskName(service, task), node.description?.hostname || node.id];
+  const obstacle = obstacleOf(node);
+  if (obstacle) throw new SwarmError("FailedPrecondition", `task ${name} is on node ${nodeName}, ${obstacle}`);
+  return {
+    taskId: task.id,
+    taskName: name,
+    containerId: task.status?.container?.containerId ?? "",
+    nodeId: node.id,
+    nodeName,
+  };
+}
+
+/** A container that is not healthy yet counts too, because users want to find out why. */
+function hasContainer(task: Task): boolean {
+  const state = stateOf(task);
+  return (state === TaskState.RUNNING || state === TaskState.STARTING) && Boolean(task.status?.container?.containerId);
+}
+
+function matches(slot: string, task: Task, node: Node): boolean {
+  if (task.slot > 0 && /^\d+$/.test(slot)) return Number(slot) === shownSlot(task);
+  return ["", node.id, node.description?.hostname, taskName("", task).slice(1)].includes(slot);
+}
+
+function rankOf(task: Task, node: Node): number {
+  if (obstacleOf(node)) return 3;
+  if (!isWanted(task)) return 2;
+  return stateOf(task) === TaskState.RUNNING ? 0 : 1;
+}
+
+function obstacleOf(node: Node): string | undefined {
+  if (node.status?.state === NodeState.DOWN) return "which is down";
+  return levelIn(node) < execLevel ? "whose Skep is too old for exec: upgrade that node" : undefined;
+}

@@ -1,0 +1,26 @@
+// The Exec service: a node opens one stream for each command that the leader has offered.
+
+import type { ServerDuplexStream } from "@grpc/grpc-js";
+import { invariant, type Log } from "../../base/index.js";
+import type { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.js";
+import { ExecService } from "../../gen/skep/v1/exec_service.js";
+import { NotTheLeader } from "../connection/status.js";
+import { type StreamCall, serveStream } from "../connection/stream.js";
+import { members } from "../server/access.js";
+import { type Binding, defineBinding } from "../server/binding.js";
+
+export interface ExecCalls {
+  attach(nodeId: string, reports: AsyncIterable<ExecReport>): AsyncIterable<ExecOrder>;
+}
+
+/** `leading`: undefined while this manager does not lead. */
+export function execBinding(leading: () => ExecCalls | undefined, log: Log): Binding {
+  const answer = ({ peer, incoming }: StreamCall<ExecReport>): AsyncIterable<ExecOrder> => {
+    invariant(peer.node !== undefined, "an exec is of a member (R1)");
+    const execs = leading();
+    if (execs === undefined) throw new NotTheLeader("");
+    return execs.attach(peer.node.nodeId, incoming);
+  };
+  const attach = (call: ServerDuplexStream<ExecReport, ExecOrder>): void => void serveStream(call, answer, log);
+  return defineBinding(ExecService, { attach: members }, { attach });
+}

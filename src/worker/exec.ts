@@ -1,0 +1,112 @@
+// Runs one command of `service exec` on this node: passes the leader's orders to the engine, and the output back.
+
+import { type Log, messageOf, Queue, SwarmError, Wake } from "../base/index.js";
+import type { Engine, ExecProcess } from "../engine/index.js";
+import type { ExecCommand, ExecOrder, ExecReport, TerminalSize } from "../gen/skep/v1/exec.js";
+import { execPieceBytesMax, execPiecesMax } from "../model/index.js";
+
+/** More than can wait, because input and output each wait for their answers. */
+const reportsMax = 100;
+
+/** Opens the stream of a command to the leader. The stream ends when `reports` throws. */
+export type AttachExec = (reports: AsyncIterable<ExecReport>) => AsyncIterable<ExecOrder>;
+
+export interface ExecModules {
+  readonly engine: Engine;
+  readonly log: Log;
+}
+
+export class ExecRun {
+  readonly #id: string;
+  readonly #modules: ExecModules;
+  readonly #reports = new Queue<ExecReport>("reports of an exec", reportsMax);
+  readonly #over = new AbortController();
+  readonly #outputTaken = new Wake();
+  #piecesUnderWay = 0;
+  #process: ExecProcess | undefined;
+  /** The newest size that the engine does not have yet. */
+  #size: TerminalSize | undefined;
+
+  constructor(id: string, modules: ExecModules) {
+    this.#id = id;
+    this.#modules = modules;
+  }
+
+  /** Resolves when the leader has ended the stream, or the stream broke. Never rejects. */
+  async run(attach: AttachExec, signal: AbortSignal): Promise<void> {
+    const stop = (): void => {
+      this.#reports.end(new SwarmError("Unavailable", "the daemon is stopping"));
+      this.#over.abort();
+    };
+    signal.addEventListener("abort", stop, { once: true, signal: this.#over.signal });
+    this.#report({ $case: "execId", value: this.#id });
+    try {
+      for await (const { order } of attach(this.#reports)) if (order) await this.#obey(order);
+    } catch (error) {
+      this.#modules.log.info("exec broke off", { exec: this.#id, reason: messageOf(error) });
+    } finally {
+      stop();
+    }
+  }
+
+  /** Only the start is awaited. A command that does not read its input must still get answers for its output. */
+  #obey(order: NonNullable<ExecOrder["order"]>): Promise<void> | void {
+    switch (order.$case) {
+      case "start":
+        return this.#start(order.value).catch((error: unknown) => this.#fail(error));
+      case "input":
+        return void this.#process?.write(order.value).then(() => this.#report({ $case: "inputTaken", value: true }));
+      case "inputEnd":
+        return this.#process?.endInput();
+      case "resize":
+        return void this.#resize(order.value);
+      case "outputTaken":
+        this.#piecesUnderWay -= 1;
+        return this.#outputTaken.ring();
+      default:
+        return order satisfies never;
+    }
+  }
+
+  async #start(command: ExecCommand): Promise<void> {
+    const { engine, log } = this.#modules;
+    if (engine.exec === undefined) throw new SwarmError("Unimplemented", "the embedded engine cannot run commands");
+    log.info("exec in a container of this node", { exec: this.#id, container: command.containerId });
+    this.#process = await engine.exec(command, this.#over.signal);
+    // Engines before API 1.42 start every terminal without a size.
+    if (command.terminal?.rows) await this.#resize(command.terminal);
+    this.#report({ $case: "started", value: true });
+    this.#sendOutput(this.#process).catch((error: unknown) => this.#fail(error));
+  }
+
+  async #sendOutput(running: ExecProcess): Promise<void> {
+    for await (const { stream, payload } of running.output) {
+      for (let at = 0; at < payload.length; at += execPieceBytesMax) {
+        while (this.#piecesUnderWay >= execPiecesMax) await this.#outputTaken.wait(this.#over.signal);
+        this.#piecesUnderWay += 1;
+        this.#report({ $case: stream, value: Buffer.from(payload.subarray(at, at + execPieceBytesMax)) });
+      }
+    }
+    this.#report({ $case: "exitCode", value: await running.exitCode() });
+  }
+
+  /** One call runs at a time, so that the last size wins. A failure is ignored: the command may have just ended. */
+  async #resize(wanted: TerminalSize): Promise<void> {
+    const isBusy = this.#size !== undefined;
+    this.#size = wanted;
+    if (isBusy) return;
+    for (let sent: TerminalSize | undefined; sent !== this.#size; ) {
+      sent = this.#size;
+      await this.#process?.resize(sent).catch(() => undefined);
+    }
+    this.#size = undefined;
+  }
+
+  #fail(error: unknown): void {
+    this.#report({ $case: "failure", value: messageOf(error) });
+  }
+
+  #report(report: ExecReport["report"]): void {
+    this.#reports.push({ report });
+  }
+}
