@@ -1,0 +1,56 @@
+// Rules for plain containers in overlay networks, which nodes and managers share.
+
+import { SwarmError } from "../base/index.js";
+
+/** The most attachments of one node. A bridge of the kernel has 1,023 ports. */
+export const attachmentsMax = 1_000;
+/** The most characters of all names of one attachment. A node reports all its attachments in one message. */
+export const attachmentNamesLengthMax = 2_048;
+
+/** The id of an attachment's row. A node chooses only the key, so it cannot name a row of another owner. */
+export function attachmentId(nodeId: string, key: string): string {
+  return `${nodeId}/${key}`;
+}
+
+/** Docker's refusal for a network that is only for services. */
+export function notAttachable(name: string): SwarmError {
+  return new SwarmError(
+    "PermissionDenied",
+    `Could not attach to network ${name}: rpc error: code = PermissionDenied desc = network ${name} not manually attachable`,
+  );
+}
+
+/** The worker's offer to the API of its node. */
+export interface NetworkAttacher {
+  /** Resolves when this node has the network and the address. NotFound: the swarm has no such network. */
+  reserve(asked: AddressRequest, signal: AbortSignal): Promise<Reservation>;
+  /** Reads a container's networks from the engine again, and notifies the leader. */
+  refresh(idOrName: string, signal: AbortSignal): Promise<void>;
+}
+
+export interface AddressRequest {
+  /** A name, an id or the start of an id. */
+  readonly network: string;
+  /** "": any address. */
+  readonly ip: string;
+  readonly ip6: string;
+}
+
+export interface Reservation {
+  readonly networkId: string;
+  readonly ip: string;
+  readonly ip6: string | undefined;
+  readonly mac: string;
+  /** The driver options that the endpoint needs. */
+  readonly options: Readonly<Record<string, string>>;
+  /** The user's settings, changed so that the container finds the names of its networks. */
+  dns(asked: DnsSettings): DnsSettings;
+  /** Ends the address, unless `refresh` found a container that has it. */
+  release(): void;
+}
+
+export interface DnsSettings {
+  readonly nameservers: readonly string[];
+  readonly search: readonly string[];
+  readonly options: readonly string[];
+}
