@@ -19,6 +19,7 @@ export type { Labels } from "./fields.js";
 export type * from "./host-access.js";
 export type * from "./insight.js";
 export { decodeLooseBase64, encodeUrlBase64 } from "./json/base64.js";
+export { objectAt, printJson, withFields } from "./json/edit.js";
 export { type Json, JsonNumber, JsonObject, parseJson } from "./json/parse.js";
 export { Reader } from "./json/reader.js";
 export type { Nanoseconds } from "./json/write.js";
