@@ -3,6 +3,7 @@
 // AlreadyExists: the name is taken. InvalidArgument: the engine refused the request. Unavailable: the engine does not
 // answer.
 
+import type { AttachedContainer } from "./attached.js";
 import type { ExecConfig, ExecProcess } from "./exec.js";
 
 /** Body of `POST /containers/create`. It uses Docker's own field names, so the real client sends it unchanged. */
@@ -37,7 +38,7 @@ export interface CreateContainer {
 }
 
 export interface EndpointConfig {
-  readonly IPAMConfig: { readonly IPv4Address: string };
+  readonly IPAMConfig: { readonly IPv4Address: string; readonly IPv6Address?: string };
   /** `02:42` and the four bytes of the IP address. Older engines compute the same by themselves. */
   readonly MacAddress: string;
 }
@@ -47,10 +48,11 @@ export interface CreateNetwork {
   readonly Name: string;
   readonly Driver: "bridge";
   readonly Internal: boolean;
+  readonly EnableIPv6?: boolean;
   readonly Labels: Readonly<Record<string, string>>;
   readonly Options: Readonly<Record<string, string>>;
   readonly IPAM: {
-    readonly Config: readonly { readonly Subnet: string; readonly Gateway: string; readonly IPRange: string }[];
+    readonly Config: readonly { readonly Subnet: string; readonly Gateway: string; readonly IPRange?: string }[];
   };
 }
 
@@ -292,6 +294,11 @@ export interface Engine {
   networks(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly EngineNetwork[]>;
   /** The ids of networks removed from now on. Ends with an error when the engine goes away. */
   removedNetworks(signal: AbortSignal): AsyncIterable<string>;
+  /**
+   * One container, or all plain containers that may be attached to overlay networks. Absent: the engine has no plain
+   * containers.
+   */
+  attached?(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]>;
   /** Connects a stopped container to one more network. */
   connect(containerId: string, networkId: string, endpoint: EndpointConfig, signal: AbortSignal): Promise<void>;
 }

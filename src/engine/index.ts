@@ -4,6 +4,7 @@
  * both pass the same acceptance suite. Start at engine.ts.
  */
 export { type EngineAddress, parseEngineAddress, type SocketAddress } from "./address.js";
+export * from "./attached.js";
 export { bounds as engineBounds } from "./bounds.js";
 export { DockerEngine } from "./docker/index.js";
 export * from "./embedded/index.js";

@@ -2,6 +2,7 @@
 
 import { type Clock, SwarmError, sleep } from "../../base/index.js";
 import type { SocketAddress } from "../address.js";
+import type { AttachedContainer } from "../attached.js";
 import { bounds } from "../bounds.js";
 import type {
   Container,
@@ -19,6 +20,7 @@ import type {
   PullProgress,
 } from "../engine.js";
 import type { ExecConfig, ExecProcess } from "../exec.js";
+import { attachedOf, candidatesIn } from "./attached.js";
 import { containerOf, eventNames, eventOf, summaryOf } from "./container.js";
 import { refuseIgnored } from "./create.js";
 import { pullFailure, unreachable } from "./errors.js";
@@ -193,6 +195,17 @@ export class DockerEngine implements Engine {
     for await (const value of jsonValues(this.#stream("GET", "/events", { what, signal, query })))
       yield removedNetworkOf(value);
     throw unreachable(this.#address, new Error("it ended the stream of events"));
+  }
+
+  async attached(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]> {
+    const request = { what: "attached containers", signal, quick: true };
+    const list = () => this.#send("GET", "/containers/json", { ...request, query: { all: "1" } });
+    const found: AttachedContainer[] = [];
+    for (const id of idOrName === undefined ? candidatesIn(parseJson((await list()).body)) : [idOrName]) {
+      const answer = await absentIsUndefined(this.#send("GET", path`/containers/${id}/json`, request));
+      if (answer) found.push(attachedOf(parseJson(answer.body)));
+    }
+    return found;
   }
 
   async connect(containerId: string, networkId: string, endpoint: EndpointConfig, signal: AbortSignal): Promise<void> {

@@ -1,0 +1,29 @@
+// A plain container in overlay networks. The engine stores a mark with each such endpoint, so Skep stores nothing.
+
+/** The driver option that marks an endpoint. Its value is `NETWORK ID/KEY`. */
+export const attachmentOption = "skep.attachment";
+
+export interface AttachedContainer {
+  readonly id: string;
+  readonly name: string;
+  readonly hostname: string;
+  readonly isRunning: boolean;
+  /** The name servers with which the container was created. */
+  readonly nameservers: readonly string[];
+  /** The path of the container's resolv.conf on the host; undefined: the user mounted another file there. */
+  readonly resolvConf: string | undefined;
+  /** The path of the container's network namespace. */
+  readonly namespace: string;
+  /** Only the marked endpoints. */
+  readonly endpoints: readonly AttachedEndpoint[];
+}
+
+export interface AttachedEndpoint {
+  readonly networkId: string;
+  /** Identifies the attachment within its node. */
+  readonly key: string;
+  readonly ip: string;
+  /** The address that the engine gave the device. */
+  readonly mac: string;
+  readonly aliases: readonly string[];
+}

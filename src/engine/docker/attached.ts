@@ -1,0 +1,49 @@
+// Reads the engine's JSON of plain containers that are attached to overlay networks.
+
+import { type AttachedContainer, type AttachedEndpoint, attachmentOption } from "../attached.js";
+import { items, object, text } from "./json.js";
+
+/** The ids in `GET /containers/json` that need an inspection. The lists of older engines have no driver options. */
+export function candidatesIn(list: unknown): readonly string[] {
+  return items(list)
+    .map(object)
+    .filter((json) => !("com.docker.swarm.task.id" in object(json["Labels"])))
+    .filter((json) => endpointsIn(json).some((endpoint) => askedIp(endpoint) !== ""))
+    .map((json) => text(json["Id"]));
+}
+
+/** Body of `GET /containers/{id}/json`. */
+export function attachedOf(value: unknown): AttachedContainer {
+  const json = object(value);
+  const state = object(json["State"]);
+  const id = text(json["Id"]);
+  const resolvConf = text(json["ResolvConfPath"]);
+  return {
+    id,
+    name: text(json["Name"]).replace(/^\//, ""),
+    hostname: text(object(json["Config"])["Hostname"]),
+    isRunning: state["Running"] === true && state["Restarting"] !== true,
+    nameservers: items(object(json["HostConfig"])["Dns"]).map(text),
+    resolvConf: resolvConf.endsWith(`/${id}/resolv.conf`) ? resolvConf : undefined,
+    namespace: text(object(json["NetworkSettings"])["SandboxKey"]),
+    endpoints: endpointsIn(json).flatMap(endpointOf),
+  };
+}
+
+type Json = ReturnType<typeof object>;
+
+function endpointsIn(container: Json): readonly Json[] {
+  return Object.values(object(object(container["NetworkSettings"])["Networks"])).map(object);
+}
+
+function askedIp(endpoint: Json): string {
+  return text(object(endpoint["IPAMConfig"])["IPv4Address"]);
+}
+
+function endpointOf(json: Json): readonly AttachedEndpoint[] {
+  const mark = text(object(json["DriverOpts"])[attachmentOption]);
+  const [, networkId, key] = /^([0-9a-z]{1,64})\/([0-9a-z]{1,64})$/.exec(mark) ?? [];
+  const ip = askedIp(json);
+  if (networkId === undefined || key === undefined || !/^[\d.]{7,15}$/.test(ip)) return [];
+  return [{ networkId, key, ip, mac: text(json["MacAddress"]), aliases: items(json["Aliases"]).map(text) }];
+}
