@@ -2,6 +2,7 @@
 
 import type { Network as NetworkRow } from "../gen/skep/v1/objects.js";
 import type { IpamConfig, NetworkSpec } from "../gen/skep/v1/specs.js";
+import { ipv4Config, ipv6Of } from "../model/index.js";
 import { flag, type Labels, made, map, objects, optionalFlag, struct, text } from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { allOfMap, timeText } from "./json/write.js";
@@ -119,10 +120,11 @@ export interface ShownNetwork {
 
 /** The configuration from the allocator, or the requested one until there is any. */
 function configsOf({ spec, allocation }: NetworkRow): readonly IpamConfig[] {
-  const [asked] = spec?.ipam ?? [];
   if (allocation === undefined) return spec?.ipam ?? [];
-  const { subnet, gateway } = allocation;
-  return [{ ipRange: "", auxiliaryAddresses: {}, ...asked, subnet, gateway }];
+  const { subnet, gateway, subnet6 } = allocation;
+  const plain = { ipRange: "", auxiliaryAddresses: {} };
+  const ipv6 = subnet6 ? [{ ...plain, subnet: subnet6, gateway: ipv6Of(allocation, gateway) ?? "" }] : [];
+  return [{ ...plain, ...ipv4Config(spec), subnet, gateway }, ...ipv6];
 }
 
 const ipam = table("network.IPAM", {

@@ -2,11 +2,11 @@
 
 import { SwarmError } from "../base/index.js";
 import type { Duration } from "../gen/google/protobuf/duration.js";
-import type { NodeDescription as DescriptionModel, Node as NodeRow } from "../gen/skep/v1/objects.js";
+import type { NodeDescription as DescriptionModel, Node as NodeRow, OverlayAbility } from "../gen/skep/v1/objects.js";
 import type { Allowances, NodeSpec as NodeSpecModel } from "../gen/skep/v1/specs.js";
 import { allowances } from "../model/index.js";
 import { nodeAnnotations } from "./annotations.js";
-import { made, map, objects, special, struct, text, word } from "./fields.js";
+import { made, map, objects, ours, special, struct, text, word } from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { type Nanoseconds, nanoseconds } from "./json/write.js";
 import { meta, tlsInfo } from "./meta.js";
@@ -70,6 +70,14 @@ const engineDescription = table("swarm.EngineDescription", {
   Plugins: objects("plugins", plugin),
 });
 
+const overlay = table("skep.Overlay", {
+  /** Why the node cannot take part in overlay networks. */
+  Missing: text("missing"),
+  DataPathAddr: text("dataPathAddr"),
+  EncryptionMissing: made("string", ({ encryptionMissing }: OverlayAbility) => encryptionMissing),
+  Warnings: made("[]string", ({ warnings }: OverlayAbility) => warnings?.texts),
+});
+
 /** Its structs are always present, whatever the node left out. */
 const nodeDescription = table("swarm.NodeDescription", {
   Hostname: text("hostname"),
@@ -80,6 +88,10 @@ const nodeDescription = table("swarm.NodeDescription", {
     table: tlsInfo,
   }),
   CSIInfo: made("[]any", (): readonly unknown[] | undefined => undefined),
+  Overlay: made("*skep.Overlay", (from: DescriptionModel) => from.overlay && encode(overlay, from.overlay), {
+    ...ours,
+    table: overlay,
+  }),
 });
 
 /** The beginning of the status message of a node whose worker runs while its manager cannot. */

@@ -4,7 +4,9 @@
  * task.ts.
  */
 
+export { isAddress } from "./address.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
+export * from "./attachments.js";
 export * from "./cluster-defaults.js";
 export {
   type Constraint,
@@ -48,11 +50,20 @@ export { certificatesIn, trustedRoots } from "./roots.js";
 export type { SessionPeer } from "./session-peer.js";
 export { spreadOf, spreadPath } from "./spread.js";
 export * from "./subnet.js";
+export * from "./subnet6.js";
 export type { LogPart, LogSelector, SwarmLine } from "./swarm-logs.js";
 export * from "./task.js";
 export * from "./task-names.js";
 export { expandContainer, type TemplateFacts } from "./templates.js";
-export { addressesWithin, carriesOverlay, overlayMissing, overlayMtuOf } from "./underlay.js";
+export {
+  addressesWithin,
+  encryptionBytes,
+  encryptionMissing,
+  isEncrypted,
+  networkLack,
+  overlayMissing,
+  overlayMtuOf,
+} from "./underlay.js";
 export { clusterName, heartbeatMaxMs, heartbeatMinMs, validateCluster } from "./validation/cluster.js";
 export { attemptsMax, refuseExcess, replicasMax, tasksMax } from "./validation/excess.js";
 export { splitSecurityOption } from "./validation/host-access.js";
@@ -60,8 +71,10 @@ export {
   ingressVxlanId,
   mtuAsked,
   type NetworkWish,
+  validateIpv6,
   validateNetwork,
   vxlanIdAsked,
 } from "./validation/network.js";
+export { ipv6MtuMin } from "./validation/network-ipv6.js";
 export { validatePayload } from "./validation/payload.js";
 export { validateService } from "./validation/service.js";

@@ -1,11 +1,14 @@
 // The nodes' part in overlay networks: their addresses, and whether they can take part.
 
-import type { Node } from "../gen/skep/v1/objects.js";
+import type { Network, Node } from "../gen/skep/v1/objects.js";
+import type { NetworkSpec } from "../gen/skep/v1/specs.js";
 import { isInSubnet, parseIpv4, type Subnet } from "./subnet.js";
 
 /** Bytes that VXLAN adds before a packet, including the IP header. */
 const overheadIpv4 = 50;
 const overheadIpv6 = 70;
+/** Bytes that WireGuard adds over IPv4. */
+const wireguardBytes = 60;
 
 /** The node's own addresses within the subnet, as text. Such a network would cut the node off from the others. */
 export function addressesWithin(subnet: Subnet, { status, description, manager }: Node): readonly string[] {
@@ -29,6 +32,31 @@ export function overlayMtuOf({ description }: Node): number {
 }
 
 /** Whether the node can take part in an overlay network with packets of this size. */
-export function carriesOverlay(node: Node, mtu: number): boolean {
+function carriesOverlay(node: Node, mtu: number): boolean {
   return overlayMissing(node) === "" && (overlayMtuOf(node) || mtu) >= mtu;
+}
+
+type WithOptions = Pick<NetworkSpec, "driverOptions">;
+
+/** As in Docker, the option counts with any value. */
+export function isEncrypted(network: WithOptions | undefined): boolean {
+  return network !== undefined && "encrypted" in network.driverOptions;
+}
+
+export function encryptionBytes(network: WithOptions | undefined): number {
+  return isEncrypted(network) ? wireguardBytes : 0;
+}
+
+/** Why the node cannot take part in encrypted networks, as a clause; empty: it can. */
+export function encryptionMissing({ description }: Node): string {
+  const { wireguardKey, encryptionMissing: reason } = description?.overlay ?? {};
+  return wireguardKey ? "" : reason || "it has no WireGuard key";
+}
+
+/** Why the node cannot take part in this network, as a clause; empty: it can. */
+export function networkLack(node: Node, { spec, allocation }: Network): string {
+  const missing = overlayMissing(node) || (isEncrypted(spec) ? encryptionMissing(node) : "");
+  const needed = (allocation?.mtu ?? 0) + encryptionBytes(spec);
+  if (missing !== "" || carriesOverlay(node, needed)) return missing;
+  return `it carries packets of ${overlayMtuOf(node)} bytes between nodes, the network has ${needed}`;
 }

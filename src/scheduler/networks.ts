@@ -1,6 +1,7 @@
 // What tasks require of a node because of the networks they join.
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import { encryptionBytes, isEncrypted } from "../model/index.js";
 import type { View } from "../store/index.js";
 import { type Needs, needsOf } from "./decide/needs.js";
 
@@ -9,7 +10,10 @@ const anyMtu = 1;
 
 export function needsIn(view: View, spec: ServiceSpec, networkIds: readonly string[]): Needs {
   const networks = networkIds.map((id) => view.table("network").get(id));
-  const overlay = networks.flatMap((network) => (network?.spec ? [network.allocation?.mtu || anyMtu] : []));
+  const overlay = networks.flatMap((network) =>
+    network?.spec ? [(network.allocation?.mtu || anyMtu) + encryptionBytes(network.spec)] : [],
+  );
   const drivers = networks.flatMap((network) => (network?.spec ? [] : [network?.driver ?? ""]));
-  return needsOf(spec, drivers, Math.max(0, ...overlay));
+  const encryption = networks.some((network) => isEncrypted(network?.spec));
+  return needsOf(spec, drivers, Math.max(0, ...overlay), encryption);
 }

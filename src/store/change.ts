@@ -23,6 +23,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   address: TableCode.ADDRESS,
   secret: TableCode.SECRET,
   config: TableCode.CONFIG,
+  attachment: TableCode.ATTACHMENT,
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));
 

@@ -34,6 +34,7 @@ export const additions = {
   address: 2,
   secret: 2,
   config: 2,
+  attachment: 2,
 } as const satisfies Levels;
 
 export type Addition = keyof typeof additions;

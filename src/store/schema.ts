@@ -3,6 +3,7 @@
 
 import type {
   Address,
+  Attachment,
   Cluster,
   Network,
   Node,
@@ -12,6 +13,7 @@ import type {
   Service,
   Task,
 } from "../gen/skep/v1/objects.js";
+
 import { NodeRole } from "../gen/skep/v1/specs.js";
 import { payloadName } from "../model/index.js";
 
@@ -27,6 +29,7 @@ export interface Rows {
   address: Address;
   secret: Payload;
   config: Payload;
+  attachment: Attachment;
 }
 
 export type TableName = keyof Rows;
@@ -43,11 +46,12 @@ export interface Indexes {
   /** As with services; networks that were removed are not in it. */
   network: "name" | "mesh";
   request: never;
-  /** `owner`: the id of the task, service or node that has the address. */
+  /** `owner`: the id of the task, service, node or attachment that has the address. */
   address: "network" | "owner";
   /** All versions with this name, through `nameKey`. */
   secret: "name";
   config: "name";
+  attachment: "node";
 }
 
 /** One index of a table. */
@@ -98,6 +102,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   },
   secret: { name: byField((secret) => nameKey(payloadName(secret))) },
   config: { name: byField((config) => nameKey(payloadName(config))) },
+  attachment: { node: byField((attachment) => attachment.nodeId) },
 };
 
 function byField<Row>(key: (row: Row) => string): IndexRule<Row> {

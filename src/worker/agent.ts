@@ -13,6 +13,7 @@ import {
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import type { AttachExec } from "./exec.js";
 import type { LogReadings } from "./logs/index.js";
+import type { Attachments } from "./network/attach/attachments.js";
 import type { Networks } from "./network/networks.js";
 import type { Reporter } from "./reporter.js";
 import { Retry, type SessionEnd } from "./retry.js";
@@ -38,6 +39,7 @@ export interface AgentModules {
   readonly describe: () => NodeDescription | undefined;
   readonly engineHealth: () => EngineHealth;
   readonly networks: Pick<Networks, "held" | "apply">;
+  readonly attachments: Pick<Attachments, "report" | "refused">;
   readonly assigned: (assignments: Assignments) => void;
   readonly stateChanged: (state: SessionState) => void;
   readonly logs: LogReadings;
@@ -114,6 +116,12 @@ export class Agent {
     this.#session?.say({ $case: "engine", value: this.#modules.engineHealth() });
   }
 
+  /** The plain containers in overlay networks changed. */
+  tellAttachments(): void {
+    const { report } = this.#modules.attachments;
+    if (report && this.#isWelcome) this.#session?.say({ $case: "attachments", value: report });
+  }
+
   /** Tells the leader why the node goes, so that it need not guess from silence. No session follows. */
   async goodbye(reason: GoodbyeReason): Promise<void> {
     this.#isOver = true;
@@ -149,12 +157,15 @@ export class Agent {
         this.#isWelcome = true;
         this.#welcomeAtMs = clock.monotonic();
         if (this.#isUntold) this.tellEngine();
+        this.#modules.attachments.refused({ refusals: {} });
+        this.tellAttachments();
         this.#apart.over({ sessionId });
         log.debug("session with the manager is open", { sessionId });
         reporter.attach((report) => session.say({ $case: "statuses", value: report }));
       },
       networksChanged: (change) =>
         networks.apply(change, () => session.say({ $case: "networksDone", value: { number: change.number } })),
+      attachmentsRefused: (refusals) => this.#modules.attachments.refused(refusals),
       assigned,
       acknowledged: (number) => reporter.acknowledge(number),
       stateChanged,

@@ -5,6 +5,7 @@ import { type Clock, millis, SwarmError, type Timer } from "../base/index.js";
 import {
   type AgentMessage,
   type Assignments,
+  type AttachmentRefusals,
   type ManagerMessage,
   type NetworkChange,
   type NetworkPart,
@@ -50,6 +51,7 @@ export interface SessionEvents {
   readonly welcomed: (welcome: Welcome) => void;
   /** Throws when the session has to end because of the change. */
   readonly networksChanged: (change: NetworkChange) => void;
+  readonly attachmentsRefused: (refusals: AttachmentRefusals) => void;
   readonly assigned: (assignments: Assignments) => void;
   readonly acknowledged: (reportNumber: number) => void;
   readonly stateChanged: (state: SessionState) => void;
@@ -150,6 +152,8 @@ export class AgentSession {
         return this.#events.execOffered(message.value.execId);
       case "logs":
         return this.#events.logsWanted(message.value);
+      case "attachments":
+        return this.#events.attachmentsRefused(message.value);
       case "networks":
         return this.#changeNetworks(message.value);
       case "refusal":

@@ -4,15 +4,21 @@ import type { Clock, Log, Metrics, Random } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { GoodbyeReason, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
+import type { NetworkAttacher } from "../model/index.js";
 import { Agent } from "./agent.js";
 import { type DaemonFacts, describeNode } from "./description.js";
 import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
 import { LogReadings } from "./logs/index.js";
+import type { ContainerHost } from "./network/attach/adapt.js";
+import { Attachments } from "./network/attach/attachments.js";
 import type { DataPath, Kernel } from "./network/kernel.js";
 import type { NameHost } from "./network/names.js";
 import { Networks } from "./network/networks.js";
+import { probePaths, type SendProbes } from "./network/path-probe.js";
+import { type Listen, PortListeners } from "./network/port-listeners.js";
+import { Warnings } from "./network/warnings.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import { Reporter } from "./reporter.js";
 import type { Connection } from "./session.js";
@@ -38,6 +44,9 @@ export interface WorkerModules {
   readonly names?: NameHost;
   /** Absent: tasks do not wait for their connections before they stop. */
   readonly connections?: CountConnections;
+  readonly containers?: ContainerHost;
+  readonly sendProbes?: SendProbes;
+  readonly listen?: Listen;
   readonly dataPath?: () => DataPath;
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
@@ -66,6 +75,9 @@ export class Worker {
   readonly #engineWatch: EngineWatch;
   readonly #tasks: Tasks;
   readonly #networks: Networks;
+  readonly #warnings: Warnings;
+  readonly #listeners: PortListeners;
+  readonly #attachments: Attachments;
   readonly #logs: LogReadings;
   readonly #agent: Agent;
   #life: AbortSignal | undefined;
@@ -92,6 +104,14 @@ export class Worker {
       names: modules.names,
       journal: this.#tasks.journal,
       dataPath,
+      rowsChanged: () => this.#listeners.rowsChanged(),
+    });
+    this.#warnings = new Warnings({ ...modules, changed: () => this.factsChanged() });
+    this.#listeners = new PortListeners(this.#watching);
+    this.#attachments = new Attachments(options, {
+      ...modules,
+      networks: this.#networks,
+      reportChanged: () => this.#agent.tellAttachments(),
     });
     this.#logs = new LogReadings(options, modules);
     this.#agent = new Agent(options, {
@@ -105,6 +125,7 @@ export class Worker {
       describe: () => this.#describe(),
       engineHealth: () => this.#engineWatch.health,
       networks: this.#networks,
+      attachments: this.#attachments,
       assigned: (assignments) => {
         this.#tasks.apply(assignments);
         if (assignments.firstSetComplete) this.#networks.confirm();
@@ -116,6 +137,11 @@ export class Worker {
   /** Whether this node has a session that a leader accepted. */
   get isConnected(): boolean {
     return this.#agent.isConnected;
+  }
+
+  /** Undefined: the engine has no plain containers. */
+  get attacher(): NetworkAttacher | undefined {
+    return this.#modules.engine.attached ? this.#attachments : undefined;
   }
 
   get isEngineSilent(): boolean {
@@ -140,6 +166,9 @@ export class Worker {
     await Promise.all([
       this.#engineWatch.run(signal),
       this.#networks.run(signal),
+      this.#attachments.run(signal),
+      this.#listeners.run(signal),
+      probePaths({ ...this.#watching, local: () => this.#networks.ability.dataPathAddr }, signal),
       this.#tasks.run(signal),
       this.#serve(signal),
     ]);
@@ -179,9 +208,15 @@ export class Worker {
     await this.#agent.run(signal);
   }
 
+  /** The modules of the parts that follow the networks' rows and raise warnings. */
+  get #watching() {
+    return { ...this.#modules, networks: () => this.#networks.rows.values(), warnings: this.#warnings };
+  }
+
   #describe(): NodeDescription | undefined {
     const { info } = this.#engineWatch;
-    return info && describeNode(info, this.#modules.daemonFacts(), this.#networks.ability);
+    const overlay = { ...this.#networks.ability, warnings: this.#warnings.shown };
+    return info && describeNode(info, this.#modules.daemonFacts(), overlay);
   }
 
   #engineChanged(): void {

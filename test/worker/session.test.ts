@@ -16,6 +16,7 @@ const silentEvents = {
   stateChanged: () => {},
   logsWanted: () => {},
   execOffered: () => {},
+  attachmentsRefused: () => {},
 };
 const removal: ManagerMessage = {
   message: { $case: "refusal", value: { kind: RefusalKind.NODE_REMOVED, message: "removed", leaderAddr: "" } },

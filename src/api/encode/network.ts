@@ -10,7 +10,7 @@ import type {
 } from "../../docker/index.js";
 import type { Address, Network, Service, Task, VirtualIp } from "../../gen/skep/v1/objects.js";
 import type { View } from "../../manager/control/index.js";
-import { taskName } from "../../model/index.js";
+import { ipv6Of, taskName } from "../../model/index.js";
 
 /** The rows behind the addresses of a task or service. While these rows are the same, its JSON is too. */
 export function placeRows(view: View, ownerId: string, networkIds?: readonly string[]): readonly object[] {
@@ -27,7 +27,7 @@ export function attachedOf(view: View, { id, networkIds }: Task): readonly Attac
   return networkIds.flatMap((networkId) => {
     const row = view.table("network").get(networkId);
     const own = addresses.filter((address) => address.networkId === networkId);
-    return row === undefined ? [] : [{ row, addresses: own.map((address) => withPrefix(row, address)) }];
+    return row === undefined ? [] : [{ row, addresses: own.flatMap((address) => bothFamilies(row, address)) }];
   });
 }
 
@@ -62,6 +62,12 @@ export function shownNetwork(
 /** `10.0.1.5/24` */
 function withPrefix({ allocation }: Network, address: Address): string {
   return `${ipOf(address)}${allocation?.subnet.replace(/^[^/]*/, "") ?? "/32"}`;
+}
+
+function bothFamilies(row: Network, address: Address): readonly string[] {
+  const { allocation } = row;
+  const ip6 = allocation?.subnet6?.replace(/^[^/]*/, ipv6Of(allocation, ipOf(address)) ?? "");
+  return [withPrefix(row, address), ...(ip6 ? [ip6] : [])];
 }
 
 function ipOf({ id, networkId }: Address): string {

@@ -4,7 +4,7 @@
  * In this order they are checked. Networks get what they lack first, then owners that need an address before tasks take
  * the last ones.
  */
-const kinds = ["network", "node", "service", "over", "expired", "task"] as const;
+const kinds = ["network", "attachment", "node", "service", "over", "expired", "task"] as const;
 /**
  * `over`: a task that has ended or is gone, whose addresses end. `expired`: an address that ended long enough ago.
  * `task`: a new task. The others are rows of that name.
@@ -19,6 +19,7 @@ export interface Item {
 export class Agenda {
   readonly #ids: Readonly<Record<Kind, Set<string>>> = {
     network: new Set(),
+    attachment: new Set(),
     node: new Set(),
     service: new Set(),
     over: new Set(),

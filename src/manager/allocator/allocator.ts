@@ -5,6 +5,7 @@
 import { type Clock, type Timer, Wake, wallTime } from "../../base/index.js";
 import {
   type Address,
+  type Attachment,
   type Network,
   type Node,
   type Service,
@@ -51,7 +52,7 @@ interface Done {
 }
 
 export class Allocator implements ControlLoop {
-  readonly tables = ["task", "network", "service", "node", "address"] as const;
+  readonly tables = ["task", "network", "service", "node", "address", "attachment"] as const;
   readonly bell = new Wake();
   readonly #modules: AllocatorModules;
   readonly #agenda = new Agenda();
@@ -102,6 +103,10 @@ export class Allocator implements ControlLoop {
       else if (isOnNode(task) && this.#isInOverlay(task)) this.#agenda.add("node", task.nodeId);
       yield;
     }
+    for (const { id } of store.table("attachment").all()) {
+      this.#agenda.add("attachment", id);
+      yield;
+    }
     for (const row of store.table("address").all()) {
       this.#noteAddress(row, undefined);
       this.#lookAtOwner(row);
@@ -115,6 +120,7 @@ export class Allocator implements ControlLoop {
       else if (change.table === "network") this.#noteNetwork(change.id, change.row, change.previous);
       else if (change.table === "service") this.#noteService(change.id, change.row, change.previous);
       else if (change.table === "address") this.#noteAddress(change.row, change.previous);
+      else if (change.table === "attachment") this.#noteAttachment(change.row, change.previous);
       else if (change.table === "node") this.#noteNode(change.id, change.row, change.previous);
     }
     this.#noteMesh();
@@ -145,7 +151,9 @@ export class Allocator implements ControlLoop {
   }
 
   #learn(items: readonly Item[], { given, waits, left }: Done): void {
-    for (const { kind, id } of items.slice(0, items.length - left.length)) if (kind === "over") this.#nodeOf.delete(id);
+    for (const { kind, id } of items.slice(0, items.length - left.length)) {
+      if (kind === "over" || kind === "attachment") this.#nodeOf.delete(id);
+    }
     // The store reports these rows only later. Until then the next transaction must not search the same places again.
     for (const row of given) this.#pools.took(row);
     for (const { networkId, item } of waits) this.#waiting.add(networkId, item);
@@ -174,7 +182,22 @@ export class Allocator implements ControlLoop {
     this.#nodeOf.set(id, nodeId);
   }
 
+  #noteAttachment(row: Attachment | undefined, previous: Attachment | undefined): void {
+    const attachment = row ?? previous;
+    if (attachment === undefined) return;
+    const { id, nodeId } = attachment;
+    this.#agenda.add("attachment", id);
+    if (row && !row.refusal) return;
+    this.#agenda.add("node", nodeId);
+    if (row) return;
+    this.#waiting.delete(id);
+    this.#nodeOf.set(id, nodeId);
+  }
+
   #noteNetwork(id: string, row: Network | undefined, previous: Network | undefined): void {
+    // Stopped plain containers lose their addresses with the network.
+    if (row?.removedAt)
+      for (const each of this.#modules.store.table("address").by("network", id)) this.#lookAtOwner(each);
     if (row === undefined) this.#pools.forget(id);
     if (row?.allocation && !previous?.allocation) this.#wake(id);
     if (previous === undefined) this.#wake("");
@@ -201,12 +224,17 @@ export class Allocator implements ControlLoop {
   }
 
   #noteNode(id: string, row: Node | undefined, previous: Node | undefined): void {
-    if (row === undefined && this.#hasAddress(id)) this.#agenda.add("node", id);
+    if (row === undefined) this.#noteRemovedNode(id);
     if (deepEqual(row?.description?.overlay, previous?.description?.overlay)) return;
     if (this.#meshId !== undefined) this.#agenda.add("node", id);
     this.#lookAtBare();
     // A node that takes part in no overlay network needs no address, so the one kept for it is free.
     for (const networkId of this.#waiting.networks()) this.#wake(networkId);
+  }
+
+  #noteRemovedNode(id: string): void {
+    if (this.#hasAddress(id)) this.#agenda.add("node", id);
+    for (const each of this.#modules.store.table("attachment").by("node", id)) this.#agenda.add("attachment", each.id);
   }
 
   #noteAddress(row: Address | undefined, previous: Address | undefined): void {
@@ -230,6 +258,7 @@ export class Allocator implements ControlLoop {
     if (owner === undefined) return;
     const { store } = this.#modules;
     if (owner.$case === "nodeId") return this.#agenda.add("node", owner.value);
+    if (owner.$case === "attachmentId") return this.#agenda.add("attachment", owner.value);
     if (owner.$case === "serviceId") return this.#agenda.add("service", owner.value);
     const task = store.table("task").get(owner.value);
     if (task === undefined || isTerminal(stateOf(task))) this.#agenda.add("over", owner.value);

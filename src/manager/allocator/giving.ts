@@ -87,6 +87,26 @@ export class Giving {
     });
   }
 
+  /**
+   * Gives an address to a container whose node is known, and to that node if it has none. `asked` must be free. False:
+   * the network is full, and nothing was given.
+   */
+  giveWithNode(network: Network, owner: Owner, wish: { nodeId: string; asked: string | undefined }): boolean {
+    const own = [...this.#tx.table("address").by("owner", wish.nodeId)].find((row) => row.networkId === network.id);
+    const ip = wish.asked ?? this.#next(network);
+    if (ip === undefined) return false;
+    if (own === undefined) {
+      const next = this.#next(network);
+      const nodeIp = next === ip ? this.#next(network) : next;
+      if (nodeIp === undefined || nodeIp === ip) return false;
+      this.give(network, nodeIp, { $case: "nodeId", value: wish.nodeId });
+    } else if (own.endedAt) this.#put({ ...own, endedAt: undefined, endedOn: "" });
+    const rested = this.#tx.table("address").get(`${network.id}/${ip}`);
+    if (rested) this.#put({ ...rested, owner, endedAt: undefined, endedOn: "" });
+    else this.give(network, ip, owner);
+    return true;
+  }
+
   /** Deletes the row, so the address may be given again. */
   forget(addressId: string): void {
     this.#tx.delete("address", addressId);

@@ -3,7 +3,7 @@
 import { type WallTime } from "../../base/index.js";
 import { type Network, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { EndpointMode } from "../../gen/skep/v1/specs.js";
-import { carriesOverlay, ingressPortsOf, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
+import { ingressPortsOf, isOnNode, isTerminal, isWanted, networkLack, stateOf } from "../../model/index.js";
 import {
   ingressOf,
   isMeshUsed,
@@ -14,6 +14,7 @@ import {
   type View,
 } from "../../store/index.js";
 import { freePort, type Item } from "./agenda.js";
+import { attachedNetworkIds, lookAtAttachment } from "./attach.js";
 import type { Giving } from "./giving.js";
 import { grant, pendingStatus, waitOf } from "./grant.js";
 import { publish } from "./publish.js";
@@ -30,7 +31,7 @@ export interface Look {
   readonly bare: Map<string, string>;
   /** Why services lack an ingress port, by their id. */
   readonly portless: Map<string, string>;
-  /** The last node of tasks that are gone, by the task's id. */
+  /** The last node of tasks and attachments that are gone, by their id. */
   readonly nodeOf: ReadonlyMap<string, string>;
 }
 
@@ -39,6 +40,8 @@ export function lookAt(look: Look, { kind, id }: Item): readonly string[] {
   switch (kind) {
     case "network":
       return lookAtNetwork(look, id);
+    case "attachment":
+      return lookAtAttachment(look, id);
     case "node":
       return look.giving
         .settle({ $case: "nodeId", value: id }, networksOfNode(look.tx, id))
@@ -88,13 +91,13 @@ function clear(tx: Transaction, giving: Giving, networkId: string): readonly str
   return [];
 }
 
-/** The overlay networks of a node: the ingress network while it is used, and the networks of its tasks. */
+/** The overlay networks of a node: the ingress network while it is used, and the networks of its containers. */
 function networksOfNode(view: View, nodeId: string): readonly Network[] {
-  const ids = new Set<string>();
+  const ids = new Set(attachedNetworkIds(view, nodeId));
   const node = view.table("node").get(nodeId);
   if (node === undefined) return [];
   const ingress = isMeshUsed(view) ? ingressOf(view) : undefined;
-  if (ingress?.allocation && carriesOverlay(node, ingress.allocation.mtu)) ids.add(ingress.id);
+  if (ingress?.allocation && networkLack(node, ingress) === "") ids.add(ingress.id);
   for (const task of view.table("task").by("node", nodeId)) {
     if (isOnNode(task)) for (const id of task.networkIds) ids.add(id);
   }

@@ -2,7 +2,7 @@
 
 import { invariant } from "../../base/index.js";
 import type { Network } from "../../gen/skep/v1/objects.js";
-import { isInSubnet, parseIpv4, parseSubnet, subnetLast, subnetSize } from "../../model/index.js";
+import { ipv4Config, isInSubnet, parseIpv4, parseSubnet, subnetLast, subnetSize } from "../../model/index.js";
 
 const wordBits = 32;
 const fullWord = 0xffffffff;
@@ -19,7 +19,7 @@ export class AddressPool {
   constructor({ spec, allocation }: Network) {
     const subnet = parseSubnet(allocation?.subnet ?? "");
     invariant(subnet !== undefined, "a network with addresses has a subnet");
-    const [asked] = spec?.ipam ?? [];
+    const asked = ipv4Config(spec);
     const range = parseSubnet(asked?.ipRange ?? "") ?? subnet;
     this.#first = range.first;
     this.#size = subnetSize(range);

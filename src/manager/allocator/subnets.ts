@@ -5,15 +5,20 @@ import {
   addressesWithin,
   defaultAddressPool,
   defaultSubnetSize,
+  encryptionBytes,
   ingressVxlanId,
+  ipv4Config,
   ipv4Text,
+  ipv6MtuMin,
   mtuAsked,
   overlayMissing,
   overlayMtuOf,
   parseSubnet,
   type Subnet,
+  subnet6Of,
   subnetLast,
   subnetSize,
+  subnets6Overlap,
   subnetsOverlap,
   subnetText,
   vxlanIdAsked,
@@ -42,7 +47,7 @@ export type Allocated =
   | { readonly kind: "none"; readonly reason: string };
 
 export function allocationOf(network: Network, around: Surroundings): Allocated {
-  const asked = network.spec?.ipam[0];
+  const asked = ipv4Config(network.spec);
   const taken = around.networks.flatMap(({ name, allocation }) => {
     const subnet = parseSubnet(allocation?.subnet ?? "");
     return subnet ? [{ ...subnet, name }] : [];
@@ -59,7 +64,17 @@ export function allocationOf(network: Network, around: Surroundings): Allocated 
   const vni = vniOf(network, around.networks);
   if (vni === undefined) return none("waits for its vxlan id: containers are left in the network that had it");
   const gateway = asked?.gateway || ipv4Text(subnet.first + 1);
-  return { kind: "given", allocation: { vni, subnet: subnetText(subnet), gateway, mtu: mtuOf(network, around.nodes) } };
+  return withIpv6(network, around, { vni, subnet: subnetText(subnet), gateway, mtu: mtuOf(network, around.nodes) });
+}
+
+function withIpv6({ id, spec }: Network, { networks }: Surroundings, allocation: NetworkAllocation): Allocated {
+  const subnet6 = subnet6Of(id, spec);
+  if (subnet6 === undefined) return { kind: "given", allocation };
+  const holder = networks.find((other) => subnets6Overlap(other.allocation?.subnet6 ?? "", subnet6));
+  if (holder) return none(`waits for the subnet ${subnet6}: containers are left in network ${holder.name}`);
+  const { mtu } = allocation;
+  if (mtu < ipv6MtuMin) return none(`needs packets of ${ipv6MtuMin} bytes for IPv6, and a node carries only ${mtu}`);
+  return { kind: "given", allocation: { ...allocation, subnet6 } };
 }
 
 function none(reason: string): Allocated {
@@ -86,7 +101,9 @@ function vniOf({ spec }: Network, networks: readonly Network[]): number | undefi
 /** A subnet in the pools that overlaps no network and no route of a node. */
 function freeSubnet(taken: readonly Subnet[], around: Surroundings, choose: typeof usualSubnet): Subnet | undefined {
   const prefix = around.subnetSize || defaultSubnetSize;
-  const asked = around.networks.flatMap(({ spec, allocation }) => (allocation ? [] : subnetsIn(spec?.ipam[0]?.subnet)));
+  const asked = around.networks.flatMap(({ spec, allocation }) =>
+    allocation ? [] : subnetsIn(ipv4Config(spec)?.subnet),
+  );
   const routes = around.nodes.flatMap(({ description }) => description?.overlay?.routes.flatMap(subnetsIn) ?? []);
   for (const pool of poolsOf(around).flatMap(subnetsIn)) {
     const hosts = around.nodes.flatMap((node) =>
@@ -139,6 +156,6 @@ function firstFree(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subn
 function mtuOf({ spec }: Network, nodes: readonly Node[]): number {
   const able = nodes.filter((node) => overlayMissing(node) === "").map(overlayMtuOf);
   const known = able.filter((mtu) => mtu > 0);
-  const least = known.length > 0 ? Math.min(...known) : usualMtu;
+  const least = (known.length > 0 ? Math.min(...known) : usualMtu) - encryptionBytes(spec);
   return Math.min(least, (spec && mtuAsked(spec)) ?? least);
 }

@@ -1,19 +1,24 @@
 // Creates and removes the swarm's networks, and finds the networks that a service names.
 
 import { type Clock, newId, type Random, rpcError, SwarmError, wallTime } from "../../base/index.js";
-import { Network, TaskState } from "../../gen/skep/v1/objects.js";
+import { Network, NodeState, TaskState } from "../../gen/skep/v1/objects.js";
 import type { NetworkAttachmentConfig, NetworkSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   addressesWithin,
+  defaultSubnetSize,
+  ipv4Config,
   isWanted,
   type NetworkWish,
   nodeName,
   parseSubnet,
   type Subnet,
   stateOf,
+  subnet6Of,
+  subnets6Overlap,
   subnetsOverlap,
   subnetText,
   taskName,
+  validateIpv6,
   validateNetwork,
   vxlanIdAsked,
 } from "../../model/index.js";
@@ -79,7 +84,9 @@ function createNetwork(tx: Transaction, id: string, { name, driver, labels, spec
     );
   }
   refuseVxlanId(spec, others);
-  const subnet = parseSubnet(spec.ipam[0]?.subnet ?? "");
+  validateIpv6(spec, tx.cluster?.subnetSize || defaultSubnetSize);
+  refuseSubnet6(subnet6Of(id, spec), others);
+  const subnet = parseSubnet(ipv4Config(spec)?.subnet ?? "");
   if (subnet) refuseSubnet(tx, subnet, others);
   tx.put("network", Network.fromPartial({ id, name, driver, labels: { ...labels }, spec }));
   return id;
@@ -108,12 +115,8 @@ function refuseVxlanId(spec: NetworkSpec, others: readonly Network[]): void {
 /** Two networks with overlapping subnets could not be told apart on a node that has both. */
 function refuseSubnet(view: View, subnet: Subnet, others: readonly Network[]): void {
   for (const other of others) {
-    const taken = parseSubnet(other.allocation?.subnet ?? other.spec?.ipam[0]?.subnet ?? "");
-    if (taken === undefined || !subnetsOverlap(taken, subnet)) continue;
-    throw new SwarmError(
-      "PermissionDenied",
-      `invalid pool request: Pool overlaps with other one on this address space: network ${other.name} has ${subnetText(taken)}`,
-    );
+    const taken = parseSubnet(other.allocation?.subnet ?? ipv4Config(other.spec)?.subnet ?? "");
+    if (taken && subnetsOverlap(taken, subnet)) throw overlap(other.name, subnetText(taken));
   }
   for (const node of view.table("node").all()) {
     const [address] = addressesWithin(subnet, node);
@@ -125,10 +128,25 @@ function refuseSubnet(view: View, subnet: Subnet, others: readonly Network[]): v
   }
 }
 
+function refuseSubnet6(subnet6: string | undefined, others: readonly Network[]): void {
+  if (subnet6 === undefined) return;
+  for (const { id, name, spec } of others) {
+    const taken = subnet6Of(id, spec);
+    if (taken && subnets6Overlap(taken, subnet6)) throw overlap(name, taken);
+  }
+}
+
+function overlap(network: string, subnet: string): SwarmError {
+  return new SwarmError(
+    "PermissionDenied",
+    `invalid pool request: Pool overlaps with other one on this address space: network ${network} has ${subnet}`,
+  );
+}
+
 function refuseRemoval(view: View, { id, name, predefined, spec }: Network): void {
   if (predefined) throw new SwarmError("PermissionDenied", `${name} is a pre-defined network and cannot be removed`);
   if (spec?.ingress) refuseIngressRemoval(view);
-  const user = userOf(view, id);
+  const user = userOf(view, id) ?? attachedUserOf(view, id);
   if (user) throw rpcError("FailedPrecondition", `network ${name} is in use by ${user}`);
 }
 
@@ -145,6 +163,17 @@ function userOf(view: View, networkId: string): string | undefined {
     if (task === undefined || !isWanted(task) || stateOf(task) > TaskState.RUNNING) continue;
     const service = view.table("service").get(task.serviceId);
     return `task ${service ? taskName(service.name, task) : task.id}`;
+  }
+  return undefined;
+}
+
+/** A container on a node that is down does not count, because nobody could stop it. */
+function attachedUserOf(view: View, networkId: string): string | undefined {
+  for (const { owner } of view.table("address").by("network", networkId)) {
+    const attachment = owner?.$case === "attachmentId" ? view.table("attachment").get(owner.value) : undefined;
+    const node = attachment && view.table("node").get(attachment.nodeId);
+    if (!attachment?.spec?.running || !node || node.status?.state === NodeState.DOWN) continue;
+    return `container ${attachment.spec.names[0]} on node ${nodeName(node)}`;
   }
   return undefined;
 }

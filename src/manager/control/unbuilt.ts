@@ -3,6 +3,7 @@
 
 import { SwarmError } from "../../base/index.js";
 import type { NetworkSpec } from "../../gen/skep/v1/specs.js";
+import { isIpv6Config } from "../../model/index.js";
 
 export function notBuilt(what: string, instead: string): SwarmError {
   return new SwarmError("Unimplemented", `${what} not built yet: ${instead}`);
@@ -11,13 +12,10 @@ export function notBuilt(what: string, instead: string): SwarmError {
 /** Refuses networks with options that Skep does not carry out. */
 export function refuseUnbuiltNetwork(driver: string, spec: NetworkSpec): void {
   if (driver !== "overlay") throw notBuilt(`swarm networks with driver ${driver} are`, "use driver overlay");
-  if (spec.ipv6) throw notBuilt("overlay networks with IPv6 are", "leave out --ipv6");
-  // A user who asks for encryption must not get an unencrypted network.
-  if ("encrypted" in spec.driverOptions) {
-    throw notBuilt("encrypted overlay networks are", "let the services encrypt, or the network below");
-  }
   if (spec.ipamDriver !== "" && spec.ipamDriver !== "default") {
     throw notBuilt(`IPAM drivers as ${spec.ipamDriver} are`, "use driver default");
   }
-  if (spec.ipam.length > 1) throw notBuilt("overlay networks with several subnets are", "use a larger one");
+  if (new Set(spec.ipam.map(isIpv6Config)).size < spec.ipam.length) {
+    throw notBuilt("overlay networks with several subnets are", "use a larger one");
+  }
 }

@@ -12,11 +12,12 @@ import {
   wallTime,
 } from "../../base/index.js";
 import type { AgentMessage, ManagerMessage, ManagerPeer } from "../../gen/skep/v1/dispatcher.js";
-import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
+import { type Attachment, type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import type { SessionPeer } from "../../model/index.js";
 import { type RowChange, runControlLoop, type Store, type TableName, type Writer } from "../../store/index.js";
 import { Liveness } from "./liveness.js";
 import { type LogRequests, noLogs } from "./log-requests.js";
+import { AttachmentReports } from "./networks/attachments.js";
 import { Detach } from "./networks/detach.js";
 import { NetworkFeeds } from "./networks/feeds.js";
 import { NodeRows } from "./node-rows.js";
@@ -89,6 +90,7 @@ export class Dispatcher {
       detach: this.#detach,
       liveness: this.#liveness,
       rows: this.#rows,
+      attachments: new AttachmentReports(modules.writer),
       reports: this.#reports,
       states: this.#states,
       logs: modules.logs ?? noLogs,
@@ -120,7 +122,7 @@ export class Dispatcher {
     const own = new AbortController();
     const both = AbortSignal.any([signal, own.signal]);
     const loop = {
-      tables: ["node", "task", "cluster", "network", "service", "address"] satisfies TableName[],
+      tables: ["node", "task", "cluster", "network", "service", "address", "attachment"] satisfies TableName[],
       bell: this.#bell,
       rebuild: () => this.#rebuild(),
       onChanges: (changes: readonly RowChange[]) => this.#note(changes),
@@ -162,6 +164,7 @@ export class Dispatcher {
   #note(changes: readonly RowChange[]): void {
     for (const change of changes) {
       if (change.table === "task") this.#noteTask(change.row, change.previous);
+      else if (change.table === "attachment") this.#noteAttachment(change.row, change.previous);
       else if (change.table === "node") this.#noteNode(change.id, change.row);
       else if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#noteLevel();
     }
@@ -185,6 +188,11 @@ export class Dispatcher {
     if (!nodeId || !differsForAgent(task, previous, nodeId)) return;
     const taskId = (task ?? previous)?.id;
     if (taskId !== undefined) this.#sessions.of(nodeId)?.touch(taskId);
+  }
+
+  #noteAttachment(row: Attachment | undefined, previous: Attachment | undefined): void {
+    const refused = [row, previous].find((each) => each?.refusal);
+    if (refused) this.#sessions.of(refused.nodeId)?.touchAttachments();
   }
 
   #noteNode(nodeId: string, node: Node | undefined): void {

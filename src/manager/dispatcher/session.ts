@@ -2,9 +2,17 @@
 // from the present state when the stream can take it. So a slow agent costs no more than a fast one.
 
 import { millis, SwarmError, Wake } from "../../base/index.js";
-import type { AgentOpen, ManagerMessage, Refusal, SessionState } from "../../gen/skep/v1/dispatcher.js";
+import type {
+  AgentOpen,
+  AttachmentRefusals,
+  ManagerMessage,
+  Refusal,
+  SessionState,
+} from "../../gen/skep/v1/dispatcher.js";
 import type { LogSubscriptions } from "../../gen/skep/v1/logs.js";
+import { deepEqual } from "../../model/index.js";
 import type { View } from "../../store/index.js";
+import { refusalsOf } from "./networks/attachments.js";
 import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
 import { NetworkSet } from "./networks/network-set.js";
@@ -52,6 +60,8 @@ export class Session implements Speaker {
   #isStateTouched = false;
   #toldLogs: LogSubscriptions | undefined;
   #isLogsTouched = true;
+  #toldRefusals: AttachmentRefusals = { refusals: {} };
+  #isAttachmentsTouched = true;
   /** Whether it is this session's turn to send messages that can wait. */
   #isSpeaking = false;
 
@@ -158,6 +168,13 @@ export class Session implements Speaker {
     this.#networks.touchAll();
     this.#tasks.touchAll(this.#context.view);
     this.touchState();
+    this.touchAttachments();
+  }
+
+  /** The refusals for the node's plain containers may have changed. */
+  touchAttachments(): void {
+    this.#isAttachmentsTouched = true;
+    this.#bell.ring();
   }
 
   touchState(): void {
@@ -207,7 +224,14 @@ export class Session implements Speaker {
 
   /** A heartbeat's answer never waits behind an assignment. Messages about tasks wait for the session's turn. */
   #next(): ManagerSays | undefined {
-    return this.#heartbeat() ?? this.#stateChange() ?? this.#execOffer() ?? this.#speech() ?? this.#logsChange();
+    return (
+      this.#heartbeat() ??
+      this.#stateChange() ??
+      this.#execOffer() ??
+      this.#speech() ??
+      this.#logsChange() ??
+      this.#refusalsChange()
+    );
   }
 
   /** In one turn: an acknowledgement, a part about networks, and a part about tasks once the networks are complete. */
@@ -262,6 +286,15 @@ export class Session implements Speaker {
     if (logs === this.#toldLogs || (this.#toldLogs === undefined && logs.subscriptions.length === 0)) return undefined;
     this.#toldLogs = logs;
     return { $case: "logs", value: logs };
+  }
+
+  #refusalsChange(): ManagerSays | undefined {
+    if (!this.#isAttachmentsTouched) return undefined;
+    this.#isAttachmentsTouched = false;
+    const refusals = refusalsOf(this.#context.view, this.nodeId);
+    if (deepEqual(refusals, this.#toldRefusals)) return undefined;
+    this.#toldRefusals = refusals;
+    return { $case: "attachments", value: refusals };
   }
 
   #networkChange(): ManagerSays | undefined {

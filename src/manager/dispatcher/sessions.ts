@@ -24,6 +24,7 @@ import type { SessionPeer } from "../../model/index.js";
 import { NotLeader, type Store } from "../../store/index.js";
 import type { Liveness } from "./liveness.js";
 import type { LogRequests } from "./log-requests.js";
+import type { AttachmentReports } from "./networks/attachments.js";
 import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
 import type { NodeRows } from "./node-rows.js";
@@ -51,6 +52,7 @@ export interface SessionsModules {
   readonly states: SessionStates;
   readonly logs: LogRequests;
   readonly feeds: NetworkFeeds;
+  readonly attachments: AttachmentReports;
   readonly detach: Detach;
   /** Rings when there is something to store. */
   readonly bell: Wake;
@@ -249,6 +251,9 @@ export class Sessions {
         return this.#store(session, {});
       case "networksDone":
         return session.networksDone(message.value.number);
+      case "attachments":
+        this.#modules.attachments.store(session.nodeId, message.value).catch((error: unknown) => session.fail(error));
+        return;
       case "goodbye":
         return this.#goodbye(session, message.value);
       default:

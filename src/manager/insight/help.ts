@@ -78,6 +78,10 @@ const remedies: Readonly<Record<FilterName, (each: Case, check: Check) => Hint>>
     rank: 6,
     text: `make ${nodeName(node.info.node)} fit for overlay networks (${refusal?.detail ?? ""})`,
   }),
+  encryption: ({ node }, { refusal }) => ({
+    rank: 6,
+    text: `install WireGuard on ${nodeName(node.info.node)} and restart its daemon (${refusal?.detail ?? ""})`,
+  }),
   platform: ({ node }) => {
     const { os = "", architecture = "" } = node.info.node.description?.platform ?? {};
     return { rank: 7, text: `an image for ${os}/${architecture}, or a node of the image's platform` };

@@ -86,6 +86,7 @@ const filterWords: Readonly<Record<FilterName, string>> = {
   engine: "engine",
   version: "version",
   allowance: "host-access",
+  encryption: "encryption",
   network: "network",
 };
 

@@ -5,6 +5,8 @@ import { rpcError, SwarmError } from "../../base/index.js";
 import type { IpamConfig, NetworkSpec } from "../../gen/skep/v1/specs.js";
 import { validateName } from "../names.js";
 import { isInSubnet, parseIpv4, parseSubnet, type Subnet, subnetLast, subnetsOverlap, subnetText } from "../subnet.js";
+import { ipv6Config, isIpv6Config } from "../subnet6.js";
+import { ipv6MtuMin, ipv6Problem } from "./network-ipv6.js";
 
 /** A label on the networks that every swarm has. */
 const predefinedLabel = "com.docker.swarm.predefined";
@@ -50,7 +52,13 @@ export function validateNetwork({ name, labels, spec }: NetworkWish): void {
   refuseLongTexts("IPAM.Options", spec.ipamOptions);
   vxlanIdAsked(spec);
   mtuAsked(spec);
-  for (const config of spec.ipam) validateIpam(config);
+  for (const config of spec.ipam) if (!isIpv6Config(config)) validateIpam(config);
+}
+
+/** `poolPrefix`: the size of an IPv4 subnet from the swarm's pool. */
+export function validateIpv6(spec: NetworkSpec, poolPrefix: number): void {
+  const problem = ipv6Problem(spec, poolPrefix);
+  if (problem) throw wrong(`invalid subnet ${shown(ipv6Config(spec)?.subnet ?? "")}: ${problem}`);
 }
 
 /** The VXLAN id that the user chose; undefined: any. */
@@ -65,16 +73,16 @@ export function vxlanIdAsked({ driverOptions }: NetworkSpec): number | undefined
 }
 
 /** The largest packet that the user wants; undefined: as large as the nodes' network allows. */
-export function mtuAsked({ driverOptions }: NetworkSpec): number | undefined {
+export function mtuAsked({ driverOptions, ipv6 }: NetworkSpec): number | undefined {
   const text = driverOptions[mtuOption];
   if (text === undefined) return undefined;
   const mtu = /^\d{1,5}$/.test(text) ? Number(text) : 0;
-  if (mtu >= mtuMin && mtu <= mtuMax) return mtu;
-  throw invalid(`invalid MTU value "${shown(text)}": a number from ${mtuMin} to ${mtuMax} is possible`);
+  const least = ipv6 ? ipv6MtuMin : mtuMin;
+  if (mtu >= least && mtu <= mtuMax) return mtu;
+  throw invalid(`invalid MTU value "${shown(text)}": a number from ${least} to ${mtuMax} is possible`);
 }
 
 function validateIpam({ subnet: text, ipRange, gateway, auxiliaryAddresses }: IpamConfig): void {
-  if (text.includes(":")) throw wrong(`invalid subnet ${shown(text)}: IPv6 has not been enabled for this network`);
   const subnet = parseSubnet(text);
   if (subnet === undefined) throw wrong(`invalid subnet ${shown(text)}: invalid CIDR block notation`);
   if (subnetText(subnet) !== text) throw wrong(`invalid subnet ${text}: it should be ${subnetText(subnet)}`);

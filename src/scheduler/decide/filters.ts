@@ -1,7 +1,15 @@
 // The filters that a node must pass, in Docker's order and with its texts (R-501, R-502).
 
 import type { Node } from "../../gen/skep/v1/objects.js";
-import { coversGeneric, isEngineTooOld, notAllowed, overlayMissing, overlayMtuOf, runsAny } from "../../model/index.js";
+import {
+  coversGeneric,
+  encryptionMissing,
+  isEngineTooOld,
+  notAllowed,
+  overlayMissing,
+  overlayMtuOf,
+  runsAny,
+} from "../../model/index.js";
 import { levelIn } from "../../store/index.js";
 import type { Asked, Needs, Plugin } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
@@ -17,7 +25,8 @@ export type FilterName =
   | "engine"
   | "version"
   | "allowance"
-  | "network";
+  | "network"
+  | "encryption";
 
 export interface Filter {
   readonly name: FilterName;
@@ -101,6 +110,12 @@ export const filters: readonly Filter[] = [
     isActive: (needs) => needs.overlayMtu > 0,
     passes: ({ node }, { needs }) => overlayMissing(node) === "" && !isTooNarrow(node, needs),
     explain: (count) => `no overlay networks on ${nodes(count)}`,
+  },
+  {
+    name: "encryption",
+    isActive: (needs) => needs.encryption,
+    passes: ({ node }) => encryptionMissing(node) === "",
+    explain: (count) => `no encrypted networks on ${nodes(count)}`,
   },
 ];
 

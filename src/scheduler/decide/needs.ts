@@ -42,6 +42,8 @@ export interface Needs {
   readonly allowances: readonly Allowance[];
   /** The largest packet of the overlay networks that the tasks join; 0: they join none. */
   readonly overlayMtu: number;
+  /** Whether the tasks join an encrypted network. */
+  readonly encryption: boolean;
   /** Label descriptors to spread over, outermost first. */
   readonly spread: readonly string[];
   /** The `==` constraints whose nodes can be found through an index. */
@@ -62,7 +64,12 @@ export interface Plugin {
 }
 
 /** `networkDrivers`: drivers of the node-local networks that the tasks join. `overlayMtu`: as in Needs. */
-export function needsOf(spec: ServiceSpec, networkDrivers: readonly string[] = [], overlayMtu = 0): Needs {
+export function needsOf(
+  spec: ServiceSpec,
+  networkDrivers: readonly string[] = [],
+  overlayMtu = 0,
+  encryption = false,
+): Needs {
   const reserved = spec.task?.resources?.reservations;
   const placement = spec.task?.placement;
   const constraints = constraintsOf(placement?.constraints ?? []);
@@ -80,6 +87,7 @@ export function needsOf(spec: ServiceSpec, networkDrivers: readonly string[] = [
     agent: levelNeedOf(spec),
     allowances: allowancesOf(spec),
     overlayMtu,
+    encryption,
     spread: spreadOf(spec),
     equalities: constraints.filter(({ key, equal }) => equal && key.toLowerCase() !== "node.ip"),
   };
@@ -98,7 +106,7 @@ function classKeyOf(needs: Omit<Needs, "classKey">): string {
     engine ? [engine.option] : [],
     needs.agent ? [needs.agent.part] : [],
     needs.allowances,
-    overlayMtu ? [overlayMtu] : [],
+    overlayMtu ? [overlayMtu, needs.encryption] : [],
   ];
   const listed = lists.some((list) => list.length > 0) ? JSON.stringify(lists) : "";
   return `${cpus} ${memory} ${listed}`;

@@ -5,6 +5,7 @@ import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import {
   amountOf,
   architectureOf,
+  encryptionMissing,
   notAllowed,
   overlayMissing,
   overlayMtuOf,
@@ -71,6 +72,7 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, asked: Asked) => Det
   allowance: ({ node }, { needs }) => ({
     detail: `it does not allow ${notAllowed(node, needs.allowances).join(", ")}`,
   }),
+  encryption: ({ node }) => ({ detail: encryptionMissing(node) }),
   network: ({ node }, { needs }) => ({
     detail:
       overlayMissing(node).replace(/\.$/, "") ||

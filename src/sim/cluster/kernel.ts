@@ -182,6 +182,10 @@ export class SimKernel {
       case "publish":
         this.#guard &&= { ...this.#guard, ports: change.to };
         return this.#guard ? undefined : "No such file or directory";
+      case "tunnel":
+      case "neighbour":
+        // This kernel has neither WireGuard nor IPv6.
+        return "Operation not supported";
       case "fence":
         this.#fence = change.fence;
         return undefined;

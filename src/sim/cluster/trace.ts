@@ -91,6 +91,8 @@ function agentText(message: AgentSays): string | undefined {
     }
     case "description":
       return "its description";
+    case "attachments":
+      return `attachments: ${Object.keys(message.value.attachments).length}`;
     case "goodbye":
       return "goodbye";
     case "engine":
@@ -128,6 +130,8 @@ function managerText(message: ManagerSays): string | undefined {
       );
       return `networks ${message.value.number}: ${parts.join("; ")}`;
     }
+    case "attachments":
+      return `refused attachments: ${Object.keys(message.value.refusals).length}`;
     case "refusal":
       return `refused: ${message.value.message}`;
     default:

@@ -6,6 +6,7 @@ import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type ContainerSpec, type HealthConfig, type LogDriver } from "../../gen/skep/v1/specs.js";
 import { crashesEngine, expandContainer } from "../../model/index.js";
 import { macOf } from "../network/address.js";
+import { dnsOf } from "../network/dns/settings.js";
 import { type Joining, notJoining, type Place } from "../network/networks.js";
 import type { NodeFacts } from "./facts.js";
 import { hostAccessConfig, ownSecurityOptions } from "./host-access.js";
@@ -75,13 +76,16 @@ function healthcheckOf(health: HealthConfig): NonNullable<CreateContainer["Healt
 
 function endpoints(places: readonly Place[]): Readonly<Record<string, EndpointConfig>> {
   return Object.fromEntries(
-    places.map(({ bridge, ip }) => [bridge, { IPAMConfig: { IPv4Address: ip }, MacAddress: macOf(ip) }]),
+    places.map(({ bridge, ip, ip6 }) => [
+      bridge,
+      { IPAMConfig: { IPv4Address: ip, ...(ip6 && { IPv6Address: ip6 }) }, MacAddress: macOf(ip) },
+    ]),
   );
 }
 
-function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, nameservers }: Joining): HostConfig {
+function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, ...offer }: Joining): HostConfig {
   const network = places[0]?.bridge ?? task.networks[0];
-  const asked = spec.dns?.nameservers ?? [];
+  const dns = dnsOf(spec.dns ?? { nameservers: [], search: [], options: [] }, offer);
   const mounts = containerMounts(spec.mounts);
   return {
     ...(network !== undefined && { NetworkMode: network }),
@@ -92,10 +96,9 @@ function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, nameser
     ...(spec.readOnly && { ReadonlyRootfs: true }),
     ...optional("GroupAdd", spec.groups),
     ...optional("ExtraHosts", spec.hosts.flatMap(extraHosts)),
-    // Skep's own name server knows the task's networks. For other names, the user's servers come before the host's.
-    ...optional("Dns", asked.length > 0 ? [...nameservers.slice(0, 1), ...asked] : nameservers),
-    ...optional("DnsSearch", spec.dns?.search ?? []),
-    ...optional("DnsOptions", spec.dns?.options ?? []),
+    ...optional("Dns", dns.nameservers),
+    ...optional("DnsSearch", dns.search),
+    ...optional("DnsOptions", dns.options),
     ...optional("CapAdd", spec.capabilityAdd),
     ...optional("CapDrop", spec.capabilityDrop),
     ...optional("Sysctls", spec.sysctls),

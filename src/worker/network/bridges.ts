@@ -3,6 +3,7 @@
 import { type Log, messageOf, SwarmError } from "../../base/index.js";
 import type { CreateNetwork, Engine } from "../../engine/index.js";
 import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
+import { ipv6Of } from "../../model/index.js";
 import { bridgeName } from "./kernel.js";
 
 /** Marks each of Skep's bridges in the engine, with the id of its overlay network. */
@@ -18,16 +19,18 @@ export interface WantedBridge {
  * address from the managers.
  */
 export function bridgeConfig({ id, head }: WantedBridge, name = head.name): CreateNetwork {
+  const ipv6 = head.subnet6 ? [{ Subnet: head.subnet6, Gateway: ipv6Of(head, head.gateway) ?? "" }] : [];
   return {
     Name: name,
     Driver: "bridge",
     Internal: head.internal,
+    ...(ipv6.length > 0 && { EnableIPv6: true }),
     Labels: { [networkLabel]: id },
     Options: {
       "com.docker.network.bridge.name": bridgeName(head.vni),
       "com.docker.network.driver.mtu": String(head.mtu),
     },
-    IPAM: { Config: [{ Subnet: head.subnet, Gateway: head.gateway, IPRange: `${head.gateway}/32` }] },
+    IPAM: { Config: [{ Subnet: head.subnet, Gateway: head.gateway, IPRange: `${head.gateway}/32` }, ...ipv6] },
   };
 }
 

@@ -7,6 +7,7 @@ import { type Batch, lines, nft } from "./batch.js";
 import { without } from "./collections.js";
 import { addGuard, fenceText, peersText, portsText, removeGuard } from "./firewall.js";
 import { bridgeName, type Change, portName } from "./kernel.js";
+import { tunnelName } from "./tunnel/tables.js";
 
 type Of<K extends Change["kind"]> = Extract<Change, { readonly kind: K }>;
 
@@ -25,7 +26,8 @@ export function batchesOf(changes: readonly Change[]): readonly Batch[] {
         break;
       case "set endpoint": {
         const [mac, port] = [macOf(change.ip), portName(change.vni)];
-        bridge.push(`fdb replace ${mac} dev ${port} dst ${change.host} self permanent`);
+        const via = change.isEncrypted ? ` via ${tunnelName}` : "";
+        bridge.push(`fdb replace ${mac} dev ${port} dst ${change.host}${via} self permanent`);
         bridge.push(`fdb replace ${mac} dev ${port} master static`);
         neighbours.push(`neigh replace ${change.ip} lladdr ${mac} dev ${port} nud permanent`);
         break;
@@ -36,6 +38,9 @@ export function batchesOf(changes: readonly Change[]): readonly Batch[] {
         neighbours.push(`neigh del ${change.ip} dev ${port}`);
         break;
       }
+      case "neighbour":
+        neighbours.push(neighbourLine(change));
+        break;
       default:
         rules.push(...ruleBatches(change));
     }
@@ -51,11 +56,17 @@ export function batchesOf(changes: readonly Change[]): readonly Batch[] {
 
 function portLines({ vni, port }: Of<"add port">): readonly string[] {
   const name = portName(vni);
+  const source = port.isEncrypted ? `${port.local} dev ${tunnelName}` : port.local;
   return [
-    `link add ${name} mtu ${port.mtu} type vxlan id ${vni} dstport ${port.udpPort} local ${port.local} nolearning proxy`,
+    `link add ${name} mtu ${port.mtu} type vxlan id ${vni} dstport ${port.udpPort} local ${source} nolearning proxy`,
     `link set ${name} master ${bridgeName(vni)} up`,
     `link set ${name} type bridge_slave learning off`,
   ];
+}
+
+function neighbourLine({ vni, ip6, ip }: Of<"neighbour">): string {
+  const entry = `${ip6} dev ${portName(vni)}`;
+  return ip === undefined ? `neigh del ${entry}` : `neigh replace ${entry} lladdr ${macOf(ip)} nud permanent`;
 }
 
 function ruleBatches(change: Change): readonly Batch[] {

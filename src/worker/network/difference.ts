@@ -4,6 +4,7 @@ import { balancerChanges } from "./balancer/difference.js";
 import { noBalancer } from "./balancer/tables.js";
 import { isSameSet, without } from "./collections.js";
 import type { Change, Fence, Guard, NetworkTable, Tables, VxlanPort } from "./kernel.js";
+import { isSameTunnel } from "./tunnel/tables.js";
 
 export function changesBetween(have: Tables, want: Tables): readonly Change[] {
   const gone = without(have.networks.keys(), want.networks);
@@ -12,6 +13,7 @@ export function changesBetween(have: Tables, want: Tables): readonly Change[] {
   const hasRemains = have.hasUplink || have.balancer.rules !== undefined;
   return [
     ...(want.hasUplink && !have.hasUplink ? [{ kind: "add uplink" } as const] : []),
+    ...(isSameTunnel(have.tunnel, want.tunnel) ? [] : [{ kind: "tunnel", tunnel: want.tunnel } as const]),
     ...guardChanges(have.guard, want.guard),
     ...(isSameFence(have.fence, want.fence) ? [] : [{ kind: "fence", fence: want.fence } as const]),
     ...(hasRemains && !want.hasUplink ? [{ kind: "remove uplink" } as const] : []),
@@ -41,30 +43,47 @@ function guardChanges(have: Guard | undefined, want: Guard | undefined): readonl
 }
 
 function networkChanges(vni: number, have: NetworkTable | undefined, want: NetworkTable): readonly Change[] {
-  if (have && isSamePort(have.port, want.port)) return endpointChanges(vni, have.far, want.far);
+  if (have && isSamePort(have.port, want.port)) {
+    return [...endpointChanges(vni, have.far, want), ...neighbourChanges(vni, have.far6, want.far6)];
+  }
   return [
     ...(have ? [{ kind: "remove port", vni } as const] : []),
     { kind: "add port", vni, port: want.port },
-    ...endpointChanges(vni, new Map(), want.far),
+    ...endpointChanges(vni, new Map(), want),
+    ...neighbourChanges(vni, undefined, want.far6),
   ];
 }
 
 function isSamePort(a: VxlanPort, b: VxlanPort): boolean {
+  if (a.isEncrypted !== b.isEncrypted) return false;
   return a.local === b.local && a.udpPort === b.udpPort && a.mtu === b.mtu && a.isPlugged === b.isPlugged;
 }
 
 function endpointChanges(
   vni: number,
   have: ReadonlyMap<string, string>,
-  want: ReadonlyMap<string, string>,
+  { far: want, port: { isEncrypted } }: NetworkTable,
 ): readonly Change[] {
+  const set = (ip: string, host: string): Change => ({
+    kind: "set endpoint",
+    vni,
+    ip,
+    host,
+    ...(isEncrypted && { isEncrypted }),
+  });
   const changes: Change[] = [];
   for (const [ip, host] of have) {
     if (want.has(ip)) continue;
     // The kernel has only a part of this entry, and removing it would fail. So it is completed first.
-    if (host === "") changes.push({ kind: "set endpoint", vni, ip, host: "0.0.0.0" });
+    if (host === "") changes.push(set(ip, "0.0.0.0"));
     changes.push({ kind: "remove endpoint", vni, ip });
   }
-  for (const [ip, host] of want) if (have.get(ip) !== host) changes.push({ kind: "set endpoint", vni, ip, host });
+  for (const [ip, host] of want) if (have.get(ip) !== host) changes.push(set(ip, host));
   return changes;
+}
+
+function neighbourChanges(vni: number, have: NetworkTable["far6"], want: NetworkTable["far6"]): readonly Change[] {
+  return [...new Set([...(have?.keys() ?? []), ...(want?.keys() ?? [])])]
+    .filter((ip6) => have?.get(ip6) !== want?.get(ip6))
+    .map((ip6) => ({ kind: "neighbour", vni, ip6, ip: want?.get(ip6) }));
 }

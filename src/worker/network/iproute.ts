@@ -6,7 +6,12 @@ export interface Device {
   readonly flags: readonly string[];
   readonly master?: string;
   readonly linkinfo?: {
-    readonly info_data?: { readonly id?: number; readonly local?: string; readonly port?: number };
+    readonly info_data?: {
+      readonly id?: number;
+      readonly local?: string;
+      readonly port?: number;
+      readonly link?: string;
+    };
   };
   readonly addr_info?: readonly { readonly family?: string; readonly local?: string; readonly prefixlen?: number }[];
 }
@@ -16,6 +21,7 @@ export interface Forwarding {
   readonly ifname: string;
   readonly state?: string;
   readonly dst?: string;
+  readonly viaIf?: string;
   readonly master?: string;
 }
 

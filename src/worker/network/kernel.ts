@@ -3,6 +3,7 @@
 
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import type { Balancer, BalancerChange } from "./balancer/tables.js";
+import type { Tunnel } from "./tunnel/tables.js";
 
 /**
  * The entries that a host's kernel has for overlay networks. Entries of other programs are neither read nor changed.
@@ -17,6 +18,8 @@ export interface Tables {
   readonly balancer: Balancer;
   /** Undefined: the node takes no part in the ingress network. */
   readonly fence: Fence | undefined;
+  /** Absent: no network is encrypted. */
+  readonly tunnel?: Tunnel | undefined;
 }
 
 /** One network: its VXLAN port, which is attached to the engine's bridge (`bridgeName`). */
@@ -26,6 +29,8 @@ export interface NetworkTable {
    * Endpoints on other hosts: address → host. "" means that the kernel has only a part of the entries for that address.
    */
   readonly far: ReadonlyMap<string, string>;
+  /** IPv6 addresses on other hosts → the IPv4 address of the same endpoint. Absent: none. */
+  readonly far6?: ReadonlyMap<string, string>;
 }
 
 export interface VxlanPort {
@@ -35,6 +40,8 @@ export interface VxlanPort {
   readonly mtu: number;
   /** Whether the port is up and attached to its bridge. It is detached when somebody removes the bridge. */
   readonly isPlugged: boolean;
+  /** Set when the port is bound to the tunnel. */
+  readonly isEncrypted?: true;
 }
 
 /** The firewall's rules: which VXLAN frames are accepted, and where DNS queries and published ports lead. */
@@ -62,7 +69,16 @@ export type Change =
   /** Removes the port with all its entries for endpoints. */
   | { readonly kind: "remove port"; readonly vni: number }
   /** Replaces the kernel's entries for that address. */
-  | { readonly kind: "set endpoint"; readonly vni: number; readonly ip: string; readonly host: string }
+  | {
+      readonly kind: "set endpoint";
+      readonly vni: number;
+      readonly ip: string;
+      readonly host: string;
+      readonly isEncrypted?: true;
+    }
+  /** Answers for an IPv6 address with the MAC address of `ip`. Without `ip` it removes the answer. */
+  | { readonly kind: "neighbour"; readonly vni: number; readonly ip6: string; readonly ip: string | undefined }
+  | { readonly kind: "tunnel"; readonly tunnel: Tunnel | undefined }
   | { readonly kind: "remove endpoint"; readonly vni: number; readonly ip: string }
   /** Replaces all rules, with these peers and ports. */
   | ({ readonly kind: "guard" } & Omit<Guard, "isWhole">)

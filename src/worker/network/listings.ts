@@ -16,6 +16,7 @@ import {
   type VxlanPort,
 } from "./kernel.js";
 import { areRulesOf, elementsIn, parseListed, rulesIn } from "./nft.js";
+import { tunnelName } from "./tunnel/tables.js";
 import { balancerAddress, balancerUplink, uplinkAddress, uplinkName } from "./uplink.js";
 
 /** The optional commands fail when there is nothing to list. */
@@ -40,7 +41,7 @@ export function tablesOf(listings: Listings): Tables {
   const neighbours = grouped(parseList<Neighbour>(listings.neighbours), ({ dev }) => dev);
   const networks = links.flatMap(portOf).map(([vni, port]): [number, NetworkTable] => {
     const name = portName(vni);
-    return [vni, { port, far: farOf(forwarding.get(name) ?? [], neighbours.get(name) ?? []) }];
+    return [vni, networkOf(port, forwarding.get(name) ?? [], neighbours.get(name) ?? [])];
   });
   const devices = parseList<Device>(listings.balancerDevices);
   const routes = parseList<Route>(listings.balancerRoutes);
@@ -64,9 +65,17 @@ function hasAddress(devices: readonly Device[], name: string, address: string): 
 function portOf({ ifname, mtu, flags, master, linkinfo }: Device): readonly (readonly [number, VxlanPort])[] {
   const vni = Number(/^skx(\d+)$/.exec(ifname)?.[1] ?? Number.NaN);
   if (Number.isNaN(vni)) return [];
-  const { id, local = "", port = 0 } = linkinfo?.info_data ?? {};
+  const { id, local = "", port = 0, link } = linkinfo?.info_data ?? {};
   const isPlugged = id === vni && master === bridgeName(vni) && flags.includes("UP");
-  return [[vni, { local, udpPort: port, mtu, isPlugged }]];
+  return [[vni, { local, udpPort: port, mtu, isPlugged, ...(link === tunnelName && { isEncrypted: true }) }]];
+}
+
+function networkOf(port: VxlanPort, forwarding: readonly Forwarding[], neighbours: readonly Neighbour[]): NetworkTable {
+  // An entry that leads past the tunnel counts as missing, so it is replaced.
+  const entries = forwarding.filter(({ dst, viaIf }) => !port.isEncrypted || dst === undefined || viaIf === tunnelName);
+  const families = grouped(neighbours, ({ dst }) => (dst.includes(":") ? "ipv6" : "ipv4"));
+  const far6 = families.get("ipv6")?.map(({ dst, lladdr = "" }) => [dst, ipOf(lladdr) ?? ""] as const);
+  return { port, far: farOf(entries, families.get("ipv4") ?? []), ...(far6 && { far6: new Map(far6) }) };
 }
 
 /** An endpoint needs three entries: the host for its frames, the bridge port towards it, and the answer to ARP. */

@@ -2,8 +2,12 @@
 
 import { backoffMs, type Clock, LastingTrouble, type Log, messageOf, type Random, sleep } from "../../base/index.js";
 import type { CountConnections } from "../drain/drain.js";
+import type { ContainerHost } from "./attach/adapt.js";
 import { type HostResolvers, NameServer, type NameServerModules } from "./dns/server.js";
+import type { DnsOffer } from "./dns/settings.js";
 import type { Kernel } from "./kernel.js";
+import type { SendProbes } from "./path-probe.js";
+import type { Listen } from "./port-listeners.js";
 import { namePort, uplinkAddress } from "./uplink.js";
 
 /** Serves until the signal is aborted; rejects when it cannot start or go on. */
@@ -25,6 +29,9 @@ export interface HostNetwork {
   readonly kernel: Kernel;
   readonly names: NameHost;
   readonly connections: CountConnections;
+  readonly containers: ContainerHost;
+  readonly sendProbes: SendProbes;
+  readonly listen: Listen;
 }
 
 const retry = { firstMs: 200, maxMs: 10_000 };
@@ -46,12 +53,13 @@ export class Names {
   }
 
   /** The name servers for a container whose networks have these gateways; empty: names are not served here. */
-  async nameservers(gateways: readonly string[], isInternal: boolean): Promise<readonly string[]> {
+  async offer(gateways: readonly string[], isInternal: boolean): Promise<DnsOffer> {
     const { host } = this.#modules;
     const [gateway] = gateways;
-    if (!host || gateway === undefined) return [];
+    if (!host || gateway === undefined) return { nameservers: [] };
     this.#resolvers = await host.resolvers();
-    return [gateway, ...(isInternal ? [] : this.#resolvers.reachable)];
+    const { reachable, inherited } = this.#resolvers;
+    return { nameservers: [gateway, ...(isInternal ? [] : reachable)], inherited };
   }
 
   /** Serves names once the uplink exists, until the signal is aborted. */

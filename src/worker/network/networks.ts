@@ -17,10 +17,12 @@ import {
 import type { Engine } from "../../engine/index.js";
 import type { HeldNetwork, NetworkChange, NetworkPart, TaskAddress } from "../../gen/skep/v1/dispatcher.js";
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
+import { ipv6Of } from "../../model/index.js";
 import type { Journal } from "../journal.js";
 import type { LocalNetwork } from "../state.js";
 import { unable } from "./ability.js";
 import { Bridges } from "./bridges.js";
+import type { DnsOffer } from "./dns/settings.js";
 import type { DataPath, Kernel, Tables } from "./kernel.js";
 import { KernelTables } from "./kernel-tables.js";
 import { type NameHost, Names } from "./names.js";
@@ -49,6 +51,7 @@ export interface NetworksModules {
   /** Absent: names are not served. */
   readonly names: NameHost | undefined;
   readonly journal: Journal;
+  readonly rowsChanged?: () => void;
   readonly dataPath: () => DataPath;
   readonly clock: Clock;
   readonly random: Random;
@@ -61,13 +64,12 @@ export interface Place {
   /** The engine's id for the network's bridge. */
   readonly bridge: string;
   readonly ip: string;
+  readonly ip6?: string | undefined;
 }
 
 /** How a task's container joins its overlay networks. */
-export interface Joining {
+export interface Joining extends DnsOffer {
   readonly places: readonly Place[];
-  /** The container's name servers; empty: the engine's defaults. */
-  readonly nameservers: readonly string[];
 }
 
 export const notJoining: Joining = { places: [], nameservers: [] };
@@ -125,6 +127,11 @@ export class Networks {
     return this.#ability;
   }
 
+  /** The rows of each network, by its id. */
+  get rows(): ReadonlyMap<string, NetworkRows> {
+    return this.#held;
+  }
+
   /** The networks that this node has, for a new session. */
   get held(): readonly HeldNetwork[] {
     return [...this.#held.values()].map(({ id, digest }) => ({ id, digest }));
@@ -148,6 +155,7 @@ export class Networks {
     const unequal = change.parts.filter((part) => !this.#take(part)).map(({ networkId }) => networkId);
     this.#count.set(this.#held.size);
     this.#told += 1;
+    this.#modules.rowsChanged?.();
     this.#isUrgent ||= change.wantsAnswer;
     this.#wake.ring();
     if (unequal.length > 0) {
@@ -185,11 +193,17 @@ export class Networks {
     const others = addresses.filter(({ networkId }) => !this.#held.get(networkId)?.head.ingress);
     const joined = others.length > 0 ? others : addresses;
     for (const { networkId } of addresses) this.#bridgeOf(networkId);
-    const places = joined.map(({ networkId, ip }) => ({ bridge: this.#bridgeOf(networkId), ip }));
+    const places = joined.map((address) => this.#placeOf(address));
     const heads = joined.flatMap(({ networkId }) => this.#held.get(networkId)?.head ?? []);
     const gateways = heads.filter(({ ingress }) => !ingress).map(({ gateway }) => gateway);
     const isInternal = heads.every(({ internal }) => internal);
-    return { places, nameservers: await this.#names.nameservers(gateways, isInternal) };
+    return { places, ...(await this.#names.offer(gateways, isInternal)) };
+  }
+
+  /** Includes the host's servers even for an internal network, because a plain container may get more networks. */
+  dnsForPlain(networkId: string): Promise<DnsOffer> {
+    const gateway = this.#held.get(networkId)?.head.gateway;
+    return this.#names.offer(gateway ? [gateway] : [], false);
   }
 
   /** Keeps the networks up until the signal is aborted. Aborting removes nothing, so traffic goes on. */
@@ -204,6 +218,7 @@ export class Networks {
   async removeAll(signal: AbortSignal): Promise<void> {
     const { clock } = this.#modules;
     for (const network of this.#held.values()) this.#forget(network);
+    this.#modules.rowsChanged?.();
     this.#isConfirmed = true;
     this.#doubt();
     if (this.#ability.missing !== "") return;
@@ -281,6 +296,11 @@ export class Networks {
       signal.addEventListener("abort", onAbort, { once: true });
       if (signal.aborted) onAbort();
     });
+  }
+
+  #placeOf({ networkId, ip }: TaskAddress): Place {
+    const head = this.#held.get(networkId)?.head;
+    return { bridge: this.#bridgeOf(networkId), ip, ip6: head && ipv6Of(head, ip) };
   }
 
   #bridgeOf(networkId: string): string {

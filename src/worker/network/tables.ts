@@ -1,9 +1,11 @@
 // Derives the tables that the kernel should have from the rows of this node.
 
+import { ipv6Of, isEncrypted } from "../../model/index.js";
 import { type Balancer, noBalancer, parseFront } from "./balancer/tables.js";
 import { isBalancer, portFront, wantedBalancer } from "./balancer/wanted.js";
 import type { Fence, NetworkTable, Tables } from "./kernel.js";
 import type { KnownNetwork } from "./rows.js";
+import { wantedTunnel } from "./tunnel/tables.js";
 
 /** The UDP port for VXLAN frames, if the cluster has not chosen another. */
 export const defaultUdpPort = 4789;
@@ -31,7 +33,14 @@ export function wantedTables(networks: readonly KnownNetwork[], local: string): 
       far.set(ip, host);
       peers.add(host);
     }
-    tables.set(vni, { port: { local, udpPort, mtu, isPlugged: true }, far });
+    const port = {
+      local,
+      udpPort,
+      mtu,
+      isPlugged: true,
+      ...(isEncrypted(network.head) && { isEncrypted: true as const }),
+    };
+    tables.set(vni, { port, far, ...far6Of(network, far) });
   }
   const ingress = networks.filter(({ head }) => head.ingress);
   return {
@@ -40,7 +49,12 @@ export function wantedTables(networks: readonly KnownNetwork[], local: string): 
     hasUplink: true,
     balancer: wantedBalancer(networks, local),
     fence: ingress.map(fenceOf).at(-1),
+    tunnel: wantedTunnel(networks, local, udpPort),
   };
+}
+
+function far6Of({ head }: KnownNetwork, far: NetworkTable["far"]): Pick<NetworkTable, "far6"> {
+  return head.subnet6 ? { far6: new Map([...far.keys()].map((ip) => [ipv6Of(head, ip) ?? "", ip])) } : {};
 }
 
 function portsOf(ingress: KnownNetwork): readonly string[] {
@@ -70,6 +84,7 @@ export function withUnknown(known: Tables, have: Tables): Tables {
     hasUplink: have.hasUplink || known.hasUplink,
     balancer: have.hasUplink ? withUnknownFronts(known, have.balancer) : known.balancer,
     fence: known.fence ?? have.fence,
+    tunnel: known.tunnel ?? have.tunnel,
   };
 }
 

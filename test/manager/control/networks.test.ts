@@ -57,8 +57,11 @@ describe("R-1101 create", () => {
     ],
     ["another driver", { driver: "macvlan" }, "swarm networks with driver macvlan are not built yet"],
     ["a second ingress network", { spec: { ingress: true } }, "is already present"],
-    ["encryption", { spec: { driverOptions: { encrypted: "" } } }, "encrypted overlay networks are not built yet"],
-    ["IPv6", { spec: { ipv6: true } }, "overlay networks with IPv6 are not built yet"],
+    [
+      "packets too small for IPv6",
+      { spec: { ipv6: true, driverOptions: { "com.docker.network.driver.mtu": "1000" } } },
+      "from 1280",
+    ],
     ["another IPAM driver", { spec: { ipamDriver: "x" } }, "IPAM drivers as x are not built yet"],
     ["two subnets", { spec: { ipam: [{ subnet: "10.1.0.0/24" }, { subnet: "10.2.0.0/24" }] } }, "several subnets"],
     ["no subnet", withSubnet("foobar"), "invalid network config:\ninvalid subnet foobar: invalid CIDR block notation"],

@@ -106,6 +106,9 @@ export class FakeKernel implements Kernel {
         this.guard = this.guard && { ...this.guard, peers };
         return this.guard !== undefined;
       }
+      case "tunnel":
+      case "neighbour":
+        throw new Error("this kernel has neither WireGuard nor IPv6");
       default:
         return this.balancer.make(change) === undefined;
     }

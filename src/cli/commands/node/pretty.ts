@@ -14,6 +14,7 @@ export function prettyNode(node: Node): string {
     ...statusLines(node),
     ...managerLines(node),
     ...machineLines(node),
+    ...overlayLines(node),
     ...pluginLines(node),
     `Engine Version:\t\t${node.Description.Engine.EngineVersion ?? ""}`,
     ...labelLines("Engine Labels:", node.Description.Engine.Labels ?? {}),
@@ -65,6 +66,17 @@ function machineLines({ Description: { Platform, Resources } }: Node): string[] 
 function genericLine({ DiscreteResourceSpec, NamedResourceSpec }: GenericResource): string {
   const spec = DiscreteResourceSpec ?? NamedResourceSpec;
   return ` - ${spec?.Kind ?? ""}=${spec?.Value ?? ""}`;
+}
+
+function overlayLines({ Description: { Overlay } }: Node): string[] {
+  if (Overlay === undefined) return [];
+  if (Overlay.Missing) return [`Overlay Networks:\tNo (${Overlay.Missing})`];
+  return [
+    "Overlay Networks:",
+    ` Data Path:\t\t${Overlay.DataPathAddr ?? ""}`,
+    ` Encryption:\t\t${Overlay.EncryptionMissing ? `No (${Overlay.EncryptionMissing})` : "WireGuard"}`,
+    ...(Overlay.Warnings ?? []).map((warning) => ` Warning:\t\t${warning}`),
+  ];
 }
 
 function pluginLines({ Description: { Engine } }: Node): string[] {

@@ -10,7 +10,16 @@ import _m0 from "protobufjs/minimal.js";
 import { Duration } from "../../google/protobuf/duration.js";
 import { ExecOffer } from "./exec.js";
 import { LogSubscriptions } from "./logs.js";
-import { Node, NodeDescription, TaskState, taskStateFromJSON, taskStateToJSON, TaskStatus } from "./objects.js";
+import {
+  AttachmentRefusal,
+  AttachmentSpec,
+  Node,
+  NodeDescription,
+  TaskState,
+  taskStateFromJSON,
+  taskStateToJSON,
+  TaskStatus,
+} from "./objects.js";
 import {
   EndpointSpec,
   GenericResource,
@@ -191,6 +200,7 @@ export interface AgentMessage {
     | { readonly $case: "goodbye"; readonly value: AgentGoodbye }
     | { readonly $case: "engine"; readonly value: EngineHealth }
     | { readonly $case: "networksDone"; readonly value: NetworksDone }
+    | { readonly $case: "attachments"; readonly value: AttachmentReport }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -266,6 +276,7 @@ export interface ManagerMessage {
     | { readonly $case: "logs"; readonly value: LogSubscriptions }
     | { readonly $case: "networks"; readonly value: NetworkChange }
     | { readonly $case: "exec"; readonly value: ExecOffer }
+    | { readonly $case: "attachments"; readonly value: AttachmentRefusals }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -402,6 +413,30 @@ export interface NetworksDone {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
+/** All attachments of the node, by key. The addresses come back as rows of their networks. */
+export interface AttachmentReport {
+  readonly attachments: { [key: string]: AttachmentSpec };
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface AttachmentReport_AttachmentsEntry {
+  readonly key: string;
+  readonly value: AttachmentSpec | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** All attachments of the node that get no address, by id. */
+export interface AttachmentRefusals {
+  readonly refusals: { [key: string]: AttachmentRefusal };
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface AttachmentRefusals_RefusalsEntry {
+  readonly key: string;
+  readonly value: AttachmentRefusal | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
 export interface NetworkPart {
   readonly networkId: string;
   /** Absent: unchanged. */
@@ -435,6 +470,8 @@ export interface NetworkHead {
   readonly driverOptions: { [key: string]: string };
   /** The UDP port for VXLAN frames, the same in the whole cluster. 0: 4789. */
   readonly udpPort: number;
+  /** Absent: the network has no IPv6. */
+  readonly subnet6?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -457,11 +494,13 @@ export interface NetworkEndpoint {
   /** The data-path address of its node. */
   readonly host: string;
   readonly state: EndpointState;
-  /** Empty: the address of the node's balancer. */
+  /** Empty: the address of the node's balancer. A plain container has its own id here, or first its attachment's id. */
   readonly taskId: string;
   readonly serviceId: string;
   /** Names that lead only to this endpoint: those of the task, its container, and its hostname. */
   readonly names: readonly string[];
+  /** The public key of the node. Only the row of a balancer in an encrypted network has it. */
+  readonly wireguardKey?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -512,6 +551,9 @@ export const AgentMessage = {
         break;
       case "networksDone":
         NetworksDone.encode(message.message.value, writer.uint32(58).fork()).ldelim();
+        break;
+      case "attachments":
+        AttachmentReport.encode(message.message.value, writer.uint32(162).fork()).ldelim();
         break;
     }
     writeUnknown(message, writer);
@@ -574,6 +616,13 @@ export const AgentMessage = {
 
           message.message = { $case: "networksDone", value: NetworksDone.decode(reader, reader.uint32()) };
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.message = { $case: "attachments", value: AttachmentReport.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -599,6 +648,8 @@ export const AgentMessage = {
         ? { $case: "engine", value: EngineHealth.fromJSON(object.engine) }
         : isSet(object.networksDone)
         ? { $case: "networksDone", value: NetworksDone.fromJSON(object.networksDone) }
+        : isSet(object.attachments)
+        ? { $case: "attachments", value: AttachmentReport.fromJSON(object.attachments) }
         : undefined,
     };
   },
@@ -625,6 +676,9 @@ export const AgentMessage = {
     }
     if (message.message?.$case === "networksDone") {
       obj.networksDone = NetworksDone.toJSON(message.message.value);
+    }
+    if (message.message?.$case === "attachments") {
+      obj.attachments = AttachmentReport.toJSON(message.message.value);
     }
     return obj;
   },
@@ -661,6 +715,11 @@ export const AgentMessage = {
       object.message?.$case === "networksDone" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "networksDone", value: NetworksDone.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "attachments" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "attachments", value: AttachmentReport.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -1351,6 +1410,9 @@ export const ManagerMessage = {
       case "exec":
         ExecOffer.encode(message.message.value, writer.uint32(242).fork()).ldelim();
         break;
+      case "attachments":
+        AttachmentRefusals.encode(message.message.value, writer.uint32(162).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -1426,6 +1488,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "exec", value: ExecOffer.decode(reader, reader.uint32()) };
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.message = { $case: "attachments", value: AttachmentRefusals.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1455,6 +1524,8 @@ export const ManagerMessage = {
         ? { $case: "networks", value: NetworkChange.fromJSON(object.networks) }
         : isSet(object.exec)
         ? { $case: "exec", value: ExecOffer.fromJSON(object.exec) }
+        : isSet(object.attachments)
+        ? { $case: "attachments", value: AttachmentRefusals.fromJSON(object.attachments) }
         : undefined,
     };
   },
@@ -1487,6 +1558,9 @@ export const ManagerMessage = {
     }
     if (message.message?.$case === "exec") {
       obj.exec = ExecOffer.toJSON(message.message.value);
+    }
+    if (message.message?.$case === "attachments") {
+      obj.attachments = AttachmentRefusals.toJSON(message.message.value);
     }
     return obj;
   },
@@ -1527,6 +1601,11 @@ export const ManagerMessage = {
     }
     if (object.message?.$case === "exec" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "exec", value: ExecOffer.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "attachments" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "attachments", value: AttachmentRefusals.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -2973,6 +3052,336 @@ export const NetworksDone = {
   },
 };
 
+function createBaseAttachmentReport(): AttachmentReport {
+  return { attachments: {} };
+}
+
+export const AttachmentReport = {
+  encode(message: AttachmentReport, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    Object.entries(message.attachments).forEach(([key, value]) => {
+      AttachmentReport_AttachmentsEntry.encode({ key: key as any, value }, writer.uint32(10).fork()).ldelim();
+    });
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AttachmentReport {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAttachmentReport() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          const entry1 = AttachmentReport_AttachmentsEntry.decode(reader, reader.uint32());
+          if (entry1.value !== undefined) {
+            message.attachments[entry1.key] = entry1.value;
+          }
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): AttachmentReport {
+    return {
+      attachments: isObject(object.attachments)
+        ? Object.entries(object.attachments).reduce<{ [key: string]: AttachmentSpec }>((acc, [key, value]) => {
+          acc[key] = AttachmentSpec.fromJSON(value);
+          return acc;
+        }, {})
+        : {},
+    };
+  },
+
+  toJSON(message: AttachmentReport): unknown {
+    const obj: any = {};
+    if (message.attachments) {
+      const entries = Object.entries(message.attachments);
+      if (entries.length > 0) {
+        obj.attachments = {};
+        entries.forEach(([k, v]) => {
+          obj.attachments[k] = AttachmentSpec.toJSON(v);
+        });
+      }
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<AttachmentReport>, I>>(base?: I): AttachmentReport {
+    return AttachmentReport.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AttachmentReport>, I>>(object: I): AttachmentReport {
+    const message = createBaseAttachmentReport() as any;
+    copyUnknown(object, message);
+    message.attachments = Object.entries(object.attachments ?? {}).reduce<{ [key: string]: AttachmentSpec }>(
+      (acc, [key, value]) => {
+        if (value !== undefined) {
+          acc[key] = AttachmentSpec.fromPartial(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    return message;
+  },
+};
+
+function createBaseAttachmentReport_AttachmentsEntry(): AttachmentReport_AttachmentsEntry {
+  return { key: "", value: undefined };
+}
+
+export const AttachmentReport_AttachmentsEntry = {
+  encode(message: AttachmentReport_AttachmentsEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== undefined) {
+      AttachmentSpec.encode(message.value, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AttachmentReport_AttachmentsEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAttachmentReport_AttachmentsEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = AttachmentSpec.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): AttachmentReport_AttachmentsEntry {
+    return {
+      key: isSet(object.key) ? globalThis.String(object.key) : "",
+      value: isSet(object.value) ? AttachmentSpec.fromJSON(object.value) : undefined,
+    };
+  },
+
+  toJSON(message: AttachmentReport_AttachmentsEntry): unknown {
+    const obj: any = {};
+    if (message.key !== "") {
+      obj.key = message.key;
+    }
+    if (message.value !== undefined) {
+      obj.value = AttachmentSpec.toJSON(message.value);
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<AttachmentReport_AttachmentsEntry>, I>>(
+    base?: I,
+  ): AttachmentReport_AttachmentsEntry {
+    return AttachmentReport_AttachmentsEntry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AttachmentReport_AttachmentsEntry>, I>>(
+    object: I,
+  ): AttachmentReport_AttachmentsEntry {
+    const message = createBaseAttachmentReport_AttachmentsEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = (object.value !== undefined && object.value !== null)
+      ? AttachmentSpec.fromPartial(object.value)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseAttachmentRefusals(): AttachmentRefusals {
+  return { refusals: {} };
+}
+
+export const AttachmentRefusals = {
+  encode(message: AttachmentRefusals, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    Object.entries(message.refusals).forEach(([key, value]) => {
+      AttachmentRefusals_RefusalsEntry.encode({ key: key as any, value }, writer.uint32(10).fork()).ldelim();
+    });
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AttachmentRefusals {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAttachmentRefusals() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          const entry1 = AttachmentRefusals_RefusalsEntry.decode(reader, reader.uint32());
+          if (entry1.value !== undefined) {
+            message.refusals[entry1.key] = entry1.value;
+          }
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): AttachmentRefusals {
+    return {
+      refusals: isObject(object.refusals)
+        ? Object.entries(object.refusals).reduce<{ [key: string]: AttachmentRefusal }>((acc, [key, value]) => {
+          acc[key] = AttachmentRefusal.fromJSON(value);
+          return acc;
+        }, {})
+        : {},
+    };
+  },
+
+  toJSON(message: AttachmentRefusals): unknown {
+    const obj: any = {};
+    if (message.refusals) {
+      const entries = Object.entries(message.refusals);
+      if (entries.length > 0) {
+        obj.refusals = {};
+        entries.forEach(([k, v]) => {
+          obj.refusals[k] = AttachmentRefusal.toJSON(v);
+        });
+      }
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<AttachmentRefusals>, I>>(base?: I): AttachmentRefusals {
+    return AttachmentRefusals.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AttachmentRefusals>, I>>(object: I): AttachmentRefusals {
+    const message = createBaseAttachmentRefusals() as any;
+    copyUnknown(object, message);
+    message.refusals = Object.entries(object.refusals ?? {}).reduce<{ [key: string]: AttachmentRefusal }>(
+      (acc, [key, value]) => {
+        if (value !== undefined) {
+          acc[key] = AttachmentRefusal.fromPartial(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    return message;
+  },
+};
+
+function createBaseAttachmentRefusals_RefusalsEntry(): AttachmentRefusals_RefusalsEntry {
+  return { key: "", value: undefined };
+}
+
+export const AttachmentRefusals_RefusalsEntry = {
+  encode(message: AttachmentRefusals_RefusalsEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== undefined) {
+      AttachmentRefusal.encode(message.value, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AttachmentRefusals_RefusalsEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAttachmentRefusals_RefusalsEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = AttachmentRefusal.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): AttachmentRefusals_RefusalsEntry {
+    return {
+      key: isSet(object.key) ? globalThis.String(object.key) : "",
+      value: isSet(object.value) ? AttachmentRefusal.fromJSON(object.value) : undefined,
+    };
+  },
+
+  toJSON(message: AttachmentRefusals_RefusalsEntry): unknown {
+    const obj: any = {};
+    if (message.key !== "") {
+      obj.key = message.key;
+    }
+    if (message.value !== undefined) {
+      obj.value = AttachmentRefusal.toJSON(message.value);
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<AttachmentRefusals_RefusalsEntry>, I>>(
+    base?: I,
+  ): AttachmentRefusals_RefusalsEntry {
+    return AttachmentRefusals_RefusalsEntry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AttachmentRefusals_RefusalsEntry>, I>>(
+    object: I,
+  ): AttachmentRefusals_RefusalsEntry {
+    const message = createBaseAttachmentRefusals_RefusalsEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = (object.value !== undefined && object.value !== null)
+      ? AttachmentRefusal.fromPartial(object.value)
+      : undefined;
+    return message;
+  },
+};
+
 function createBaseNetworkPart(): NetworkPart {
   return {
     networkId: "",
@@ -3145,6 +3554,7 @@ function createBaseNetworkHead(): NetworkHead {
     ingress: false,
     driverOptions: {},
     udpPort: 0,
+    subnet6: undefined,
   };
 }
 
@@ -3176,6 +3586,9 @@ export const NetworkHead = {
     });
     if (message.udpPort !== 0) {
       writer.uint32(72).uint32(message.udpPort);
+    }
+    if (message.subnet6 !== undefined) {
+      writer.uint32(162).string(message.subnet6);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3254,6 +3667,13 @@ export const NetworkHead = {
 
           message.udpPort = reader.uint32();
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.subnet6 = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3279,6 +3699,7 @@ export const NetworkHead = {
         }, {})
         : {},
       udpPort: isSet(object.udpPort) ? globalThis.Number(object.udpPort) : 0,
+      subnet6: isSet(object.subnet6) ? globalThis.String(object.subnet6) : undefined,
     };
   },
 
@@ -3317,6 +3738,9 @@ export const NetworkHead = {
     if (message.udpPort !== 0) {
       obj.udpPort = Math.round(message.udpPort);
     }
+    if (message.subnet6 !== undefined) {
+      obj.subnet6 = message.subnet6;
+    }
     return obj;
   },
 
@@ -3343,6 +3767,7 @@ export const NetworkHead = {
       {},
     );
     message.udpPort = object.udpPort ?? 0;
+    message.subnet6 = object.subnet6 ?? undefined;
     return message;
   },
 };
@@ -3511,7 +3936,15 @@ export const NetworkRow = {
 };
 
 function createBaseNetworkEndpoint(): NetworkEndpoint {
-  return { ip: "", host: "", state: 0, taskId: "", serviceId: "", names: [] };
+  return {
+    ip: "",
+    host: "",
+    state: 0,
+    taskId: "",
+    serviceId: "",
+    names: [],
+    wireguardKey: undefined,
+  };
 }
 
 export const NetworkEndpoint = {
@@ -3533,6 +3966,9 @@ export const NetworkEndpoint = {
     }
     for (const v of message.names) {
       writer.uint32(50).string(v!);
+    }
+    if (message.wireguardKey !== undefined) {
+      writer.uint32(162).string(message.wireguardKey);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3587,6 +4023,13 @@ export const NetworkEndpoint = {
 
           message.names.push(reader.string());
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.wireguardKey = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3604,6 +4047,7 @@ export const NetworkEndpoint = {
       taskId: isSet(object.taskId) ? globalThis.String(object.taskId) : "",
       serviceId: isSet(object.serviceId) ? globalThis.String(object.serviceId) : "",
       names: globalThis.Array.isArray(object?.names) ? object.names.map((e: any) => globalThis.String(e)) : [],
+      wireguardKey: isSet(object.wireguardKey) ? globalThis.String(object.wireguardKey) : undefined,
     };
   },
 
@@ -3627,6 +4071,9 @@ export const NetworkEndpoint = {
     if (message.names?.length) {
       obj.names = message.names;
     }
+    if (message.wireguardKey !== undefined) {
+      obj.wireguardKey = message.wireguardKey;
+    }
     return obj;
   },
 
@@ -3642,6 +4089,7 @@ export const NetworkEndpoint = {
     message.taskId = object.taskId ?? "";
     message.serviceId = object.serviceId ?? "";
     message.names = object.names?.map((e) => e) || [];
+    message.wireguardKey = object.wireguardKey ?? undefined;
     return message;
   },
 };

@@ -377,6 +377,22 @@ export interface OverlayAbility {
   readonly mtu: number;
   /** Subnets to which this node has a route, without overlay networks. No network gets a subnet that overlaps them. */
   readonly routes: readonly string[];
+  /** The node's public WireGuard key, in base64. Absent: the node cannot encrypt. */
+  readonly wireguardKey?:
+    | string
+    | undefined;
+  /** Why the node cannot encrypt, in one sentence. */
+  readonly encryptionMissing?:
+    | string
+    | undefined;
+  /** Absent: the node sees no fault. */
+  readonly warnings?: OverlayWarnings | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Faults that only a person can repair, one sentence each. */
+export interface OverlayWarnings {
+  readonly texts: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -598,6 +614,8 @@ export interface NetworkAllocation {
   /** The address of each node's bridge. */
   readonly gateway: string;
   readonly mtu: number;
+  /** As "fd00::/64". Absent: the network has no IPv6. */
+  readonly subnet6?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -610,6 +628,7 @@ export interface Address {
     | { readonly $case: "taskId"; readonly value: string }
     | { readonly $case: "serviceId"; readonly value: string }
     | { readonly $case: "nodeId"; readonly value: string }
+    | { readonly $case: "attachmentId"; readonly value: string }
     | undefined;
   /** When its owner had ended, as its node reported. The address is not given again for a while. */
   readonly endedAt:
@@ -629,6 +648,40 @@ export interface Payload {
     | undefined;
   /** The version with the highest number is the current version. A rollback gives an old version the next number. */
   readonly number: number;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A plain container's place in one attachable network. Its id is "<node id>/<key>". */
+export interface Attachment {
+  readonly id: string;
+  readonly meta: Meta | undefined;
+  readonly nodeId: string;
+  readonly spec:
+    | AttachmentSpec
+    | undefined;
+  /** Why the allocator gives no address. */
+  readonly refusal: AttachmentRefusal | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface AttachmentSpec {
+  /** A name, an id or the start of an id. */
+  readonly network: string;
+  /** Both empty: any address. */
+  readonly ip: string;
+  readonly ip6: string;
+  /** Empty: the container does not exist yet. */
+  readonly containerId: string;
+  /** The container's own name is first. */
+  readonly names: readonly string[];
+  readonly running: boolean;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface AttachmentRefusal {
+  /** An ErrorKind of src/base/errors.ts. */
+  readonly kind: string;
+  readonly message: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1300,7 +1353,15 @@ export const NodeDescription = {
 };
 
 function createBaseOverlayAbility(): OverlayAbility {
-  return { missing: "", dataPathAddr: "", mtu: 0, routes: [] };
+  return {
+    missing: "",
+    dataPathAddr: "",
+    mtu: 0,
+    routes: [],
+    wireguardKey: undefined,
+    encryptionMissing: undefined,
+    warnings: undefined,
+  };
 }
 
 export const OverlayAbility = {
@@ -1316,6 +1377,15 @@ export const OverlayAbility = {
     }
     for (const v of message.routes) {
       writer.uint32(34).string(v!);
+    }
+    if (message.wireguardKey !== undefined) {
+      writer.uint32(162).string(message.wireguardKey);
+    }
+    if (message.encryptionMissing !== undefined) {
+      writer.uint32(170).string(message.encryptionMissing);
+    }
+    if (message.warnings !== undefined) {
+      OverlayWarnings.encode(message.warnings, writer.uint32(178).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1356,6 +1426,27 @@ export const OverlayAbility = {
 
           message.routes.push(reader.string());
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.wireguardKey = reader.string();
+          continue;
+        case 21:
+          if (tag !== 170) {
+            break;
+          }
+
+          message.encryptionMissing = reader.string();
+          continue;
+        case 22:
+          if (tag !== 178) {
+            break;
+          }
+
+          message.warnings = OverlayWarnings.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1371,6 +1462,9 @@ export const OverlayAbility = {
       dataPathAddr: isSet(object.dataPathAddr) ? globalThis.String(object.dataPathAddr) : "",
       mtu: isSet(object.mtu) ? globalThis.Number(object.mtu) : 0,
       routes: globalThis.Array.isArray(object?.routes) ? object.routes.map((e: any) => globalThis.String(e)) : [],
+      wireguardKey: isSet(object.wireguardKey) ? globalThis.String(object.wireguardKey) : undefined,
+      encryptionMissing: isSet(object.encryptionMissing) ? globalThis.String(object.encryptionMissing) : undefined,
+      warnings: isSet(object.warnings) ? OverlayWarnings.fromJSON(object.warnings) : undefined,
     };
   },
 
@@ -1388,6 +1482,15 @@ export const OverlayAbility = {
     if (message.routes?.length) {
       obj.routes = message.routes;
     }
+    if (message.wireguardKey !== undefined) {
+      obj.wireguardKey = message.wireguardKey;
+    }
+    if (message.encryptionMissing !== undefined) {
+      obj.encryptionMissing = message.encryptionMissing;
+    }
+    if (message.warnings !== undefined) {
+      obj.warnings = OverlayWarnings.toJSON(message.warnings);
+    }
     return obj;
   },
 
@@ -1401,6 +1504,70 @@ export const OverlayAbility = {
     message.dataPathAddr = object.dataPathAddr ?? "";
     message.mtu = object.mtu ?? 0;
     message.routes = object.routes?.map((e) => e) || [];
+    message.wireguardKey = object.wireguardKey ?? undefined;
+    message.encryptionMissing = object.encryptionMissing ?? undefined;
+    message.warnings = (object.warnings !== undefined && object.warnings !== null)
+      ? OverlayWarnings.fromPartial(object.warnings)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseOverlayWarnings(): OverlayWarnings {
+  return { texts: [] };
+}
+
+export const OverlayWarnings = {
+  encode(message: OverlayWarnings, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.texts) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): OverlayWarnings {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseOverlayWarnings() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.texts.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): OverlayWarnings {
+    return { texts: globalThis.Array.isArray(object?.texts) ? object.texts.map((e: any) => globalThis.String(e)) : [] };
+  },
+
+  toJSON(message: OverlayWarnings): unknown {
+    const obj: any = {};
+    if (message.texts?.length) {
+      obj.texts = message.texts;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<OverlayWarnings>, I>>(base?: I): OverlayWarnings {
+    return OverlayWarnings.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<OverlayWarnings>, I>>(object: I): OverlayWarnings {
+    const message = createBaseOverlayWarnings() as any;
+    copyUnknown(object, message);
+    message.texts = object.texts?.map((e) => e) || [];
     return message;
   },
 };
@@ -3789,7 +3956,7 @@ export const Network_LabelsEntry = {
 };
 
 function createBaseNetworkAllocation(): NetworkAllocation {
-  return { vni: 0, subnet: "", gateway: "", mtu: 0 };
+  return { vni: 0, subnet: "", gateway: "", mtu: 0, subnet6: undefined };
 }
 
 export const NetworkAllocation = {
@@ -3805,6 +3972,9 @@ export const NetworkAllocation = {
     }
     if (message.mtu !== 0) {
       writer.uint32(32).uint32(message.mtu);
+    }
+    if (message.subnet6 !== undefined) {
+      writer.uint32(162).string(message.subnet6);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3845,6 +4015,13 @@ export const NetworkAllocation = {
 
           message.mtu = reader.uint32();
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.subnet6 = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3860,6 +4037,7 @@ export const NetworkAllocation = {
       subnet: isSet(object.subnet) ? globalThis.String(object.subnet) : "",
       gateway: isSet(object.gateway) ? globalThis.String(object.gateway) : "",
       mtu: isSet(object.mtu) ? globalThis.Number(object.mtu) : 0,
+      subnet6: isSet(object.subnet6) ? globalThis.String(object.subnet6) : undefined,
     };
   },
 
@@ -3877,6 +4055,9 @@ export const NetworkAllocation = {
     if (message.mtu !== 0) {
       obj.mtu = Math.round(message.mtu);
     }
+    if (message.subnet6 !== undefined) {
+      obj.subnet6 = message.subnet6;
+    }
     return obj;
   },
 
@@ -3890,6 +4071,7 @@ export const NetworkAllocation = {
     message.subnet = object.subnet ?? "";
     message.gateway = object.gateway ?? "";
     message.mtu = object.mtu ?? 0;
+    message.subnet6 = object.subnet6 ?? undefined;
     return message;
   },
 };
@@ -3925,6 +4107,9 @@ export const Address = {
         break;
       case "nodeId":
         writer.uint32(50).string(message.owner.value);
+        break;
+      case "attachmentId":
+        writer.uint32(162).string(message.owner.value);
         break;
     }
     if (message.endedAt !== undefined) {
@@ -3986,6 +4171,13 @@ export const Address = {
 
           message.owner = { $case: "nodeId", value: reader.string() };
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.owner = { $case: "attachmentId", value: reader.string() };
+          continue;
         case 7:
           if (tag !== 58) {
             break;
@@ -4020,6 +4212,8 @@ export const Address = {
         ? { $case: "serviceId", value: globalThis.String(object.serviceId) }
         : isSet(object.nodeId)
         ? { $case: "nodeId", value: globalThis.String(object.nodeId) }
+        : isSet(object.attachmentId)
+        ? { $case: "attachmentId", value: globalThis.String(object.attachmentId) }
         : undefined,
       endedAt: isSet(object.endedAt) ? fromJsonTimestamp(object.endedAt) : undefined,
       endedOn: isSet(object.endedOn) ? globalThis.String(object.endedOn) : "",
@@ -4045,6 +4239,9 @@ export const Address = {
     }
     if (message.owner?.$case === "nodeId") {
       obj.nodeId = message.owner.value;
+    }
+    if (message.owner?.$case === "attachmentId") {
+      obj.attachmentId = message.owner.value;
     }
     if (message.endedAt !== undefined) {
       obj.endedAt = fromTimestamp(message.endedAt).toISOString();
@@ -4072,6 +4269,9 @@ export const Address = {
     }
     if (object.owner?.$case === "nodeId" && object.owner?.value !== undefined && object.owner?.value !== null) {
       message.owner = { $case: "nodeId", value: object.owner.value };
+    }
+    if (object.owner?.$case === "attachmentId" && object.owner?.value !== undefined && object.owner?.value !== null) {
+      message.owner = { $case: "attachmentId", value: object.owner.value };
     }
     message.endedAt = (object.endedAt !== undefined && object.endedAt !== null)
       ? Timestamp.fromPartial(object.endedAt)
@@ -4185,6 +4385,343 @@ export const Payload = {
       ? PayloadSpec.fromPartial(object.spec)
       : undefined;
     message.number = object.number ?? 0;
+    return message;
+  },
+};
+
+function createBaseAttachment(): Attachment {
+  return { id: "", meta: undefined, nodeId: "", spec: undefined, refusal: undefined };
+}
+
+export const Attachment = {
+  encode(message: Attachment, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.meta !== undefined) {
+      Meta.encode(message.meta, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(26).string(message.nodeId);
+    }
+    if (message.spec !== undefined) {
+      AttachmentSpec.encode(message.spec, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.refusal !== undefined) {
+      AttachmentRefusal.encode(message.refusal, writer.uint32(42).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Attachment {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAttachment() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.meta = Meta.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.nodeId = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.spec = AttachmentSpec.decode(reader, reader.uint32());
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.refusal = AttachmentRefusal.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): Attachment {
+    return {
+      id: isSet(object.id) ? globalThis.String(object.id) : "",
+      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
+      nodeId: isSet(object.nodeId) ? globalThis.String(object.nodeId) : "",
+      spec: isSet(object.spec) ? AttachmentSpec.fromJSON(object.spec) : undefined,
+      refusal: isSet(object.refusal) ? AttachmentRefusal.fromJSON(object.refusal) : undefined,
+    };
+  },
+
+  toJSON(message: Attachment): unknown {
+    const obj: any = {};
+    if (message.id !== "") {
+      obj.id = message.id;
+    }
+    if (message.meta !== undefined) {
+      obj.meta = Meta.toJSON(message.meta);
+    }
+    if (message.nodeId !== "") {
+      obj.nodeId = message.nodeId;
+    }
+    if (message.spec !== undefined) {
+      obj.spec = AttachmentSpec.toJSON(message.spec);
+    }
+    if (message.refusal !== undefined) {
+      obj.refusal = AttachmentRefusal.toJSON(message.refusal);
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<Attachment>, I>>(base?: I): Attachment {
+    return Attachment.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Attachment>, I>>(object: I): Attachment {
+    const message = createBaseAttachment() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.meta = (object.meta !== undefined && object.meta !== null) ? Meta.fromPartial(object.meta) : undefined;
+    message.nodeId = object.nodeId ?? "";
+    message.spec = (object.spec !== undefined && object.spec !== null)
+      ? AttachmentSpec.fromPartial(object.spec)
+      : undefined;
+    message.refusal = (object.refusal !== undefined && object.refusal !== null)
+      ? AttachmentRefusal.fromPartial(object.refusal)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseAttachmentSpec(): AttachmentSpec {
+  return { network: "", ip: "", ip6: "", containerId: "", names: [], running: false };
+}
+
+export const AttachmentSpec = {
+  encode(message: AttachmentSpec, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.network !== "") {
+      writer.uint32(10).string(message.network);
+    }
+    if (message.ip !== "") {
+      writer.uint32(18).string(message.ip);
+    }
+    if (message.ip6 !== "") {
+      writer.uint32(26).string(message.ip6);
+    }
+    if (message.containerId !== "") {
+      writer.uint32(34).string(message.containerId);
+    }
+    for (const v of message.names) {
+      writer.uint32(42).string(v!);
+    }
+    if (message.running !== false) {
+      writer.uint32(48).bool(message.running);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AttachmentSpec {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAttachmentSpec() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.network = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.ip = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.ip6 = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.containerId = reader.string();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.running = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): AttachmentSpec {
+    return {
+      network: isSet(object.network) ? globalThis.String(object.network) : "",
+      ip: isSet(object.ip) ? globalThis.String(object.ip) : "",
+      ip6: isSet(object.ip6) ? globalThis.String(object.ip6) : "",
+      containerId: isSet(object.containerId) ? globalThis.String(object.containerId) : "",
+      names: globalThis.Array.isArray(object?.names) ? object.names.map((e: any) => globalThis.String(e)) : [],
+      running: isSet(object.running) ? globalThis.Boolean(object.running) : false,
+    };
+  },
+
+  toJSON(message: AttachmentSpec): unknown {
+    const obj: any = {};
+    if (message.network !== "") {
+      obj.network = message.network;
+    }
+    if (message.ip !== "") {
+      obj.ip = message.ip;
+    }
+    if (message.ip6 !== "") {
+      obj.ip6 = message.ip6;
+    }
+    if (message.containerId !== "") {
+      obj.containerId = message.containerId;
+    }
+    if (message.names?.length) {
+      obj.names = message.names;
+    }
+    if (message.running !== false) {
+      obj.running = message.running;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<AttachmentSpec>, I>>(base?: I): AttachmentSpec {
+    return AttachmentSpec.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AttachmentSpec>, I>>(object: I): AttachmentSpec {
+    const message = createBaseAttachmentSpec() as any;
+    copyUnknown(object, message);
+    message.network = object.network ?? "";
+    message.ip = object.ip ?? "";
+    message.ip6 = object.ip6 ?? "";
+    message.containerId = object.containerId ?? "";
+    message.names = object.names?.map((e) => e) || [];
+    message.running = object.running ?? false;
+    return message;
+  },
+};
+
+function createBaseAttachmentRefusal(): AttachmentRefusal {
+  return { kind: "", message: "" };
+}
+
+export const AttachmentRefusal = {
+  encode(message: AttachmentRefusal, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.message !== "") {
+      writer.uint32(18).string(message.message);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AttachmentRefusal {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAttachmentRefusal() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.kind = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.message = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): AttachmentRefusal {
+    return {
+      kind: isSet(object.kind) ? globalThis.String(object.kind) : "",
+      message: isSet(object.message) ? globalThis.String(object.message) : "",
+    };
+  },
+
+  toJSON(message: AttachmentRefusal): unknown {
+    const obj: any = {};
+    if (message.kind !== "") {
+      obj.kind = message.kind;
+    }
+    if (message.message !== "") {
+      obj.message = message.message;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<AttachmentRefusal>, I>>(base?: I): AttachmentRefusal {
+    return AttachmentRefusal.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AttachmentRefusal>, I>>(object: I): AttachmentRefusal {
+    const message = createBaseAttachmentRefusal() as any;
+    copyUnknown(object, message);
+    message.kind = object.kind ?? "";
+    message.message = object.message ?? "";
     return message;
   },
 };

@@ -7,7 +7,19 @@
 /* eslint-disable */
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
-import { Address, Cluster, Network, Node, Payload, Request, Revision, Service, Task, TaskStatus } from "./objects.js";
+import {
+  Address,
+  Attachment,
+  Cluster,
+  Network,
+  Node,
+  Payload,
+  Request,
+  Revision,
+  Service,
+  Task,
+  TaskStatus,
+} from "./objects.js";
 
 export const protobufPackage = "skep.v1";
 
@@ -23,6 +35,7 @@ export const Table = {
   ADDRESS: 8,
   SECRET: 12,
   CONFIG: 13,
+  ATTACHMENT: 20,
 } as const;
 
 export type Table = typeof Table[keyof typeof Table];
@@ -39,6 +52,7 @@ export namespace Table {
   export type ADDRESS = typeof Table.ADDRESS;
   export type SECRET = typeof Table.SECRET;
   export type CONFIG = typeof Table.CONFIG;
+  export type ATTACHMENT = typeof Table.ATTACHMENT;
 }
 
 export function tableFromJSON(object: any): Table {
@@ -76,6 +90,9 @@ export function tableFromJSON(object: any): Table {
     case 13:
     case "TABLE_CONFIG":
       return Table.CONFIG;
+    case 20:
+    case "TABLE_ATTACHMENT":
+      return Table.ATTACHMENT;
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum Table");
   }
@@ -105,6 +122,8 @@ export function tableToJSON(object: Table): string {
       return "TABLE_SECRET";
     case Table.CONFIG:
       return "TABLE_CONFIG";
+    case Table.ATTACHMENT:
+      return "TABLE_ATTACHMENT";
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum Table");
   }
@@ -145,6 +164,7 @@ export interface Row {
     | { readonly $case: "address"; readonly value: Address }
     | { readonly $case: "secret"; readonly value: Payload }
     | { readonly $case: "config"; readonly value: Payload }
+    | { readonly $case: "attachment"; readonly value: Attachment }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -475,6 +495,9 @@ export const Row = {
       case "config":
         Payload.encode(message.row.value, writer.uint32(106).fork()).ldelim();
         break;
+      case "attachment":
+        Attachment.encode(message.row.value, writer.uint32(162).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -557,6 +580,13 @@ export const Row = {
 
           message.row = { $case: "config", value: Payload.decode(reader, reader.uint32()) };
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.row = { $case: "attachment", value: Attachment.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -588,6 +618,8 @@ export const Row = {
         ? { $case: "secret", value: Payload.fromJSON(object.secret) }
         : isSet(object.config)
         ? { $case: "config", value: Payload.fromJSON(object.config) }
+        : isSet(object.attachment)
+        ? { $case: "attachment", value: Attachment.fromJSON(object.attachment) }
         : undefined,
     };
   },
@@ -623,6 +655,9 @@ export const Row = {
     }
     if (message.row?.$case === "config") {
       obj.config = Payload.toJSON(message.row.value);
+    }
+    if (message.row?.$case === "attachment") {
+      obj.attachment = Attachment.toJSON(message.row.value);
     }
     return obj;
   },
@@ -662,6 +697,9 @@ export const Row = {
     }
     if (object.row?.$case === "config" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "config", value: Payload.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "attachment" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "attachment", value: Attachment.fromPartial(object.row.value) };
     }
     return message;
   },

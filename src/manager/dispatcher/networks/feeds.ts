@@ -54,7 +54,7 @@ export class NetworkFeeds {
     const changed = new Set<string>();
     for (const change of changes) {
       if (change.table === "address") this.#noteAddress(change.id, change.row ?? change.previous, changed, tell);
-      else if (change.table === "task" && isOther(change.row, change.previous)) this.#noteOwner(change.id, changed);
+      else if (isOtherOwner(change)) this.#noteOwner(change.id, changed);
       else if (change.table === "node" && isElsewhere(change.row, change.previous)) this.#noteNode(change.id, changed);
       else if (change.table === "service" && isOtherService(change.row, change.previous))
         this.#noteService(change.id, changed);
@@ -97,6 +97,7 @@ export class NetworkFeeds {
 
   #noteNode(nodeId: string, changed: Set<string>): void {
     this.#noteOwner(nodeId, changed);
+    for (const { id } of this.#view.table("attachment").by("node", nodeId)) this.#noteOwner(id, changed);
     for (const task of this.#view.table("task").by("node", nodeId)) {
       if (task.networkIds.length > 0) this.#noteOwner(task.id, changed);
     }
@@ -148,6 +149,10 @@ export class NetworkFeeds {
   }
 }
 
+function isOtherOwner(change: RowChange): boolean {
+  return change.table === "attachment" || (change.table === "task" && isOther(change.row, change.previous));
+}
+
 /** Whether other nodes see a difference between the two rows. Nine changes in ten make none. */
 function isOther(task: Task | undefined, previous: Task | undefined): boolean {
   if ((task ?? previous)?.networkIds.length === 0) return false;
@@ -164,6 +169,7 @@ function isOtherService(service: Service | undefined, previous: Service | undefi
 function isElsewhere(node: Node | undefined, previous: Node | undefined): boolean {
   const [now, before] = [node?.description, previous?.description];
   if (node?.status?.state !== previous?.status?.state) return true;
+  if (now?.overlay?.wireguardKey !== before?.overlay?.wireguardKey) return true;
   // The node's own name may be part of a container's name.
   return now?.overlay?.dataPathAddr !== before?.overlay?.dataPathAddr || now?.hostname !== before?.hostname;
 }

@@ -16,7 +16,7 @@ import {
   TaskState,
 } from "../../../gen/skep/v1/objects.js";
 import { EndpointMode } from "../../../gen/skep/v1/specs.js";
-import { isWanted, stateOf } from "../../../model/index.js";
+import { isEncrypted, isWanted, parseIpv4, stateOf } from "../../../model/index.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { namesOf } from "./names.js";
 
@@ -57,8 +57,12 @@ function virtualAddress(view: View, serviceId: string, networkId: string): strin
 
 /** Undefined: there is nothing to tell about the address, or not yet. */
 export function endpointRow(view: View, address: Address): NetworkRow | undefined {
-  const endpoint = endpointOf(view, address);
-  return endpoint && { row: { $case: "endpoint", value: endpoint } };
+  const { owner } = address;
+  const endpoint =
+    owner?.$case === "attachmentId" ? attachedEndpoint(view, address, owner.value) : endpointOf(view, address);
+  // A node reports its own address, and other nodes write that text into commands.
+  if (!endpoint || parseIpv4(endpoint.host) === undefined) return undefined;
+  return { row: { $case: "endpoint", value: endpoint } };
 }
 
 function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
@@ -72,6 +76,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
   return {
     ip: ipOf(address),
     host,
+    ...keyOf(view, address, node),
     state: endedAt ? EndpointState.ENDED : stateOn(node, task),
     taskId: owner.$case === "taskId" ? owner.value : "",
     // The row of an ended address must not depend on its task, whose row may be deleted at any time.
@@ -80,6 +85,29 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
       task === undefined || endedAt || isIngress(view, address.networkId)
         ? []
         : namesOf(task, taskSpecOf(view, task), node),
+  };
+}
+
+/** The nodes of an encrypted network find each other's keys in the rows of their balancers. */
+function keyOf(view: View, { owner, networkId }: Address, node: Node): Pick<NetworkEndpoint, "wireguardKey"> {
+  if (owner?.$case !== "nodeId" || !isEncrypted(view.table("network").get(networkId)?.spec)) return {};
+  return { wireguardKey: node.description?.overlay?.wireguardKey };
+}
+
+/** As in Docker, a plain container has names only while it runs. */
+function attachedEndpoint(view: View, address: Address, attachmentId: string): NetworkEndpoint | undefined {
+  const { endedAt, endedOn } = address;
+  const { spec, nodeId = endedOn } = (endedAt ? undefined : view.table("attachment").get(attachmentId)) ?? {};
+  const node = view.table("node").get(nodeId);
+  const host = node?.description?.overlay?.dataPathAddr;
+  if (!node || !host) return undefined;
+  return {
+    ip: ipOf(address),
+    host,
+    state: endedAt ? EndpointState.ENDED : stateOn(node, undefined),
+    taskId: spec?.containerId || attachmentId,
+    serviceId: "",
+    names: spec?.running ? spec.names : [],
   };
 }
 
@@ -108,6 +136,7 @@ export function networkHead({ name, spec, allocation }: Network, udpPort: number
     name,
     vni: allocation?.vni ?? 0,
     subnet: allocation?.subnet ?? "",
+    subnet6: allocation?.subnet6,
     gateway: allocation?.gateway ?? "",
     mtu: allocation?.mtu ?? 0,
     internal: spec?.internal ?? false,

@@ -95,6 +95,11 @@ const owners: Readonly<
     deletes: ["allocator"],
     fields: { endedAt: ["allocator"], endedOn: ["allocator"] },
   },
+  attachment: {
+    creates: ["dispatcher"],
+    deletes: ["dispatcher", "allocator"],
+    fields: { spec: ["dispatcher"], refusal: ["allocator"] },
+  },
 };
 
 /** The writes of `part` that belong to another part. */

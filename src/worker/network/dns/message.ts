@@ -65,6 +65,9 @@ export function answerTo(query: Query, code: Code, answers: readonly Answer[], i
  */
 export function recordsOf({ question: { name, type } }: Query, found: Found, random: Random): readonly Answer[] {
   if (found.kind === "name" && type === "PTR") return [{ type, name, ttl: taskSeconds, data: found.name }];
+  if (found.kind === "addresses" && type === "AAAA") {
+    return shuffled(found.ips6?.() ?? [], random).map((data): Answer => ({ type, name, ttl: taskSeconds, data }));
+  }
   if (found.kind !== "addresses" || (type !== "A" && type !== ("ANY" as string))) return [];
   const seconds = found.isSteady ? steadySeconds : taskSeconds;
   return shuffled(found.ips, random).map((data): Answer => ({ type: "A", name, ttl: seconds, data }));

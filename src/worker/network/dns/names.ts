@@ -2,14 +2,23 @@
 // that is kept until the rows change.
 
 import { EndpointState, type NetworkEndpoint, type NetworkService } from "../../../gen/skep/v1/dispatcher.js";
+import { ipv4Behind, ipv6Of } from "../../../model/index.js";
 import type { NetworkRows } from "../rows.js";
+import { searchDomain } from "./settings.js";
 
 export type Found =
   /** `isSteady`: the addresses stay the same for as long as the service exists. */
-  | { readonly kind: "addresses"; readonly ips: readonly string[]; readonly isSteady: boolean }
+  | {
+      readonly kind: "addresses";
+      readonly ips: readonly string[];
+      readonly isSteady: boolean;
+      readonly ips6?: () => readonly string[];
+    }
   | { readonly kind: "name"; readonly name: string }
-  /** The name belongs to no overlay network. `isAlone`: the container has internal networks only. */
+  /** The name belongs to no overlay network. `isAlone`: no other server can know it. */
   | { readonly kind: "foreign"; readonly isAlone: boolean }
+  /** The name may belong to a local network of a plain container, so the engine must get the query next. */
+  | { readonly kind: "local" }
   /** The query did not come from a container of an overlay network. */
   | { readonly kind: "stranger" };
 
@@ -17,7 +26,8 @@ interface Index {
   readonly version: number;
   /** Names in lower case. If two services have the same name, the first one counts. */
   readonly services: ReadonlyMap<string, NetworkService>;
-  readonly endpoints: ReadonlyMap<string, NetworkEndpoint>;
+  /** By name: the addresses of all containers that have it. */
+  readonly endpoints: ReadonlyMap<string, readonly string[]>;
   readonly byIp: ReadonlyMap<string, NetworkEndpoint>;
   /** By service: the addresses of its tasks that get connections. */
   readonly serving: ReadonlyMap<string, readonly string[]>;
@@ -29,10 +39,15 @@ const indexes = new WeakMap<NetworkRows, Index>();
 export function findName(networks: readonly NetworkRows[], from: string, name: string): Found {
   const joined = networksOf(networks, from);
   if (joined.length === 0) return { kind: "stranger" };
-  const wanted = name.toLowerCase().replace(/\.$/, "");
+  const whole = name.toLowerCase().replace(/\.$/, "");
+  const wanted = whole.endsWith(`.${searchDomain}`) ? whole.slice(0, -searchDomain.length - 1) : whole;
   const ip = addressOfPointer(wanted);
   const found = ip === undefined ? addressesOf(joined, wanted) : nameOf(joined, ip);
-  return found ?? { kind: "foreign", isAlone: joined.every(({ head }) => head.internal) };
+  if (found) return found;
+  if (wanted !== whole) return { kind: "foreign", isAlone: true };
+  const isAlone = joined.every(({ head }) => head.internal);
+  const isPlain = joined.some((network) => indexOf(network).byIp.get(from)?.serviceId === "");
+  return isPlain && (isAlone || !wanted.includes(".")) ? { kind: "local" } : { kind: "foreign", isAlone };
 }
 
 /** The networks of the container with this address, beginning with the network of the address. */
@@ -46,36 +61,41 @@ function networksOf(networks: readonly NetworkRows[], from: string): readonly Ne
 /** `web`, or `web.net` for the service `web` in the network `net`. */
 function addressesOf(joined: readonly NetworkRows[], name: string): Found | undefined {
   for (const network of joined) {
-    const found = entryOf(indexOf(network), name);
+    const found = entryOf(network, name);
     if (found) return found;
   }
   for (const network of joined) {
     const suffix = `.${network.head.name.toLowerCase()}`;
-    const found = name.endsWith(suffix) && entryOf(indexOf(network), name.slice(0, -suffix.length));
+    const found = name.endsWith(suffix) && entryOf(network, name.slice(0, -suffix.length));
     if (found) return found;
   }
   return undefined;
 }
 
-function entryOf(index: Index, name: string): Found | undefined {
+function entryOf(network: NetworkRows, name: string): Found | undefined {
+  const index = indexOf(network);
   const service = index.services.get(name);
   if (service && service.vip !== "") return { kind: "addresses", ips: [service.vip], isSteady: true };
   const tasksOf = service ?? (name.startsWith("tasks.") ? index.services.get(name.slice("tasks.".length)) : undefined);
-  if (tasksOf) return { kind: "addresses", ips: index.serving.get(tasksOf.id) ?? [], isSteady: false };
-  const endpoint = index.endpoints.get(name);
-  return endpoint && { kind: "addresses", ips: [endpoint.ip], isSteady: false };
+  const ips = tasksOf ? (index.serving.get(tasksOf.id) ?? []) : index.endpoints.get(name);
+  if (!ips) return undefined;
+  const ips6 = (): readonly string[] => ips.flatMap((ip) => ipv6Of(network.head, ip) ?? []);
+  return { kind: "addresses", ips, isSteady: false, ...(network.head.subnet6 && { ips6 }) };
 }
 
 function nameOf(joined: readonly NetworkRows[], ip: string): Found | undefined {
   for (const network of joined) {
-    const [name] = indexOf(network).byIp.get(ip)?.names ?? [];
+    const [name] = indexOf(network).byIp.get(ipv4Behind(network.head, ip) ?? ip)?.names ?? [];
     if (name !== undefined) return { kind: "name", name: `${name}.${network.head.name}` };
   }
   return undefined;
 }
 
-/** `12.1.0.10.in-addr.arpa` → 10.0.1.12 */
+/** `12.1.0.10.in-addr.arpa` → 10.0.1.12, and the same for `ip6.arpa`. */
 function addressOfPointer(name: string): string | undefined {
+  if (/^([0-9a-f]\.){32}ip6\.arpa$/.test(name)) {
+    return name.split(".", 32).reverse().join("").match(/.{4}/g)?.join(":");
+  }
   const match = /^(\d+)\.(\d+)\.(\d+)\.(\d+)\.in-addr\.arpa$/.exec(name);
   return match?.slice(1).reverse().join(".");
 }
@@ -90,7 +110,7 @@ function indexOf(network: NetworkRows): Index {
 
 function makeIndex(network: NetworkRows): Index {
   const services = new Map<string, NetworkService>();
-  const endpoints = new Map<string, NetworkEndpoint>();
+  const endpoints = new Map<string, string[]>();
   const byIp = new Map<string, NetworkEndpoint>();
   const serving = new Map<string, string[]>();
   for (const service of network.services()) {
@@ -99,15 +119,18 @@ function makeIndex(network: NetworkRows): Index {
   for (const endpoint of network.endpoints()) {
     byIp.set(endpoint.ip, endpoint);
     if (endpoint.state === EndpointState.ENDED || endpoint.state === EndpointState.LOST) continue;
-    for (const name of endpoint.names) addOnce(endpoints, name.toLowerCase(), endpoint);
-    if (endpoint.state !== EndpointState.SERVING || endpoint.serviceId === "") continue;
-    const addresses = serving.get(endpoint.serviceId);
-    if (addresses) addresses.push(endpoint.ip);
-    else serving.set(endpoint.serviceId, [endpoint.ip]);
+    for (const name of endpoint.names) append(endpoints, name.toLowerCase(), endpoint.ip);
+    if (endpoint.state === EndpointState.SERVING) append(serving, endpoint.serviceId, endpoint.ip);
   }
   return { version: network.version, services, endpoints, byIp, serving };
 }
 
 function addOnce<T>(map: Map<string, T>, name: string, value: T): void {
   if (!map.has(name)) map.set(name, value);
+}
+
+function append(map: Map<string, string[]>, key: string, ip: string): void {
+  const ips = map.get(key);
+  if (!ips) map.set(key, [ip]);
+  else if (ips.at(-1) !== ip) ips.push(ip);
 }

@@ -4,11 +4,13 @@ import type { Counter, Metrics, Random } from "../../../base/index.js";
 import type { NetworkRows } from "../rows.js";
 import { answerTo, type Code, parseQuery, recordsOf } from "./message.js";
 import { findName } from "./names.js";
+import type { DnsOffer } from "./settings.js";
 
 /** A host's resolvers, and a way to ask those that only the host itself can reach. */
 export interface HostResolvers {
   /** Resolvers that containers can reach by themselves. */
   readonly reachable: readonly string[];
+  readonly inherited?: DnsOffer["inherited"];
   /** Asks a resolver on the host's loopback; undefined: there is none, or it does not answer. */
   ask(query: Uint8Array, isTcp: boolean): Promise<Uint8Array | undefined>;
 }
@@ -44,6 +46,9 @@ export class NameServer {
         return answerTo(query, "ok", recordsOf(query, found, random), isTcp);
       case "stranger":
         this.#queries.add(1, { result: "refused" });
+        return say("refused");
+      case "local":
+        this.#queries.add(1, { result: "foreign" });
         return say("refused");
       case "foreign": {
         this.#queries.add(1, { result: "foreign" });

@@ -1,14 +1,22 @@
 import { countConnections } from "../../drain/host/connections.js";
 import type { HostNetwork } from "../names.js";
+import { balancerAddress, uplinkAddress } from "../uplink.js";
+import { containerHost } from "./containers.js";
 import { HostKernel } from "./kernel.js";
 import { serveNames } from "./name-socket.js";
+import { sendProbes } from "./probes.js";
+import { Relay } from "./relay.js";
 import { openResolvers } from "./resolvers.js";
 
 /** The network of the host on which this process runs. Opening it changes nothing. */
 export function openHostNetwork(): HostNetwork {
+  const relay = new Relay({ target: balancerAddress, source: uplinkAddress });
   return {
     connections: countConnections,
     kernel: new HostKernel(),
+    containers: containerHost,
+    sendProbes,
+    listen: (at) => relay.listen(at),
     names: { serve: serveNames, resolvers: openResolvers },
   };
 }

@@ -14,6 +14,7 @@ import { claimNetworks } from "./claim.js";
 import { watchFirewall } from "./firewall-watch.js";
 import { endStaleFlows } from "./flows.js";
 import { execute, firstLine, output } from "./programs.js";
+import { WireGuard } from "./wireguard.js";
 
 /** A device that `probe` makes and removes again. It uses the last VXLAN network id, which no network gets. */
 const probeLink = "skprobe";
@@ -23,6 +24,7 @@ export class HostKernel implements Kernel {
   /** Programs run one after the other: two that change the same table would disturb each other. */
   #last: Promise<unknown> = Promise.resolve();
   #isClaimed = false;
+  readonly #wireguard = new WireGuard();
 
   probe(dataPath: DataPath): Promise<OverlayAbility> {
     return this.#alone(async () => {
@@ -30,7 +32,7 @@ export class HostKernel implements Kernel {
         for (const trial of trials) await trial();
         this.#isClaimed ||= await claimNetworks();
         if (!this.#isClaimed) return unable("another daemon on this host looks after its overlay networks");
-        return abilityOf(dataPath, await hostNetwork(dataPath));
+        return { ...abilityOf(dataPath, await hostNetwork(dataPath)), ...(await this.#wireguard.probe()) };
       } catch (error) {
         return unable(error instanceof Error ? error.message : String(error));
       }
@@ -40,14 +42,15 @@ export class HostKernel implements Kernel {
   read(): Promise<Tables> {
     return this.#alone(async () => {
       const lists = Object.entries(listCommands).map(async ([name, batch]) => [name, await output(batch)]);
-      return tablesOf(Object.fromEntries(await Promise.all(lists)) as Listings);
+      const listings = Object.fromEntries(await Promise.all(lists)) as Listings;
+      return { ...tablesOf(listings), tunnel: await this.#wireguard.read(listings) };
     });
   }
 
   run(changes: readonly Change[]): Promise<void> {
     return this.#alone(async () => {
       const failures: string[] = [];
-      for (const batch of batchesOf(changes)) {
+      for (const batch of this.#wireguard.around(batchesOf(changes), changes)) {
         if (batch.unless && (await execute(batch.unless)).code === 0) continue;
         const { code, stderr } = await execute(batch);
         if (code !== 0 && !batch.mayFail) failures.push(`${batch.command[0]}: ${firstLine(stderr)}`);

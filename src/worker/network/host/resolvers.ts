@@ -16,12 +16,14 @@ const dnsPort = 53;
 const answerMs = 2_000;
 
 export async function openResolvers(): Promise<HostResolvers> {
-  const first = await nameservers(path);
-  const all = first.every(isLoopback) ? [...(await nameservers(systemdPath)), ...first] : first;
+  const text = await textOf(path);
+  const first = nameservers(text);
+  const all = first.every(isLoopback) ? [...nameservers(await textOf(systemdPath)), ...first] : first;
   const reachable = all.filter((address) => !isLoopback(address)).slice(0, reachableMax);
   const own = all.find(isLoopback);
   return {
     reachable,
+    inherited: { search: wordsAfter("search", text).at(-1) ?? [], options: wordsAfter("options", text).flat() },
     ask: (query, isTcp) => {
       if (own === undefined) return Promise.resolve(undefined);
       return isTcp ? askOverTcp(query, own) : askOverUdp(query, own);
@@ -29,8 +31,22 @@ export async function openResolvers(): Promise<HostResolvers> {
   };
 }
 
-async function nameservers(file: string): Promise<readonly string[]> {
-  const text = await readFile(file, "utf8").catch(() => "");
+function textOf(file: string): Promise<string> {
+  return readFile(file, "utf8").catch(() => "");
+}
+
+/** The other words of each line that starts with the keyword. */
+function wordsAfter(keyword: string, text: string): readonly (readonly string[])[] {
+  const lines = text.split("\n").map((line) =>
+    line
+      .replace(/[#;].*/, "")
+      .trim()
+      .split(/\s+/),
+  );
+  return lines.filter(([first]) => first === keyword).map((words) => words.slice(1));
+}
+
+function nameservers(text: string): readonly string[] {
   return [...text.matchAll(/^nameserver\s+([\d.]+)\s*$/gm)].map(([, address = ""]) => address);
 }
 

@@ -1,0 +1,121 @@
+// Gives a plain container its address in an attachable network, or stores why it gets none.
+
+import { SwarmError } from "../../base/index.js";
+import type { Attachment, AttachmentSpec, Network, Node } from "../../gen/skep/v1/objects.js";
+import {
+  deepEqual,
+  ipv4Behind,
+  ipv4Config,
+  ipv4Text,
+  networkLack,
+  notAttachable,
+  parseIpv4,
+  parseSubnet,
+  subnetLast,
+} from "../../model/index.js";
+import { nameKey, type View } from "../../store/index.js";
+import type { Owner } from "./giving.js";
+import type { Look } from "./look.js";
+
+/** Returns the networks that the attachment waits for. */
+export function lookAtAttachment(look: Look, id: string): readonly string[] {
+  const { tx, giving, nodeOf } = look;
+  const attachment = tx.table("attachment").get(id);
+  const node = attachment && tx.table("node").get(attachment.nodeId);
+  if (!attachment?.spec || !node) {
+    giving.settle(ownerOf(id), [], nodeOf.get(id));
+    if (attachment) tx.delete("attachment", id);
+    return [];
+  }
+  const { spec } = attachment;
+  const held = heldNetwork(tx, id);
+  if (held && (!held.removedAt || spec.running)) return [];
+  if (held) giving.settle(ownerOf(id), [], node.id);
+  const network = namedNetwork(tx, spec.network);
+  const error = network
+    ? (refusalOf(look, network, node) ?? give(look, { id, spec, node, network }))
+    : new SwarmError("NotFound", `network ${spec.network} not found`);
+  storeRefusal(look, attachment, error);
+  return network && (error || !network.allocation) ? [network.id] : [];
+}
+
+/** The networks in which plain containers of the node have addresses. */
+export function attachedNetworkIds(view: View, nodeId: string): readonly string[] {
+  return [...view.table("attachment").by("node", nodeId)].flatMap(({ id }) => heldNetwork(view, id)?.id ?? []);
+}
+
+function ownerOf(attachmentId: string): Owner {
+  return { $case: "attachmentId", value: attachmentId };
+}
+
+function heldNetwork(view: View, attachmentId: string): Network | undefined {
+  const address = [...view.table("address").by("owner", attachmentId)].find(({ endedAt }) => !endedAt);
+  return address && view.table("network").get(address.networkId);
+}
+
+/** By name, or by a unique start of the id. */
+function namedNetwork(view: View, input: string): Network | undefined {
+  const table = view.table("network");
+  const named = [...table.by("name", nameKey(input))].filter(({ name }) => name === input);
+  const found = (named.length > 0 ? named : [...table.byPrefix(input)]).filter((each) => each.spec && !each.removedAt);
+  return found.length === 1 ? found[0] : undefined;
+}
+
+function refusalOf({ bare }: Look, network: Network, node: Node): SwarmError | undefined {
+  const { id, name, spec } = network;
+  if (!spec?.attachable) return notAttachable(name);
+  if (bare.has(id)) return new SwarmError("FailedPrecondition", `network ${name} ${bare.get(id)}`);
+  const lack = networkLack(node, network);
+  if (lack === "") return undefined;
+  return new SwarmError("FailedPrecondition", `this node cannot take part in network ${name}: ${lack}`);
+}
+
+interface Wish {
+  readonly id: string;
+  readonly spec: AttachmentSpec;
+  readonly node: Node;
+  readonly network: Network;
+}
+
+/** The container and its node get their addresses together, or neither gets an address. */
+function give({ tx, giving }: Look, { id, spec, node, network }: Wish): SwarmError | undefined {
+  if (!network.allocation) return undefined;
+  const asked = askedAddress(tx, network, spec);
+  if (asked instanceof SwarmError) return asked;
+  if (giving.giveWithNode(network, ownerOf(id), { nodeId: node.id, asked })) return undefined;
+  const full = `network ${network.name} has no free address (${network.allocation.subnet})`;
+  return new SwarmError("ResourceExhausted", full);
+}
+
+/** The address of `--ip` or `--ip6`; undefined: any. */
+function askedAddress(view: View, network: Network, spec: AttachmentSpec): string | SwarmError | undefined {
+  const { id, name, allocation } = network;
+  const subnet = parseSubnet(allocation?.subnet ?? "");
+  if (!allocation || !subnet || spec.ip + spec.ip6 === "") return undefined;
+  const behind = ipv4Behind(allocation, spec.ip6);
+  const ip = spec.ip || behind || "";
+  if (spec.ip6 !== "" && behind !== ip) {
+    const rule = allocation.subnet6
+      ? `a container has the same host number in ${allocation.subnet6} and in ${allocation.subnet}`
+      : `network ${name} has no IPv6`;
+    return new SwarmError("InvalidArgument", `invalid address ${spec.ip6}: ${rule}`);
+  }
+  const address = parseIpv4(ip) ?? 0;
+  if (address <= subnet.first || address >= subnetLast(subnet) || ipv4Text(address) !== ip) {
+    return new SwarmError(
+      "InvalidArgument",
+      `invalid address ${ip}: network ${name} has the subnet ${allocation.subnet}`,
+    );
+  }
+  const kept = [allocation.gateway, ...Object.values(ipv4Config(network.spec)?.auxiliaryAddresses ?? {})];
+  const row = view.table("address").get(`${id}/${ip}`);
+  // A user who replaces a container wants its address again at once.
+  const isFree = row === undefined || (row.endedAt !== undefined && row.owner?.$case === "attachmentId");
+  if (isFree && !kept.includes(ip)) return ip;
+  return new SwarmError("PermissionDenied", `Address already in use: ${ip} in network ${name}`);
+}
+
+function storeRefusal({ tx }: Look, attachment: Attachment, error: SwarmError | undefined): void {
+  const refusal = error && { kind: error.kind, message: error.message };
+  if (!deepEqual(refusal, attachment.refusal)) tx.put("attachment", { ...attachment, refusal });
+}

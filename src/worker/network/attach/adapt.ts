@@ -1,0 +1,33 @@
+// Completes `network connect` inside a running container. An engine takes name servers only when it creates a
+// container, and newer engines ignore the MAC address of a later endpoint.
+
+import type { AttachedContainer } from "../../../engine/index.js";
+import { macOf } from "../address.js";
+
+export interface ContainerHost {
+  /** Changes a small file in place, so that its mount in the container stays. */
+  edit(path: string, change: (text: string) => string): Promise<void>;
+  /** Does nothing when no device of the namespace has the address `from`. */
+  changeMac(namespace: string, from: string, to: string): Promise<void>;
+}
+
+/** `gateways`: of the container's overlay networks. */
+export async function adapt(
+  host: ContainerHost,
+  { isRunning, endpoints, namespace, nameservers, resolvConf }: AttachedContainer,
+  gateways: readonly string[],
+): Promise<void> {
+  if (!isRunning) return;
+  for (const { ip, mac } of endpoints) if (mac !== macOf(ip)) await host.changeMac(namespace, mac, macOf(ip));
+  const missing = gateways.some((gateway) => nameservers.includes(gateway)) ? undefined : gateways[0];
+  if (resolvConf !== undefined) await host.edit(resolvConf, (text) => withNameserver(text, missing));
+}
+
+const mark = "# Skep: names of overlay networks";
+const added = new RegExp(`^${mark}\\n(nameserver (?!127\\.).*\\n)?`, "gm");
+
+/** A resolv.conf with this server first, and without the server that Skep added before. */
+export function withNameserver(text: string, server: string | undefined): string {
+  const own = text.replace(added, "");
+  return server === undefined ? own : `${mark}\nnameserver ${server}\n${own}`;
+}

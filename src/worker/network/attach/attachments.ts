@@ -1,0 +1,192 @@
+// Gets addresses for the plain containers of this node. The node always reports its whole list: the engine's attached
+// containers, and the requests under way. So an address that nothing uses ends by itself, also after a crash.
+
+import {
+  type Clock,
+  type ErrorKind,
+  httpStatusOf,
+  type Log,
+  newId,
+  type Random,
+  SwarmError,
+  sleep,
+} from "../../../base/index.js";
+import { type AttachedContainer, attachmentOption, type Engine } from "../../../engine/index.js";
+import type { AttachmentRefusals, AttachmentReport, TaskAddress } from "../../../gen/skep/v1/dispatcher.js";
+import { AttachmentSpec } from "../../../gen/skep/v1/objects.js";
+import {
+  type AddressRequest,
+  attachmentId,
+  attachmentsMax,
+  type DnsSettings,
+  deepEqual,
+  type NetworkAttacher,
+  type Reservation,
+} from "../../../model/index.js";
+import { macOf } from "../address.js";
+import { dnsOf } from "../dns/settings.js";
+import type { Networks } from "../networks.js";
+import { adapt, type ContainerHost } from "./adapt.js";
+import { AttachedContainers } from "./containers.js";
+import { specsOf } from "./report.js";
+
+/** The longest wait for an address, as in Docker. */
+const addressMs = 20_000;
+/** The longest wait until the leader knows a new container. Its names then come later. */
+const knownMs = 2_000;
+const pollMs = 10;
+
+export interface AttachmentsModules {
+  readonly engine: Engine;
+  readonly networks: Pick<Networks, "rows" | "joining" | "dnsForPlain">;
+  readonly containers?: ContainerHost;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly reportChanged: () => void;
+}
+
+interface Request {
+  readonly key: string;
+  readonly spec: AttachmentSpec;
+}
+
+export class Attachments implements NetworkAttacher {
+  readonly #nodeId: string;
+  readonly #modules: AttachmentsModules;
+  readonly #containers: AttachedContainers;
+  readonly #requests = new Set<Request>();
+  #refusals: AttachmentRefusals["refusals"] = {};
+  #report: AttachmentReport | undefined;
+
+  constructor({ nodeId }: { readonly nodeId: string }, modules: AttachmentsModules) {
+    this.#nodeId = nodeId;
+    this.#modules = modules;
+    this.#containers = new AttachedContainers({
+      ...modules,
+      hasNetworks: () => modules.networks.rows.size > 0,
+      adapt: (container) => this.#adapt(container),
+      changed: () => this.#update(),
+    });
+  }
+
+  /** Undefined until the engine has listed its containers: an empty report would end their addresses. */
+  get report(): AttachmentReport | undefined {
+    return this.#report;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    if (this.#modules.engine.attached) await this.#containers.run(signal);
+  }
+
+  /** The leader's present refusals. */
+  refused({ refusals }: AttachmentRefusals): void {
+    for (const [key, { names, running }] of specsOf(this.#containers.all ?? [])) {
+      const id = attachmentId(this.#nodeId, key);
+      const reason = refusals[id]?.message;
+      if (!running || reason === undefined || reason === this.#refusals[id]?.message) continue;
+      this.#modules.log.warn("a container lost its overlay address", { container: names[0] ?? "", reason });
+    }
+    this.#refusals = refusals;
+  }
+
+  async reserve(asked: AddressRequest, signal: AbortSignal): Promise<Reservation> {
+    const shared = this.#sharedWith(asked);
+    const request = shared ?? this.#newRequest(asked);
+    const release = (): void => {
+      this.#requests.delete(request);
+      this.#update();
+    };
+    this.#requests.add(request);
+    this.#update();
+    try {
+      const address = await this.#until(() => this.#answerTo(request), addressMs, signal);
+      if (address === undefined) throw unanswered(asked.network);
+      const joining = await this.#modules.networks.joining([address], signal);
+      const offer = await this.#modules.networks.dnsForPlain(address.networkId);
+      return {
+        ...address,
+        ip6: joining.places[0]?.ip6,
+        mac: macOf(address.ip),
+        options: { [attachmentOption]: `${address.networkId}/${request.key}` },
+        dns: (settings: DnsSettings) => dnsOf(settings, offer),
+        release,
+      };
+    } catch (error) {
+      release();
+      throw error;
+    }
+  }
+
+  async refresh(idOrName: string, signal: AbortSignal): Promise<void> {
+    const [container] = await this.#containers.read(idOrName, signal);
+    const isKnown = ({ key }: { readonly key: string }): boolean => {
+      const spec = this.#report?.attachments[key];
+      return !spec || this.#modules.networks.rows.get(spec.network)?.endpointsOf(spec.containerId) !== 0;
+    };
+    if (container) await this.#until(() => container.endpoints.every(isKnown) || undefined, knownMs, signal);
+  }
+
+  /** Compose creates the next container with a fixed address before it removes the last container. */
+  #sharedWith({ network, ip }: AddressRequest): Request | undefined {
+    for (const [key, spec] of specsOf(this.#containers.all ?? [])) {
+      if (spec.network === network && spec.ip === ip) return { key, spec };
+    }
+    return undefined;
+  }
+
+  #newRequest(asked: AddressRequest): Request {
+    if (Object.keys(this.#report?.attachments ?? {}).length >= attachmentsMax) {
+      const full = `plain containers of this node have ${attachmentsMax} addresses in overlay networks`;
+      throw new SwarmError("ResourceExhausted", `${full}: remove stopped containers`);
+    }
+    return { key: newId(this.#modules.random), spec: AttachmentSpec.fromPartial(asked) };
+  }
+
+  /** The address comes as a row of its network. @throws the leader's refusal. */
+  #answerTo({ key, spec }: Request): TaskAddress | undefined {
+    const id = attachmentId(this.#nodeId, key);
+    const refusal = this.#refusals[id];
+    if (refusal) {
+      throw new SwarmError(refusal.kind in httpStatusOf ? (refusal.kind as ErrorKind) : "Unknown", refusal.message);
+    }
+    if (spec.containerId !== "") return { networkId: spec.network, ip: spec.ip };
+    for (const network of this.#modules.networks.rows.values()) {
+      if (network.endpointsOf(id) === 0) continue;
+      for (const { taskId, ip } of network.endpoints()) if (taskId === id) return { networkId: network.id, ip };
+    }
+    return undefined;
+  }
+
+  async #until<T>(find: () => T | undefined, limitMs: number, signal: AbortSignal): Promise<T | undefined> {
+    const { clock } = this.#modules;
+    const endMs = clock.monotonic() + limitMs;
+    for (;;) {
+      const found = find();
+      if (found !== undefined || clock.monotonic() >= endMs) return found;
+      await sleep(clock, pollMs, signal);
+    }
+  }
+
+  #update(): void {
+    const { all } = this.#containers;
+    if (all === undefined) return;
+    const specs = specsOf(all);
+    for (const { key, spec } of this.#requests) if (!specs.has(key)) specs.set(key, spec);
+    const report = { attachments: Object.fromEntries([...specs].slice(0, attachmentsMax)) };
+    if (this.#report && deepEqual(report, this.#report)) return;
+    this.#report = report;
+    this.#modules.reportChanged();
+  }
+
+  async #adapt(container: AttachedContainer): Promise<void> {
+    const { containers, networks } = this.#modules;
+    const gateways = container.endpoints.flatMap(({ networkId }) => networks.rows.get(networkId)?.head.gateway ?? []);
+    if (containers) await adapt(containers, container, gateways);
+  }
+}
+
+function unanswered(network: string): SwarmError {
+  const why = `no manager gave an address within ${addressMs / 1000} s`;
+  return new SwarmError("Unavailable", `Could not attach to network ${network}: ${why}`);
+}

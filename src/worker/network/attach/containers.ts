@@ -1,0 +1,93 @@
+// Follows the plain containers of this engine that are attached to overlay networks.
+
+import { type Clock, type Log, messageOf, sleep, ToldOnce, Wake } from "../../../base/index.js";
+import type { AttachedContainer, Engine } from "../../../engine/index.js";
+
+/** Time between two reads of all containers. A change through the engine's own socket may have no event. */
+const sweepMs = 30_000;
+const retryMs = 1_000;
+
+export interface AttachedContainersModules {
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly hasNetworks: () => boolean;
+  readonly adapt: (container: AttachedContainer) => Promise<void>;
+  /** Called after each read. */
+  readonly changed: () => void;
+}
+
+export class AttachedContainers {
+  readonly #modules: AttachedContainersModules;
+  readonly #byId = new Map<string, AttachedContainer>();
+  readonly #hasAny = new Wake();
+  readonly #warnings: ToldOnce;
+  #isKnown = false;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(modules: AttachedContainersModules) {
+    this.#modules = modules;
+    this.#warnings = new ToldOnce(modules);
+  }
+
+  /** Undefined until the engine has listed its containers. */
+  get all(): readonly AttachedContainer[] | undefined {
+    return this.#isKnown ? [...this.#byId.values()] : undefined;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#sweep(signal), this.#watch(signal)]);
+  }
+
+  /** Reads one container again, or all. Reads take turns, so an old answer never replaces a newer answer. */
+  read(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]> {
+    const next = this.#last.then(() => this.#read(idOrName, signal));
+    this.#last = next.catch(() => undefined);
+    return next;
+  }
+
+  async #read(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]> {
+    const { engine, adapt, changed } = this.#modules;
+    const found = (await engine.attached?.(idOrName, signal)) ?? [];
+    const ours = found.filter(({ id, endpoints }) => endpoints.length > 0 || this.#byId.has(id));
+    for (const container of ours) {
+      await adapt(container).catch((error: unknown) => {
+        const fields = { container: container.name, error: messageOf(error) };
+        this.#warnings.warn("a container cannot be set up for its overlay networks", fields);
+      });
+    }
+    if (idOrName === undefined) this.#byId.clear();
+    else this.#byId.delete(found[0]?.id ?? idOrName);
+    for (const container of ours) if (container.endpoints.length > 0) this.#byId.set(container.id, container);
+    this.#isKnown ||= idOrName === undefined;
+    if (this.#byId.size > 0) this.#hasAny.ring();
+    changed();
+    return found;
+  }
+
+  /** A silent engine changes nothing: its containers keep their addresses. */
+  async #sweep(signal: AbortSignal): Promise<void> {
+    const { clock, hasNetworks } = this.#modules;
+    for (;;) {
+      if (!this.#isKnown || hasNetworks()) await this.read(undefined, signal).catch(() => undefined);
+      await sleep(clock, this.#isKnown ? sweepMs : retryMs, signal);
+    }
+  }
+
+  async #watch(signal: AbortSignal): Promise<void> {
+    const { engine, clock, log } = this.#modules;
+    for (;;) {
+      while (this.#byId.size === 0) await this.#hasAny.wait(signal);
+      try {
+        const events = engine.events({}, signal);
+        await this.read(undefined, signal);
+        for await (const { containerId } of events) {
+          if (this.#byId.has(containerId)) await this.read(containerId, signal);
+        }
+      } catch (error) {
+        log.debug("events of attached containers ended", { error: messageOf(error) });
+      }
+      await sleep(clock, retryMs, signal);
+    }
+  }
+}

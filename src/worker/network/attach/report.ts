@@ -1,0 +1,29 @@
+// Turns the attached containers of this node into the rows that the leader stores. Pure.
+
+import type { AttachedContainer } from "../../../engine/index.js";
+import type { AttachmentSpec } from "../../../gen/skep/v1/objects.js";
+import { attachmentNamesLengthMax } from "../../../model/index.js";
+
+const shortIdLength = 12;
+
+/** By key. Containers with the same fixed address share a key, and the engine runs only one of them. */
+export function specsOf(containers: Iterable<AttachedContainer>): Map<string, AttachmentSpec> {
+  const specs = new Map<string, AttachmentSpec>();
+  for (const { id, name, hostname, isRunning, endpoints } of containers) {
+    for (const { key, networkId, ip, aliases } of endpoints) {
+      if (specs.get(key)?.running) continue;
+      const names = fitting([name, id.slice(0, shortIdLength), hostname, ...aliases]);
+      specs.set(key, { network: networkId, ip, ip6: "", containerId: id, names, running: isRunning });
+    }
+  }
+  return specs;
+}
+
+/** The API refuses too many aliases, but the engine's own socket takes any name. */
+function fitting(names: readonly string[]): string[] {
+  let length = 0;
+  return [...new Set(names)].filter((name) => {
+    length += name.length + 1;
+    return name !== "" && length <= attachmentNamesLengthMax;
+  });
+}

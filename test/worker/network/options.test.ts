@@ -1,0 +1,129 @@
+// A node's part in the options of networks: the tunnel, DNS settings, the path probe, and plain containers.
+
+import { describe, expect, test } from "vitest";
+import { silentLog } from "../../../src/base/index.js";
+import { type AttachedContainer, EmbeddedEngine } from "../../../src/engine/index.js";
+import {
+  EndpointState,
+  type NetworkEndpoint,
+  type NetworkHead,
+  NetworkRow,
+} from "../../../src/gen/skep/v1/dispatcher.js";
+import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
+import { withNameserver } from "../../../src/worker/network/attach/adapt.js";
+import { Attachments } from "../../../src/worker/network/attach/attachments.js";
+import { findName } from "../../../src/worker/network/dns/names.js";
+import { dnsOf } from "../../../src/worker/network/dns/settings.js";
+import { type Answered, probePaths } from "../../../src/worker/network/path-probe.js";
+import { NetworkRows } from "../../../src/worker/network/rows.js";
+import { wantedTunnel } from "../../../src/worker/network/tunnel/tables.js";
+import { aHead, own } from "./support.js";
+
+const { signal } = new AbortController();
+const peer = "10.30.0.2";
+
+/** The endpoints get the addresses from 10.0.1.10 on. */
+function network(head: Partial<NetworkHead>, ...endpoints: Partial<NetworkEndpoint>[]): NetworkRows {
+  const rows = new NetworkRows("n1", aHead(head));
+  for (const [at, endpoint] of endpoints.entries()) {
+    const value = { ip: `10.0.1.${10 + at}`, host: peer, state: EndpointState.SERVING, ...endpoint };
+    rows.put(NetworkRow.encode(NetworkRow.fromPartial({ row: { $case: "endpoint", value } })).finish());
+  }
+  return rows;
+}
+
+test("the tunnel has one key for each host, and takes no other text from a node", () => {
+  const key = (byte: number): string => Buffer.alloc(32, byte).toString("base64");
+  const rows = network(
+    { driverOptions: { encrypted: "" } },
+    { wireguardKey: key(1) },
+    { wireguardKey: key(2), state: EndpointState.LOST },
+    { wireguardKey: key(3), host: own },
+    { wireguardKey: `${key(4)}\n[Peer]`, host: "10.30.0.4" },
+    { wireguardKey: key(5), host: "10.30.0.0/24" },
+  );
+  expect(wantedTunnel([rows], own, 4789)?.peers).toEqual(new Map([[key(1), peer]]));
+});
+
+describe("names", () => {
+  test.each([
+    [{}, [], []],
+    [{ options: ["ndots:2"] }, [], ["skep.internal", "host.test"]],
+    [{ search: ["."] }, ["ndots:5"], ["skep.internal"]],
+    [{ options: ["rotate"], search: ["a.test"] }, ["ndots:5"], ["a.test"]],
+  ])("%j on a host with %j searches %j", (asked, options, search) => {
+    const offer = { nameservers: ["10.0.1.1"], inherited: { search: ["host.test"], options } };
+    expect(dnsOf({ nameservers: [], search: [], options: [], ...asked }, offer).search).toEqual(search);
+  });
+
+  test.each([
+    ["db.skep.internal", { ips: ["10.0.1.10", "10.0.1.11"] }],
+    ["other.test.skep.internal", { kind: "foreign", isAlone: true }],
+    ["other.test", { kind: "foreign", isAlone: false }],
+    ["other", { kind: "local" }],
+    [`b.${"0.".repeat(29)}d.f.ip6.arpa`, { name: "two.app" }],
+  ])("a plain container asks for %s", (name, found) => {
+    const rows = network(
+      { name: "app", subnet6: "fd00::/64" },
+      { taskId: "a", names: ["one", "db"] },
+      { taskId: "b", names: ["two", "db"] },
+    );
+    expect(findName([rows], "10.0.1.10", name)).toMatchObject(found);
+  });
+
+  test("resolv.conf gets one added server, and is the same again without it", () => {
+    const text = "nameserver 127.0.0.11\noptions ndots:0\n";
+    const changed = withNameserver(withNameserver(text, "10.0.1.1"), "10.0.2.1");
+    expect(changed.match(/(?<=nameserver ).*/g)).toEqual(["10.0.2.1", "127.0.0.11"]);
+    expect(withNameserver(changed, undefined)).toBe(text);
+  });
+});
+
+test("the probe warns of a path at its second loss, until the path works, and then rests", async () => {
+  const clock = new VirtualClock();
+  const rows = network({}, {}, { host: own }, { host: "10.30.0.3", state: EndpointState.LOST });
+  const answers: Answered[] = ["none", "none", "all", "all"];
+  let shown: readonly string[] = [];
+  const set = (_kind: string, texts: readonly string[]): void => {
+    shown = texts;
+  };
+  const sendProbes = async (): Promise<Answered[]> => answers.splice(0, 1);
+  void probePaths(
+    { clock, log: silentLog, networks: () => [rows], local: () => own, warnings: { set }, sendProbes },
+    signal,
+  );
+  await clock.advance(4_000);
+  expect(shown).toEqual([]);
+  await clock.advance(3_000);
+  expect(shown).toEqual([`all packets to ${peer} are lost: check that UDP port 4789 is open in both directions`]);
+  await clock.advance(60_000);
+  expect([shown, answers]).toEqual([[], ["all"]]);
+});
+
+describe("the report of plain containers", () => {
+  function start(attached: () => Promise<readonly AttachedContainer[]>) {
+    const world = { clock: new VirtualClock(), random: new SeededRandom(1), log: silentLog };
+    const engine = Object.assign(new EmbeddedEngine({}, world), { attached });
+    const unused = (): Promise<never> => Promise.reject(new Error("no address was given"));
+    const networks = { rows: new Map(), joining: unused, dnsForPlain: unused };
+    const attachments = new Attachments({ nodeId: "w1" }, { ...world, engine, networks, reportChanged: () => {} });
+    void attachments.run(signal);
+    return { ...world, attachments };
+  }
+
+  test("is not made while the engine is silent, so no address ends", async () => {
+    const { clock, attachments } = start(() => Promise.reject(new Error("silent")));
+    await clock.advance(10_000);
+    expect(attachments.report).toBeUndefined();
+  });
+
+  test("has a request for 20 s when no manager answers", async () => {
+    const { clock, attachments } = start(async () => []);
+    const failure = attachments.reserve({ network: "app", ip: "", ip6: "" }, signal).catch(String);
+    await clock.advance(19_000);
+    expect(Object.values(attachments.report?.attachments ?? {})).toMatchObject([{ network: "app" }]);
+    await clock.advance(2_000);
+    expect(await failure).toContain("no manager gave an address within 20 s");
+    expect(attachments.report).toEqual({ attachments: {} });
+  });
+});
