@@ -10,6 +10,7 @@ import { within } from "./within.js";
 
 /** The label that the worker puts on the bridge of an overlay network; its value is that network's id. */
 export const overlayLabel = "skep.network";
+export const taskLabel = "com.docker.swarm.task.id";
 const bridgeOption = "com.docker.network.bridge.name";
 
 /** The bound for an answer: the engine has its networks in memory. */
@@ -44,6 +45,21 @@ export async function bridgeOf(call: Call, networkId: string): Promise<Network |
   const [first] = "found" in bridges ? bridges.found : [];
   const bridge = first && (await engineNetwork(call, first.Id));
   return bridge && "found" in bridge ? bridge.found : undefined;
+}
+
+/** The bridge of the overlay network with this name, id or start of an id; undefined for any other network. */
+export async function namedBridge(call: Call, input: string): Promise<Network | undefined> {
+  const named = await engineNetwork(call, input);
+  if ("found" in named) return overlayIdOf(named.found) ? named.found : undefined;
+  const all = await engineNetworks(call, "");
+  const matches = "found" in all ? all.found.filter((bridge) => overlayIdOf(bridge)?.startsWith(input)) : [];
+  return matches.length === 1 ? matches[0] : undefined;
+}
+
+export async function isTaskContainer(call: Call, idOrName: string): Promise<boolean> {
+  const path = `/containers/${encodeURIComponent(idOrName)}/json`;
+  const asked = await ask<{ readonly Config?: { readonly Labels: object | null } }>(call, "GET", path, "");
+  return "found" in asked && taskLabel in (asked.found.Config?.Labels ?? {});
 }
 
 /** The id of the overlay network to which a bridge of the engine belongs. */

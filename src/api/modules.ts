@@ -5,7 +5,7 @@ import type { DrainPlan, Explanation, OverviewChange, Planned, SystemStatus } fr
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { ClusterSpec, NodeAvailability } from "../gen/skep/v1/specs.js";
 import type { Control, ServiceWish, View } from "../manager/control/index.js";
-import type { Execs, LogPart, LogSelector, Quorum } from "../model/index.js";
+import type { Execs, LogPart, LogSelector, NetworkAttacher, Quorum } from "../model/index.js";
 import type { ApiRequest, ApiResponse } from "./http.js";
 
 export interface ApiOptions {
@@ -78,6 +78,8 @@ export interface SwarmNode {
   logs?(): Logs | undefined;
   /** Commands in the containers of tasks, while this node leads. */
   execs?(): Execs | undefined;
+  /** Addresses for plain containers, while this node is a member with a real engine. */
+  attacher?(): NetworkAttacher | undefined;
   /** The connection to the leader, while another node is known to lead. */
   leader(): LeaderProxy | undefined;
   /**
@@ -190,6 +192,8 @@ export interface EngineRequest {
   readonly method: string;
   readonly path: string;
   readonly query: string;
+  /** The body. */
+  readonly json?: string;
   readonly signal: AbortSignal;
 }
 

@@ -8,6 +8,7 @@ import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
 import type { Control } from "../manager/control/index.js";
 import type { Manager } from "../manager/index.js";
+import type { NetworkAttacher } from "../model/index.js";
 import { newestLevel } from "../store/index.js";
 import { type DataPath, type HostNetwork, type LocalState, type PayloadFolder, Worker } from "../worker/index.js";
 import { hostOf } from "./address.js";
@@ -110,6 +111,12 @@ export class Member {
   get place(): { readonly managers: readonly string[]; readonly leader: string | undefined } {
     const { managers, last } = this.#modules.connector;
     return { managers, leader: this.isConnected ? last : undefined };
+  }
+
+  /** Undefined also when the managers are too old: they store no overlay facts, and would never answer. */
+  get attacher(): NetworkAttacher | undefined {
+    const stored = this.#state?.node?.description;
+    return stored && !stored.overlay ? undefined : this.#worker.attacher;
   }
 
   get identity(): NodeIdentity {

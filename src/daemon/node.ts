@@ -14,7 +14,7 @@ import {
 import { type Clock, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
-import type { Execs, Quorum } from "../model/index.js";
+import type { Execs, NetworkAttacher, Quorum } from "../model/index.js";
 import { hostOf } from "./address.js";
 import { backupOf } from "./backup.js";
 import { NodeLockedError } from "./keys/index.js";
@@ -110,6 +110,10 @@ export class LocalNode implements SwarmNode {
 
   logs(): Logs | undefined {
     return this.member?.manager?.leading?.logs;
+  }
+
+  attacher(): NetworkAttacher | undefined {
+    return this.member?.attacher;
   }
 
   leader(): LeaderProxy | undefined {

@@ -211,7 +211,7 @@ describe("overlay networks (R-1111)", () => {
     expect(namesIn(list).slice(2)).toEqual(["bridge", "host", "none"]);
     expect(new Set(namesIn(list).slice(0, 2))).toEqual(new Set(["other", "web"]));
     expect((await follower.ask("GET", "/networks/web")).at(`Containers.${containerId}`)).toEqual(container);
-    expect((await follower.ask("POST", "/networks/web/connect", { Container: "c" })).status).toBe(501);
+    expect((await follower.ask("POST", "/networks/web/connect", { Container: "c" })).status).toBe(503);
     for (const [method, url] of [
       ["GET", "/networks/nope"],
       ["DELETE", "/networks/nope"],
@@ -364,10 +364,10 @@ describe("overlay networks (R-1111)", () => {
       400,
       "IPv4 cannot be disabled in a Swarm scoped network",
     ]);
-    expect((await manager.ask("POST", "/networks/web/connect", { Container: "c" })).status).toBe(501);
-    expect((await manager.ask("POST", "/networks/web/disconnect", { Container: "c" })).status).toBe(403);
+    // This node has no worker that could get an address.
+    expect((await manager.ask("POST", "/networks/web/connect", { Container: "c" })).status).toBe(503);
     expect((await manager.ask("POST", "/networks/nope/connect", { Container: "c" })).status).toBe(404);
-    expect((await manager.ask("POST", "/containers/create", { HostConfig: { NetworkMode: "web" } })).status).toBe(501);
+    expect((await manager.ask("POST", "/containers/create", { HostConfig: { NetworkMode: "web" } })).status).toBe(503);
     const endpoints = { NetworkingConfig: { EndpointsConfig: { plain: {} } } };
     expect((await manager.ask("POST", "/networks/create", { Name: "plain", Driver: "overlay" })).status).toBe(201);
     expect(await manager.ask("POST", "/containers/create", endpoints)).toMatchObject({

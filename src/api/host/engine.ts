@@ -72,17 +72,17 @@ export function engineHttp(address: EngineAddress): EngineHttp {
 
 function fetchFrom(connection: Connection, name: string, asked: EngineRequest): Promise<EngineResponse> {
   return new Promise((resolve, reject) => {
-    const { method, path, query, signal } = asked;
+    const { method, path, query, json, signal } = asked;
     const outgoing = httpRequest({
       createConnection: () => connectPatiently(connection),
       method,
       path: query === "" ? path : `${path}?${query}`,
-      headers: { Host: "docker" },
+      headers: { Host: "docker", ...(json !== undefined && { "Content-Type": "application/json" }) },
       signal,
     });
     outgoing.on("response", (incoming) => resolve(responseOf(incoming)));
     outgoing.on("error", (error) => reject(engineGone(name, error)));
-    outgoing.end();
+    outgoing.end(json);
   });
 }
 

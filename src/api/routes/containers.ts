@@ -1,19 +1,13 @@
-// Adds to the engine's containers what it does not know, as it is in no swarm: which are tasks, and which networks are
-// the swarm's.
+// Filters the engine's containers by whether they are tasks. The engine cannot, because it is in no swarm.
 
 import { type Answer, type Call, here, passOn, type RouteSpec } from "../call.js";
 import { collect } from "../collect.js";
+import { taskLabel } from "../engine-networks.js";
 import { enginePath } from "../engine-path.js";
 import { readFilters } from "../filters.js";
 import { errorResponse, jsonText } from "../http.js";
-import { notJoined, swarmNetwork } from "../swarm-network.js";
 
-export const containerRoutes: readonly RouteSpec[] = [
-  here("GET", "/containers/json", list),
-  here("POST", "/containers/create", create),
-];
-
-const taskLabel = "com.docker.swarm.task.id";
+export const containerRoutes: readonly RouteSpec[] = [here("GET", "/containers/json", list)];
 
 type Filters = ReturnType<typeof readFilters>;
 
@@ -28,27 +22,6 @@ function list(call: Call): Answer | Promise<Answer> {
     return { passOn: true, query: queryWith(call, { ...others, label: [...(others["label"] ?? []), taskLabel] }) };
   }
   return word === "false" || word === "0" ? withoutTasks(call, others) : passOn;
-}
-
-/** Refuses a container that would join a network of the swarm by itself. The engine judges everything else. */
-function create(call: Call): Answer {
-  for (const name of networksOf(call.request.body)) {
-    const network = swarmNetwork(call, name);
-    if (network?.spec) throw notJoined(network.name, network.spec.attachable);
-  }
-  return passOn;
-}
-
-function networksOf(body: Uint8Array): readonly string[] {
-  try {
-    const { HostConfig, NetworkingConfig } = JSON.parse(Buffer.from(body).toString()) as {
-      readonly HostConfig?: { readonly NetworkMode?: string };
-      readonly NetworkingConfig?: { readonly EndpointsConfig?: object };
-    };
-    return [HostConfig?.NetworkMode ?? "", ...Object.keys(NetworkingConfig?.EndpointsConfig ?? {})];
-  } catch {
-    return [];
-  }
 }
 
 /** The engine has no filter that leaves out a label. So its list is filtered here. */

@@ -1,5 +1,6 @@
 // All routes of the cluster's API.
 
+import { attachRoutes } from "../attach/routes.js";
 import type { RouteSpec } from "../call.js";
 import { backupRoutes } from "./backup.js";
 import { containerRoutes } from "./containers.js";
@@ -30,6 +31,7 @@ export const routes: readonly RouteSpec[] = [
   ...execRoutes,
   ...containerRoutes,
   ...networkRoutes,
+  ...attachRoutes,
   ...swarmNetworkRoutes,
   ...volumeRoutes,
   ...insightRoutes,

@@ -21,7 +21,7 @@ import { Filters, readFilters } from "../filters.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { swarmNameOf } from "../local-networks.js";
 import { isAskedFor, networkFilterKeys } from "../network-filters.js";
-import { notJoined, swarmNetwork } from "../swarm-network.js";
+import { swarmNetwork } from "../swarm-network.js";
 import { notInSwarm } from "../texts.js";
 import { callLeader } from "../to-leader.js";
 import { swarmNetworks, swarmNetworksPath } from "./swarm-networks.js";
@@ -31,8 +31,6 @@ export const networkRoutes: readonly RouteSpec[] = [
   here("GET", "/networks/{id}", inspect),
   here("POST", "/networks/create", create),
   here("POST", "/networks/prune", prune),
-  here("POST", "/networks/{id}/connect", connect),
-  here("POST", "/networks/{id}/disconnect", disconnect),
   here("DELETE", "/networks/{id}", remove),
 ];
 
@@ -130,32 +128,6 @@ async function remove(call: Call): Promise<Answer> {
   return id === undefined ? passOn : atLeader(call, swarmNetworks.remove, { id });
 }
 
-/** Refuses containers outside of services: they would need an address in the overlay network. */
-async function connect(call: Call): Promise<Answer> {
-  const network = await overlayOf(call);
-  if (network === undefined) return passOn;
-  throw notJoined(network.Name, network.Attachable);
-}
-
-async function disconnect(call: Call): Promise<Answer> {
-  const network = await overlayOf(call);
-  if (network === undefined) return passOn;
-  throw new SwarmError(
-    "PermissionDenied",
-    `containers of services stay in network ${network.Name}: use service update --network-rm`,
-  );
-}
-
-/** The swarm's network in the path; undefined: the network is the engine's. */
-async function overlayOf(call: Call): Promise<Network | undefined> {
-  const { id, bridge } = await whose(call);
-  if (id === undefined) return undefined;
-  if (!isManager(call)) return bridge;
-  const answer = await atLeader(call, swarmNetworks.inspect, { id, method: "GET" });
-  if (answer.status !== 200) throw notFound(call.id);
-  return JSON.parse(await collect(answer.body)) as Network;
-}
-
 interface Whose {
   /** The id of the swarm's network; undefined: the network is the engine's, or does not exist. */
   readonly id: string | undefined;
@@ -219,17 +191,15 @@ interface AskedAtLeader {
   readonly path?: "/create" | "/prune";
   readonly id?: string;
   readonly query?: string;
-  /** Replaces the client's method. */
-  readonly method?: "GET";
 }
 
 async function atLeader(
   call: Call,
   handler: AtLeader,
-  { path, id = "", query = "", method }: AskedAtLeader,
+  { path, id = "", query = "" }: AskedAtLeader,
 ): Promise<ApiResponse> {
   const whole = `${swarmNetworksPath}${path ?? (id && `/${encodeURIComponent(id)}`)}`;
-  const request = { ...call.request, path: whole, query, method: method ?? call.request.method };
+  const request = { ...call.request, path: whole, query };
   const answer = await callLeader({ ...call, id, query: new Query(query), request }, handler);
   if ("passOn" in answer) throw new SwarmError("Internal", "a leader handed a request on to an engine");
   return answer;

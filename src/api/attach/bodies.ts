@@ -1,0 +1,100 @@
+// Reads and changes the bodies of `containers/create` and `networks/connect` for overlay networks. Pure.
+
+import { SwarmError } from "../../base/index.js";
+import { JsonObject, objectAt, Reader, withFields } from "../../docker/index.js";
+import { type AddressRequest, isAddress, type Reservation } from "../../model/index.js";
+import { printable } from "../decode/body.js";
+
+/** The most characters of all aliases in one network. */
+const aliasesLengthMax = 1_000;
+/** Modes that name no network of a user. */
+const builtInMode = /^(|default|bridge|host|none|container:.*)$/;
+
+/** An address, and the name of its network in this node's engine. */
+export interface ReservedAddress extends Reservation {
+  readonly bridge: string;
+}
+
+/** The endpoints of a new container by the user's name for the network. The network of `NetworkMode` is first. */
+export function endpointsOf(body: JsonObject): ReadonlyMap<string, JsonObject> {
+  const endpoints = new Map([[modeOf(body), new JsonObject([])]]);
+  for (const [name, endpoint] of listedIn(body)) {
+    endpoints.set(name, endpoint instanceof JsonObject ? endpoint : new JsonObject([]));
+  }
+  return new Map([...endpoints].filter(([name]) => !builtInMode.test(name)));
+}
+
+export function addressRequestOf(network: string, endpoint: JsonObject): AddressRequest {
+  const fields = new Reader(endpoint, "EndpointSettings");
+  const { length } = fields.texts("Aliases").join();
+  if (length > aliasesLengthMax) {
+    throw invalid(`Aliases: ${length} characters are too many, at most ${aliasesLengthMax} are possible`);
+  }
+  const ipam = fields.object("IPAMConfig");
+  const [ip, ip6] = [ipam?.text("IPv4Address") ?? "", ipam?.text("IPv6Address") ?? ""];
+  if (ip !== "" && (!isAddress(ip) || ip.includes(":"))) throw invalid(`invalid IPv4 address: ${printable(ip)}`);
+  if (ip6 !== "" && (!isAddress(ip6) || /[.%]/.test(ip6))) throw invalid(`invalid IPv6 address: ${printable(ip6)}`);
+  return { network, ip, ip6 };
+}
+
+export function endpointWithAddress(endpoint: JsonObject, address: ReservedAddress): JsonObject {
+  refuseOtherMac(endpoint, address);
+  return withFields(endpoint, {
+    // The engine does not know the swarm's id of the network.
+    NetworkID: "",
+    IPAMConfig: withFields(objectAt(endpoint, "IPAMConfig"), { IPv4Address: address.ip, IPv6Address: address.ip6 }),
+    MacAddress: address.mac,
+    DriverOpts: withFields(objectAt(endpoint, "DriverOpts"), address.options),
+  });
+}
+
+/** `addresses`: by the keys of `endpointsOf`. `hasOneMac`: the engine reads only the container's own `MacAddress`. */
+export function containerWithAddresses(
+  body: JsonObject,
+  addresses: ReadonlyMap<string, ReservedAddress>,
+  hasOneMac: boolean,
+): JsonObject {
+  const endpoints = new Map(listedIn(body).filter(([name]) => !addresses.has(name)));
+  for (const [name, endpoint] of endpointsOf(body)) {
+    const address = addresses.get(name);
+    if (address) endpoints.set(address.bridge, endpointWithAddress(endpoint, address));
+  }
+  const main = addresses.get(modeOf(body));
+  if (main) refuseOtherMac(body, main);
+  const host = withDns(objectAt(body, "HostConfig"), [...addresses.values()]);
+  return withFields(body, {
+    MacAddress: hasOneMac ? main?.mac : undefined,
+    HostConfig: withFields(host, { NetworkMode: main?.bridge }),
+    NetworkingConfig: new JsonObject([["EndpointsConfig", new JsonObject([...endpoints])]]),
+  });
+}
+
+function withDns(host: JsonObject, [address]: readonly ReservedAddress[]): JsonObject {
+  const fields = new Reader(host, "HostConfig");
+  const dns = address?.dns({
+    nameservers: fields.texts("Dns"),
+    search: fields.texts("DnsSearch"),
+    options: fields.texts("DnsOptions"),
+  });
+  return withFields(host, { Dns: dns?.nameservers, DnsSearch: dns?.search });
+}
+
+function modeOf(body: JsonObject): string {
+  const mode = objectAt(body, "HostConfig").field("NetworkMode");
+  return typeof mode === "string" ? mode : "";
+}
+
+function listedIn(body: JsonObject): JsonObject["entries"] {
+  return objectAt(objectAt(body, "NetworkingConfig"), "EndpointsConfig").entries;
+}
+
+/** A tool that copies an inspected endpoint also sends the engine's `EndpointID`. No user chose that MAC address. */
+function refuseOtherMac(object: JsonObject, { mac }: ReservedAddress): void {
+  const asked = new Reader(object).text("MacAddress");
+  if (asked === "" || asked.toLowerCase() === mac || object.field("EndpointID")) return;
+  throw invalid("MacAddress: in an overlay network it follows from the IP address, so leave out --mac-address");
+}
+
+function invalid(message: string): SwarmError {
+  return new SwarmError("InvalidArgument", message);
+}

@@ -1,0 +1,48 @@
+// Finds the overlay network that a client names for a plain container, and reserves an address in it.
+
+import { SwarmError } from "../../base/index.js";
+import type { JsonObject } from "../../docker/index.js";
+import { notAttachable } from "../../model/index.js";
+import type { Call } from "../call.js";
+import { bridgeOf, engineNetwork, overlayIdOf } from "../engine-networks.js";
+import { swarmNetwork } from "../swarm-network.js";
+import { addressRequestOf, type ReservedAddress } from "./bodies.js";
+
+/** No network has a longer name. */
+const nameLengthMax = 255;
+
+/** Undefined: the swarm has no such network, so the engine decides. The caller releases the address. */
+export async function reserveAddress(
+  call: Call,
+  input: string,
+  endpoint: JsonObject,
+): Promise<ReservedAddress | undefined> {
+  const { node } = call.shared.modules;
+  if (node.state().local === "inactive" || input.length > nameLengthMax) return undefined;
+  const local = await engineNetwork(call, input);
+  const network = "found" in local ? overlayIdOf(local.found) : input;
+  if (network === undefined) return undefined;
+  const known = swarmNetwork(call, network);
+  if (known?.spec && !known.spec.attachable) throw notAttachable(known.name);
+  const attacher = node.attacher?.();
+  if (!attacher) {
+    if (!known?.spec && "refusal" in local) return undefined;
+    const why = "this node needs a Docker Engine and a session with a manager";
+    throw new SwarmError("Unavailable", `Could not attach to network ${input}: ${why}`);
+  }
+  const reserved = await attacher
+    .reserve(addressRequestOf(network, endpoint), call.request.closed())
+    .catch((error: unknown) => {
+      if (error instanceof SwarmError && error.kind === "NotFound") return undefined;
+      throw error;
+    });
+  if (!reserved) return undefined;
+  try {
+    const bridge = await bridgeOf(call, reserved.networkId);
+    if (!bridge) throw new SwarmError("Unavailable", `network ${input} has no bridge yet`);
+    return { ...reserved, bridge: bridge.Name };
+  } catch (error) {
+    reserved.release();
+    throw error;
+  }
+}

@@ -1,0 +1,68 @@
+// The request that the engine gets for a plain container in an overlay network.
+
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import {
+  addressRequestOf,
+  containerWithAddresses,
+  endpointsOf,
+  type ReservedAddress,
+} from "../../src/api/attach/bodies.js";
+import { type JsonObject, parseJson, printJson } from "../../src/docker/index.js";
+
+const address: ReservedAddress = {
+  bridge: "app",
+  networkId: "n1",
+  ip: "10.0.1.5",
+  ip6: undefined,
+  mac: "02:42:0a:00:01:05",
+  options: { mark: "k" },
+  dns: (asked) => ({ ...asked, nameservers: ["10.0.1.1", ...asked.nameservers] }),
+  release: () => {},
+};
+const read = (value: object): JsonObject => parseJson(JSON.stringify(value)) as JsonObject;
+const rewritten = (body: JsonObject): string =>
+  printJson(containerWithAddresses(body, new Map([["n1", address]]), false));
+
+test("the overlay network gets its address, and other networks and fields stay", () => {
+  const EndpointsConfig = { n1: { Aliases: ["db"] }, local: null };
+  const body = read({
+    Image: "a",
+    hostconfig: { networkmode: "n1", dns: ["10.1.1.1"] },
+    NetworkingConfig: { EndpointsConfig },
+  });
+  const app = {
+    Aliases: ["db"],
+    NetworkID: "",
+    IPAMConfig: { IPv4Address: address.ip },
+    MacAddress: address.mac,
+    DriverOpts: address.options,
+  };
+  expect(JSON.parse(rewritten(body))).toEqual({
+    Image: "a",
+    HostConfig: { NetworkMode: "app", Dns: ["10.0.1.1", "10.1.1.1"], DnsSearch: [] },
+    NetworkingConfig: { EndpointsConfig: { app, local: null } },
+  });
+});
+
+test("large numbers keep their digits, and any JSON keeps its text", () => {
+  const large = '"Memory":9223372036854775807';
+  expect(rewritten(parseJson(`{"HostConfig":{"NetworkMode":"n1",${large}}}`) as JsonObject)).toContain(large);
+  fc.assert(
+    fc.property(fc.json({ maxDepth: 4 }), (text) => printJson(parseJson(text)) === text),
+    { seed: 1 },
+  );
+});
+
+test.each(["default", "host", "container:db", 7])("the mode %s asks no manager", (NetworkMode) => {
+  expect(endpointsOf(read({ HostConfig: { NetworkMode } })).size).toBe(0);
+});
+
+test.each([
+  [{ IPAMConfig: { IPv4Address: "10.0.1" } }, "invalid IPv4 address"],
+  [{ IPAMConfig: { IPv6Address: "10.0.1.5" } }, "invalid IPv6 address"],
+  [{ Aliases: "db" }, "Aliases"],
+  [{ Aliases: ["a".repeat(10_000)] }, "at most 1000"],
+])("a wrong endpoint is refused: %#", (endpoint, text) => {
+  expect(() => addressRequestOf("app", read(endpoint))).toThrow(text);
+});
