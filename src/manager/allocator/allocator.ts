@@ -24,13 +24,13 @@ import {
   type Transaction,
   type Writer,
 } from "../../store/index.js";
-import { Agenda, freePort, type Item, Waiting } from "./agenda.js";
-import { Giving } from "./giving.js";
-import { lookAt } from "./look.js";
+import { Ipam } from "./ipam.js";
 import { AddressPools } from "./pools.js";
+import { reconcile } from "./reconcile.js";
+import { freePort, type Item, WaitList, WorkQueue } from "./work-queue.js";
 
 /** Rows checked in one transaction … */
-const looksMax = 500;
+const rowsMax = 500;
 /** … and addresses it may change: after that, the rest waits for the next transaction. */
 const changesMax = 500;
 /**
@@ -45,7 +45,7 @@ export interface AllocatorModules {
   readonly clock: Clock;
 }
 
-interface Done {
+interface BatchResult {
   readonly given: readonly Address[];
   readonly waits: readonly { readonly networkId: string; readonly item: Item }[];
   readonly left: readonly Item[];
@@ -55,19 +55,19 @@ export class Allocator implements ControlLoop {
   readonly tables = ["task", "network", "service", "node", "address", "attachment"] as const;
   readonly bell = new Wake();
   readonly #modules: AllocatorModules;
-  readonly #agenda = new Agenda();
-  readonly #waiting = new Waiting();
+  readonly #queue = new WorkQueue();
+  readonly #waiting = new WaitList();
   readonly #pools: AddressPools;
   /** Networks without a subnet, and the reason. */
-  readonly #bare = new Map<string, string>();
+  readonly #subnetErrors = new Map<string, string>();
   /** Services that lack an ingress port, and the reason. */
-  readonly #portless = new Map<string, string>();
+  readonly #portErrors = new Map<string, string>();
   /** The id of the ingress network while every node takes part in it. */
   #meshId: string | undefined;
   /** The last nodes of tasks that are gone, kept until the tasks' addresses have ended. */
   readonly #nodeOf = new Map<string, string>();
   /** Ended addresses with the monotonic time at which they are free, in that order. */
-  readonly #resting = new Map<string, number>();
+  readonly #quarantine = new Map<string, number>();
   #timer: Timer | undefined;
 
   constructor(_options: Readonly<Record<never, never>>, modules: AllocatorModules) {
@@ -91,25 +91,25 @@ export class Allocator implements ControlLoop {
     this.#meshId = undefined;
     this.#noteMesh();
     for (const { id, spec } of store.table("network").all()) {
-      if (spec) this.#agenda.add("network", id);
+      if (spec) this.#queue.add("network", id);
       yield;
     }
     for (const service of store.table("service").all()) {
-      if (this.#joinsNetworks(service)) this.#agenda.add("service", service.id);
+      if (this.#joinsNetworks(service)) this.#queue.add("service", service.id);
       yield;
     }
     for (const task of store.table("task").all()) {
-      if (isNew(task)) this.#agenda.add("task", task.id);
-      else if (isOnNode(task) && this.#isInOverlay(task)) this.#agenda.add("node", task.nodeId);
+      if (isNew(task)) this.#queue.add("task", task.id);
+      else if (isOnNode(task) && this.#isInOverlay(task)) this.#queue.add("node", task.nodeId);
       yield;
     }
     for (const { id } of store.table("attachment").all()) {
-      this.#agenda.add("attachment", id);
+      this.#queue.add("attachment", id);
       yield;
     }
     for (const row of store.table("address").all()) {
       this.#noteAddress(row, undefined);
-      this.#lookAtOwner(row);
+      this.#enqueueOwner(row);
       yield;
     }
   }
@@ -124,44 +124,51 @@ export class Allocator implements ControlLoop {
       else if (change.table === "node") this.#noteNode(change.id, change.row, change.previous);
     }
     this.#noteMesh();
-    if (!this.#agenda.isEmpty) this.bell.ring();
+    if (!this.#queue.isEmpty) this.bell.ring();
   }
 
   async work(signal: AbortSignal): Promise<void> {
     const { writer, clock, store } = this.#modules;
-    this.#takeRested();
-    while (!this.#agenda.isEmpty) {
-      const items = this.#agenda.take(looksMax);
+    this.#enqueueExpired();
+    while (!this.#queue.isEmpty) {
+      const items = this.#queue.take(rowsMax);
       const now = wallTime(clock.now());
-      const done = await writer.update((tx) => this.#lookAtAll(tx, items, new Giving(tx, this.#pools, now), now));
-      this.#learn(items, done);
+      const done = await writer.update((tx) => this.#reconcileAll(tx, items, new Ipam(tx, this.#pools, now), now));
+      this.#applyResult(items, done);
       // A transaction without writes did not give way to other work, so the loop does it here.
-      if (!this.#agenda.isEmpty) await store.turns.next(signal);
+      if (!this.#queue.isEmpty) await store.turns.next(signal);
     }
   }
 
-  #lookAtAll(tx: Transaction, items: readonly Item[], giving: Giving, now: ReturnType<typeof wallTime>): Done {
+  #reconcileAll(tx: Transaction, items: readonly Item[], ipam: Ipam, now: ReturnType<typeof wallTime>): BatchResult {
     const waits: { networkId: string; item: Item }[] = [];
-    const look = { tx, giving, now, bare: this.#bare, portless: this.#portless, nodeOf: this.#nodeOf };
+    const context = {
+      tx,
+      ipam,
+      now,
+      subnetErrors: this.#subnetErrors,
+      portErrors: this.#portErrors,
+      nodeOf: this.#nodeOf,
+    };
     for (const [at, item] of items.entries()) {
-      if (giving.changes >= changesMax) return { given: giving.given, waits, left: items.slice(at) };
-      for (const networkId of lookAt(look, item)) waits.push({ networkId, item });
+      if (ipam.changes >= changesMax) return { given: ipam.given, waits, left: items.slice(at) };
+      for (const networkId of reconcile(context, item)) waits.push({ networkId, item });
     }
-    return { given: giving.given, waits, left: [] };
+    return { given: ipam.given, waits, left: [] };
   }
 
-  #learn(items: readonly Item[], { given, waits, left }: Done): void {
+  #applyResult(items: readonly Item[], { given, waits, left }: BatchResult): void {
     for (const { kind, id } of items.slice(0, items.length - left.length)) {
-      if (kind === "over" || kind === "attachment") this.#nodeOf.delete(id);
+      if (kind === "endedTask" || kind === "attachment") this.#nodeOf.delete(id);
     }
     // The store reports these rows only later. Until then the next transaction must not search the same places again.
     for (const row of given) this.#pools.took(row);
     for (const { networkId, item } of waits) this.#waiting.add(networkId, item);
-    for (const { kind, id } of left) this.#agenda.add(kind, id);
+    for (const { kind, id } of left) this.#queue.add(kind, id);
   }
 
   #noteTask(id: string, row: Task | undefined, previous: Task | undefined): void {
-    if (row !== undefined && previous === undefined && isNew(row)) return this.#agenda.add("task", id);
+    if (row !== undefined && previous === undefined && isNew(row)) return this.#queue.add("task", id);
     if (previous !== undefined && isNew(previous) && !(row && isNew(row))) this.#waiting.delete(id);
     const task = row ?? previous;
     if (task === undefined || task.networkIds.length === 0 || !this.#isInOverlay(task)) return;
@@ -169,16 +176,16 @@ export class Allocator implements ControlLoop {
     const hasEnded = isOver(row) && !isOver(previous);
     const isPlaced = !isOver(row) && isOnNode(task) && !(previous && isOnNode(previous));
     if (hasEnded) this.#noteEnd(task);
-    else if (isPlaced) this.#agenda.add("node", task.nodeId);
+    else if (isPlaced) this.#queue.add("node", task.nodeId);
     else return;
     // An address may have been kept for the node that this task would get.
     for (const networkId of task.networkIds) this.#wake(networkId);
   }
 
   #noteEnd({ id, nodeId }: Task): void {
-    this.#agenda.add("over", id);
+    this.#queue.add("endedTask", id);
     if (nodeId === "") return;
-    this.#agenda.add("node", nodeId);
+    this.#queue.add("node", nodeId);
     this.#nodeOf.set(id, nodeId);
   }
 
@@ -186,9 +193,9 @@ export class Allocator implements ControlLoop {
     const attachment = row ?? previous;
     if (attachment === undefined) return;
     const { id, nodeId } = attachment;
-    this.#agenda.add("attachment", id);
+    this.#queue.add("attachment", id);
     if (row && !row.refusal) return;
-    this.#agenda.add("node", nodeId);
+    this.#queue.add("node", nodeId);
     if (row) return;
     this.#waiting.delete(id);
     this.#nodeOf.set(id, nodeId);
@@ -197,12 +204,12 @@ export class Allocator implements ControlLoop {
   #noteNetwork(id: string, row: Network | undefined, previous: Network | undefined): void {
     // Stopped plain containers lose their addresses with the network.
     if (row?.removedAt)
-      for (const each of this.#modules.store.table("address").by("network", id)) this.#lookAtOwner(each);
+      for (const each of this.#modules.store.table("address").by("network", id)) this.#enqueueOwner(each);
     if (row === undefined) this.#pools.forget(id);
     if (row?.allocation && !previous?.allocation) this.#wake(id);
     if (previous === undefined) this.#wake("");
-    if (row?.spec && (!row.allocation || row.removedAt)) this.#agenda.add("network", id);
-    else if (row === undefined) this.#lookAtBare();
+    if (row?.spec && (!row.allocation || row.removedAt)) this.#queue.add("network", id);
+    else if (row === undefined) this.#enqueueUnallocated();
   }
 
   #noteService(id: string, row: Service | undefined, previous: Service | undefined): void {
@@ -210,7 +217,7 @@ export class Allocator implements ControlLoop {
     if (!isSameSpec || !deepEqual(row.endpoint, previous?.endpoint)) this.#wake(freePort);
     if (isSameSpec) return;
     const service = this.#modules.store.table("service").get(id);
-    if ((service && this.#joinsNetworks(service)) || this.#hasAddress(id)) this.#agenda.add("service", id);
+    if ((service && this.#joinsNetworks(service)) || this.#hasAddress(id)) this.#queue.add("service", id);
   }
 
   /** All nodes join the ingress network with the swarm's first ingress port, and leave it with the last. */
@@ -220,21 +227,21 @@ export class Allocator implements ControlLoop {
     const meshId = ingress?.allocation && ingress.id;
     if (meshId === this.#meshId) return;
     this.#meshId = meshId;
-    for (const { id } of store.table("node").all()) this.#agenda.add("node", id);
+    for (const { id } of store.table("node").all()) this.#queue.add("node", id);
   }
 
   #noteNode(id: string, row: Node | undefined, previous: Node | undefined): void {
     if (row === undefined) this.#noteRemovedNode(id);
     if (deepEqual(row?.description?.overlay, previous?.description?.overlay)) return;
-    if (this.#meshId !== undefined) this.#agenda.add("node", id);
-    this.#lookAtBare();
+    if (this.#meshId !== undefined) this.#queue.add("node", id);
+    this.#enqueueUnallocated();
     // A node that takes part in no overlay network needs no address, so the one kept for it is free.
     for (const networkId of this.#waiting.networks()) this.#wake(networkId);
   }
 
   #noteRemovedNode(id: string): void {
-    if (this.#hasAddress(id)) this.#agenda.add("node", id);
-    for (const each of this.#modules.store.table("attachment").by("node", id)) this.#agenda.add("attachment", each.id);
+    if (this.#hasAddress(id)) this.#queue.add("node", id);
+    for (const each of this.#modules.store.table("attachment").by("node", id)) this.#queue.add("attachment", each.id);
   }
 
   #noteAddress(row: Address | undefined, previous: Address | undefined): void {
@@ -243,29 +250,29 @@ export class Allocator implements ControlLoop {
     const { id, networkId } = address;
     if (row === undefined) this.#pools.released(address);
     else if (previous === undefined) this.#pools.took(row);
-    if (row?.endedAt === undefined) this.#resting.delete(id);
-    else if (!this.#resting.has(id)) this.#resting.set(id, this.#modules.clock.monotonic() + addressRestMs);
+    if (row?.endedAt === undefined) this.#quarantine.delete(id);
+    else if (!this.#quarantine.has(id)) this.#quarantine.set(id, this.#modules.clock.monotonic() + addressRestMs);
     // A node that has got its address needs none kept for it any more, so a waiting task may get one.
     if (row === undefined || (previous === undefined && row.owner?.$case === "nodeId")) this.#wake(networkId);
     const isFreed = row === undefined || row.endedAt !== undefined;
     if (isFreed && this.#modules.store.table("network").get(networkId)?.removedAt)
-      this.#agenda.add("network", networkId);
+      this.#queue.add("network", networkId);
     this.#setTimer();
   }
 
   /** Checks the owner: after lost events the allocator may have missed its end. */
-  #lookAtOwner({ owner }: Address): void {
+  #enqueueOwner({ owner }: Address): void {
     if (owner === undefined) return;
     const { store } = this.#modules;
-    if (owner.$case === "nodeId") return this.#agenda.add("node", owner.value);
-    if (owner.$case === "attachmentId") return this.#agenda.add("attachment", owner.value);
-    if (owner.$case === "serviceId") return this.#agenda.add("service", owner.value);
+    if (owner.$case === "nodeId") return this.#queue.add("node", owner.value);
+    if (owner.$case === "attachmentId") return this.#queue.add("attachment", owner.value);
+    if (owner.$case === "serviceId") return this.#queue.add("service", owner.value);
     const task = store.table("task").get(owner.value);
-    if (task === undefined || isTerminal(stateOf(task))) this.#agenda.add("over", owner.value);
+    if (task === undefined || isTerminal(stateOf(task))) this.#queue.add("endedTask", owner.value);
   }
 
-  #lookAtBare(): void {
-    for (const id of this.#bare.keys()) this.#agenda.add("network", id);
+  #enqueueUnallocated(): void {
+    for (const id of this.#subnetErrors.keys()) this.#queue.add("network", id);
   }
 
   /** Something changed in this network: the rows that wait for it may try again. */
@@ -273,22 +280,22 @@ export class Allocator implements ControlLoop {
     if (!this.#waiting.has(networkId)) return;
     const network = this.#modules.store.table("network").get(networkId);
     const count = network?.allocation && this.#pools.of(network).free;
-    for (const { kind, id } of this.#waiting.wake(networkId, count)) this.#agenda.add(kind, id);
+    for (const { kind, id } of this.#waiting.wake(networkId, count)) this.#queue.add(kind, id);
   }
 
-  /** Puts the addresses on the agenda that have rested long enough. */
-  #takeRested(): void {
+  /** Puts the addresses in the queue that have rested long enough. */
+  #enqueueExpired(): void {
     const nowMs = this.#modules.clock.monotonic();
-    for (const [id, dueMs] of this.#resting) {
+    for (const [id, dueMs] of this.#quarantine) {
       if (dueMs > nowMs) break;
-      this.#resting.delete(id);
-      this.#agenda.add("expired", id);
+      this.#quarantine.delete(id);
+      this.#queue.add("expired", id);
     }
     this.#setTimer();
   }
 
   #setTimer(): void {
-    const [dueMs] = this.#resting.values();
+    const [dueMs] = this.#quarantine.values();
     if (this.#timer !== undefined || dueMs === undefined) return;
     const { clock } = this.#modules;
     this.#timer = clock.after(Math.max(0, dueMs - clock.monotonic()), () => {

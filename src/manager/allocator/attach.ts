@@ -14,28 +14,28 @@ import {
   subnetLast,
 } from "../../model/index.js";
 import { nameKey, type View } from "../../store/index.js";
-import type { Owner } from "./giving.js";
-import type { Look } from "./look.js";
+import type { ReconcileContext } from "./context.js";
+import type { Owner } from "./ipam.js";
 
 /** Returns the networks that the attachment waits for. */
-export function lookAtAttachment(look: Look, id: string): readonly string[] {
-  const { tx, giving, nodeOf } = look;
+export function reconcileAttachment(context: ReconcileContext, id: string): readonly string[] {
+  const { tx, ipam, nodeOf } = context;
   const attachment = tx.table("attachment").get(id);
   const node = attachment && tx.table("node").get(attachment.nodeId);
   if (!attachment?.spec || !node) {
-    giving.settle(ownerOf(id), [], nodeOf.get(id));
+    ipam.setNetworks(ownerOf(id), [], nodeOf.get(id));
     if (attachment) tx.delete("attachment", id);
     return [];
   }
   const { spec } = attachment;
   const held = heldNetwork(tx, id);
   if (held && (!held.removedAt || spec.running)) return [];
-  if (held) giving.settle(ownerOf(id), [], node.id);
+  if (held) ipam.setNetworks(ownerOf(id), [], node.id);
   const network = namedNetwork(tx, spec.network);
   const error = network
-    ? (refusalOf(look, network, node) ?? give(look, { id, spec, node, network }))
+    ? (refusalOf(context, network, node) ?? allocate(context, { id, spec, node, network }))
     : new SwarmError("NotFound", `network ${spec.network} not found`);
-  storeRefusal(look, attachment, error);
+  storeRefusal(context, attachment, error);
   return network && (error || !network.allocation) ? [network.id] : [];
 }
 
@@ -61,16 +61,16 @@ function namedNetwork(view: View, input: string): Network | undefined {
   return found.length === 1 ? found[0] : undefined;
 }
 
-function refusalOf({ bare }: Look, network: Network, node: Node): SwarmError | undefined {
+function refusalOf({ subnetErrors }: ReconcileContext, network: Network, node: Node): SwarmError | undefined {
   const { id, name, spec } = network;
   if (!spec?.attachable) return notAttachable(name);
-  if (bare.has(id)) return new SwarmError("FailedPrecondition", `network ${name} ${bare.get(id)}`);
+  if (subnetErrors.has(id)) return new SwarmError("FailedPrecondition", `network ${name} ${subnetErrors.get(id)}`);
   const lack = networkLack(node, network);
   if (lack === "") return undefined;
   return new SwarmError("FailedPrecondition", `this node cannot take part in network ${name}: ${lack}`);
 }
 
-interface Wish {
+interface Request {
   readonly id: string;
   readonly spec: AttachmentSpec;
   readonly node: Node;
@@ -78,11 +78,11 @@ interface Wish {
 }
 
 /** The container and its node get their addresses together, or neither gets an address. */
-function give({ tx, giving }: Look, { id, spec, node, network }: Wish): SwarmError | undefined {
+function allocate({ tx, ipam }: ReconcileContext, { id, spec, node, network }: Request): SwarmError | undefined {
   if (!network.allocation) return undefined;
   const asked = askedAddress(tx, network, spec);
   if (asked instanceof SwarmError) return asked;
-  if (giving.giveWithNode(network, ownerOf(id), { nodeId: node.id, asked })) return undefined;
+  if (ipam.allocateWithNode(network, ownerOf(id), { nodeId: node.id, asked })) return undefined;
   const full = `network ${network.name} has no free address (${network.allocation.subnet})`;
   return new SwarmError("ResourceExhausted", full);
 }
@@ -115,7 +115,7 @@ function askedAddress(view: View, network: Network, spec: AttachmentSpec): strin
   return new SwarmError("PermissionDenied", `Address already in use: ${ip} in network ${name}`);
 }
 
-function storeRefusal({ tx }: Look, attachment: Attachment, error: SwarmError | undefined): void {
+function storeRefusal({ tx }: ReconcileContext, attachment: Attachment, error: SwarmError | undefined): void {
   const refusal = error && { kind: error.kind, message: error.message };
   if (!deepEqual(refusal, attachment.refusal)) tx.put("attachment", { ...attachment, refusal });
 }

@@ -4,7 +4,7 @@ import type { WallTime } from "../../base/index.js";
 import { type Network, type Task, TaskState, type TaskWait, WaitStage } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { ingressPortsOf } from "../../model/index.js";
-import { freePort } from "./agenda.js";
+import { freePort } from "./work-queue.js";
 
 export interface GrantedAddress {
   readonly network: Network;
@@ -19,10 +19,10 @@ export type Grant =
    */
   | { readonly kind: "waiting"; readonly networkId: string; readonly reason: string };
 
-export interface Offer {
+export interface GrantContext {
   ingress(): Network | undefined;
   /** Why the task's service lacks an ingress port; undefined: it has all its ports. */
-  readonly portLack: string | undefined;
+  readonly portError: string | undefined;
   /** Finds a network of a spec, by id or by name. */
   find(idOrName: string): Network | undefined;
   /** Why a network has no subnet yet, as a clause that follows its name. */
@@ -31,27 +31,27 @@ export interface Offer {
   address(network: Network): string | undefined;
 }
 
-export function grant(spec: ServiceSpec, offer: Offer): Grant {
+export function grant(spec: ServiceSpec, context: GrantContext): Grant {
   const named = spec.task?.networks.map(({ target }) => target) ?? [];
-  if (ingressPortsOf(spec).length === 0) return grantIn(named, offer);
-  if (offer.portLack !== undefined) return waiting(freePort, offer.portLack);
-  const ingress = offer.ingress();
-  return ingress ? grantIn([ingress.id, ...named], offer) : waiting("", "no ingress network is present");
+  if (ingressPortsOf(spec).length === 0) return grantIn(named, context);
+  if (context.portError !== undefined) return waiting(freePort, context.portError);
+  const ingress = context.ingress();
+  return ingress ? grantIn([ingress.id, ...named], context) : waiting("", "no ingress network is present");
 }
 
-function grantIn(targets: readonly string[], offer: Offer): Grant {
+function grantIn(targets: readonly string[], context: GrantContext): Grant {
   const networkIds = new Set<string>();
   const addresses: GrantedAddress[] = [];
   for (const target of targets) {
-    const network = offer.find(target);
+    const network = context.find(target);
     if (network === undefined) return waiting("", `network ${target} not found`);
     if (network.removedAt) return waiting("", `network ${network.name} was removed`);
     if (networkIds.has(network.id)) continue;
     networkIds.add(network.id);
     if (network.spec === undefined) continue;
     const { id, name, allocation } = network;
-    if (allocation === undefined) return waiting(id, `network ${name} ${offer.reasonOf(network) ?? "is being made"}`);
-    const ip = offer.address(network);
+    if (allocation === undefined) return waiting(id, `network ${name} ${context.reasonOf(network) ?? "is being made"}`);
+    const ip = context.address(network);
     if (ip === undefined) return waiting(id, `network ${name} has no free address (${allocation.subnet})`);
     addresses.push({ network, ip });
   }

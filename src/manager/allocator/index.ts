@@ -11,7 +11,7 @@
  * A4  the last addresses of a network are kept for the nodes that get its tasks.
  * A5  an ingress port belongs to one service. Nodes take part in the ingress network only while such a port exists.
  *
- * Start at allocator.ts. look.ts says what each row needs, subnets.ts, ports.ts and grant.ts decide (pure), pool.ts
+ * Start at allocator.ts. reconcile.ts says what each row needs, subnets.ts, ports.ts and grant.ts decide (pure), pool.ts
  * finds free addresses.
  */
 export { Allocator, type AllocatorModules } from "./allocator.js";

@@ -21,7 +21,7 @@ export interface GivenPorts {
  * `had`: the ports that the service has now. A port without a number keeps the number that its target had. `readTaken`
  * is called only when the service needs a new number.
  */
-export function givePorts(
+export function allocatePorts(
   asked: readonly PortConfig[],
   had: readonly PortConfig[],
   readTaken: () => TakenPorts,

@@ -4,12 +4,12 @@ import type { Service } from "../../gen/skep/v1/objects.js";
 import { PublishMode } from "../../gen/skep/v1/specs.js";
 import { deepEqual, ingressPortsOf, portKey } from "../../model/index.js";
 import { specOf, type Transaction, type View } from "../../store/index.js";
-import { givePorts, type TakenPorts } from "./ports.js";
+import { allocatePorts, type TakenPorts } from "./ports.js";
 
 /** Returns why a port is missing; undefined: the service has all its ports. */
 export function publish(tx: Transaction, service: Service): string | undefined {
   const had = service.endpoint?.ports ?? [];
-  const { ports, lack } = givePorts(ingressPortsOf(specOf(tx, service)), had, () => takenPorts(tx, service.id));
+  const { ports, lack } = allocatePorts(ingressPortsOf(specOf(tx, service)), had, () => takenPorts(tx, service.id));
   if (!deepEqual(ports, had)) {
     const endpoint = ports.length > 0 ? { spec: undefined, ports, virtualIps: [] } : undefined;
     tx.put("service", { ...service, endpoint });

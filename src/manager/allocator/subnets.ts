@@ -29,7 +29,7 @@ const usualMtu = 1_450;
 /** The ingress network has an address for each node and each task with a port. So it is large where the pool is. */
 const largeIngress = { prefix: 20, poolPrefixMax: 16 };
 
-export interface Surroundings {
+export interface SubnetContext {
   /**
    * The swarm's address pools, such as "10.0.0.0/8", and the size of the subnets cut from them. Empty and 0 mean
    * Docker's.
@@ -46,28 +46,28 @@ export type Allocated =
   /** `reason`: a clause that follows the network's name. */
   | { readonly kind: "none"; readonly reason: string };
 
-export function allocationOf(network: Network, around: Surroundings): Allocated {
+export function allocationOf(network: Network, context: SubnetContext): Allocated {
   const asked = ipv4Config(network.spec);
-  const taken = around.networks.flatMap(({ name, allocation }) => {
+  const taken = context.networks.flatMap(({ name, allocation }) => {
     const subnet = parseSubnet(allocation?.subnet ?? "");
     return subnet ? [{ ...subnet, name }] : [];
   });
   const subnet = asked
     ? parseSubnet(asked.subnet)
-    : freeSubnet(taken, around, network.spec?.ingress ? ingressSubnet : usualSubnet);
+    : freeSubnet(taken, context, network.spec?.ingress ? ingressSubnet : usualSubnet);
   if (subnet === undefined) {
-    const pools = poolsOf(around).join(", ");
+    const pools = poolsOf(context).join(", ");
     return none(`has no subnet: networks and the nodes' routes use up the address pool ${pools}`);
   }
   const holder = taken.find((other) => subnetsOverlap(other, subnet));
   if (holder) return none(`waits for the subnet ${subnetText(subnet)}: containers are left in network ${holder.name}`);
-  const vni = vniOf(network, around.networks);
+  const vni = vniOf(network, context.networks);
   if (vni === undefined) return none("waits for its vxlan id: containers are left in the network that had it");
   const gateway = asked?.gateway || ipv4Text(subnet.first + 1);
-  return withIpv6(network, around, { vni, subnet: subnetText(subnet), gateway, mtu: mtuOf(network, around.nodes) });
+  return withIpv6(network, context, { vni, subnet: subnetText(subnet), gateway, mtu: mtuOf(network, context.nodes) });
 }
 
-function withIpv6({ id, spec }: Network, { networks }: Surroundings, allocation: NetworkAllocation): Allocated {
+function withIpv6({ id, spec }: Network, { networks }: SubnetContext, allocation: NetworkAllocation): Allocated {
   const subnet6 = subnet6Of(id, spec);
   if (subnet6 === undefined) return { kind: "given", allocation };
   const holder = networks.find((other) => subnets6Overlap(other.allocation?.subnet6 ?? "", subnet6));
@@ -81,7 +81,7 @@ function none(reason: string): Allocated {
   return { kind: "none", reason };
 }
 
-function poolsOf({ pools }: Surroundings): readonly string[] {
+function poolsOf({ pools }: SubnetContext): readonly string[] {
   return pools.length > 0 ? pools : defaultAddressPool;
 }
 
@@ -99,14 +99,14 @@ function vniOf({ spec }: Network, networks: readonly Network[]): number | undefi
 }
 
 /** A subnet in the pools that overlaps no network and no route of a node. */
-function freeSubnet(taken: readonly Subnet[], around: Surroundings, choose: typeof usualSubnet): Subnet | undefined {
-  const prefix = around.subnetSize || defaultSubnetSize;
-  const asked = around.networks.flatMap(({ spec, allocation }) =>
+function freeSubnet(taken: readonly Subnet[], context: SubnetContext, choose: typeof usualSubnet): Subnet | undefined {
+  const prefix = context.subnetSize || defaultSubnetSize;
+  const asked = context.networks.flatMap(({ spec, allocation }) =>
     allocation ? [] : subnetsIn(ipv4Config(spec)?.subnet),
   );
-  const routes = around.nodes.flatMap(({ description }) => description?.overlay?.routes.flatMap(subnetsIn) ?? []);
-  for (const pool of poolsOf(around).flatMap(subnetsIn)) {
-    const hosts = around.nodes.flatMap((node) =>
+  const routes = context.nodes.flatMap(({ description }) => description?.overlay?.routes.flatMap(subnetsIn) ?? []);
+  for (const pool of poolsOf(context).flatMap(subnetsIn)) {
+    const hosts = context.nodes.flatMap((node) =>
       addressesWithin(pool, node).flatMap((text) => subnetsIn(`${text}/32`)),
     );
     // A route over the whole pool, such as one to all private addresses, does not say which parts of the pool are in

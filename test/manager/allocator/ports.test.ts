@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Node } from "../../../src/gen/skep/v1/objects.js";
 import { PortConfig, PortProtocol } from "../../../src/gen/skep/v1/specs.js";
-import { givePorts } from "../../../src/manager/allocator/ports.js";
+import { allocatePorts } from "../../../src/manager/allocator/ports.js";
 import { allocationOf } from "../../../src/manager/allocator/subnets.js";
 import { defaultIngress } from "../../../src/manager/control/index.js";
 
@@ -18,11 +18,11 @@ describe("dynamic ports", () => {
     ["give way to a number in the spec", [port(0), port(30_000, 81)], [port(30_000)], [30_001, 30_000]],
     ["do not keep a number outside their range", [port(0)], [port(8080)], [30_000]],
   ])("%s", (_title, asked, had, numbers) => {
-    expect(givePorts(asked, had, nothingTaken).ports.map(({ publishedPort }) => publishedPort)).toEqual(numbers);
+    expect(allocatePorts(asked, had, nothingTaken).ports.map(({ publishedPort }) => publishedPort)).toEqual(numbers);
   });
 
   test("run out with a reason", () => {
-    const { ports, lack } = givePorts(
+    const { ports, lack } = allocatePorts(
       Array.from({ length: 3_000 }, () => port(0)),
       [],
       nothingTaken,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Network, type Node } from "../../../src/gen/skep/v1/objects.js";
 import type { DeepPartial } from "../../../src/gen/skep/v1/specs.js";
-import { allocationOf, type Surroundings } from "../../../src/manager/allocator/subnets.js";
+import { allocationOf, type SubnetContext } from "../../../src/manager/allocator/subnets.js";
 import { aNode } from "../../support/memory.js";
 
 interface Given {
@@ -28,7 +28,7 @@ const node = (id: string, routes: readonly string[] = [], mtu = 1_500, dataPathA
     node: { description: { hostname: id, overlay: { missing: "", dataPathAddr, mtu, routes: [...routes] } } },
   });
 
-const around = (more: Partial<Surroundings> = {}): Surroundings => ({
+const around = (more: Partial<SubnetContext> = {}): SubnetContext => ({
   pools: [],
   subnetSize: 0,
   networks: [],
@@ -36,7 +36,7 @@ const around = (more: Partial<Surroundings> = {}): Surroundings => ({
   ...more,
 });
 
-const given = (asked: Network, more: Partial<Surroundings> = {}) => {
+const given = (asked: Network, more: Partial<SubnetContext> = {}) => {
   const allocated = allocationOf(asked, around(more));
   return allocated.kind === "given" ? allocated.allocation : allocated.reason;
 };
@@ -68,7 +68,7 @@ describe("R-1102 the subnet", () => {
       { pools: ["10.20.0.0/24", "10.30.0.0/16"], networks: [network("b", { subnet: "10.20.0.0/24" })] },
       "10.30.1.0/24",
     ],
-  ] satisfies [string, Partial<Surroundings>, string][])("%s", (_title, more, subnet) => {
+  ] satisfies [string, Partial<SubnetContext>, string][])("%s", (_title, more, subnet) => {
     expect(given(network("a"), more)).toMatchObject({ subnet });
   });
 

@@ -13,57 +13,46 @@ import {
   taskSpecOf,
   type View,
 } from "../../store/index.js";
-import { freePort, type Item } from "./agenda.js";
-import { attachedNetworkIds, lookAtAttachment } from "./attach.js";
-import type { Giving } from "./giving.js";
+import { attachedNetworkIds, reconcileAttachment } from "./attach.js";
+import type { ReconcileContext } from "./context.js";
 import { grant, pendingStatus, waitOf } from "./grant.js";
+import type { Ipam } from "./ipam.js";
 import { publish } from "./publish.js";
 import { allocationOf } from "./subnets.js";
+import { freePort, type Item } from "./work-queue.js";
 
 /** The most ended addresses of a removed network that are deleted at a time. */
 const deletedMax = 500;
 
-export interface Look {
-  readonly tx: Transaction;
-  readonly giving: Giving;
-  readonly now: WallTime;
-  /** Why networks have no subnet yet, by their id: a clause that follows the name. */
-  readonly bare: Map<string, string>;
-  /** Why services lack an ingress port, by their id. */
-  readonly portless: Map<string, string>;
-  /** The last node of tasks and attachments that are gone, by their id. */
-  readonly nodeOf: ReadonlyMap<string, string>;
-}
-
 /** Returns the networks that the row has to wait for; "" stands for one that does not exist yet. */
-export function lookAt(look: Look, { kind, id }: Item): readonly string[] {
+export function reconcile(context: ReconcileContext, { kind, id }: Item): readonly string[] {
   switch (kind) {
     case "network":
-      return lookAtNetwork(look, id);
+      return reconcileNetwork(context, id);
     case "attachment":
-      return lookAtAttachment(look, id);
+      return reconcileAttachment(context, id);
     case "node":
-      return look.giving
-        .settle({ $case: "nodeId", value: id }, networksOfNode(look.tx, id))
+      return context.ipam
+        .setNetworks({ $case: "nodeId", value: id }, networksOfNode(context.tx, id))
         .map((network) => network.id);
     case "service":
-      return lookAtService(look, id);
-    case "over":
-      return endTask(look, id);
+      return reconcileService(context, id);
+    case "endedTask":
+      return endTask(context, id);
     case "expired":
-      return expire(look, id);
+      return expire(context, id);
     case "task":
-      return lookAtTask(look, id);
+      return reconcileTask(context, id);
     default:
       return kind satisfies never;
   }
 }
 
-function lookAtNetwork({ tx, bare, giving }: Look, id: string): readonly string[] {
+function reconcileNetwork({ tx, subnetErrors, ipam }: ReconcileContext, id: string): readonly string[] {
   const network = tx.table("network").get(id);
-  bare.delete(id);
+  subnetErrors.delete(id);
   if (network?.spec === undefined) return [];
-  if (network.removedAt) return clear(tx, giving, id);
+  if (network.removedAt) return clear(tx, ipam, id);
   if (network.allocation) return [];
   // The ingress network waits for its first port. By then the nodes have reported their routes and packet sizes.
   if (network.spec.ingress && network.spec.ipam.length === 0 && !isMeshUsed(tx)) return [];
@@ -74,7 +63,7 @@ function lookAtNetwork({ tx, bare, giving }: Look, id: string): readonly string[
     networks: others,
     nodes: [...tx.table("node").all()],
   });
-  if (allocated.kind === "none") bare.set(id, allocated.reason);
+  if (allocated.kind === "none") subnetErrors.set(id, allocated.reason);
   else tx.put("network", { ...network, allocation: allocated.allocation });
   return [];
 }
@@ -83,10 +72,10 @@ function lookAtNetwork({ tx, bare, giving }: Look, id: string): readonly string[
  * Deletes the ended addresses of a removed network: nobody will ask for them again, so they need no rest. The network's
  * row goes with the last of them.
  */
-function clear(tx: Transaction, giving: Giving, networkId: string): readonly string[] {
+function clear(tx: Transaction, ipam: Ipam, networkId: string): readonly string[] {
   const rows = [...tx.table("address").by("network", networkId)];
   const ended = rows.filter(({ endedAt }) => endedAt).slice(0, deletedMax);
-  for (const { id } of ended) giving.forget(id);
+  for (const { id } of ended) ipam.release(id);
   if (ended.length === rows.length) tx.delete("network", networkId);
   return [];
 }
@@ -110,26 +99,26 @@ function allocated(view: View, networkId: string): readonly Network[] {
 }
 
 /** Gives the service its ingress ports and a virtual address in each of its networks, and keeps them over updates. */
-function lookAtService(look: Look, id: string): readonly string[] {
-  return [...lookAtPorts(look, id), ...lookAtVirtualAddresses(look, id)];
+function reconcileService(context: ReconcileContext, id: string): readonly string[] {
+  return [...reconcilePorts(context, id), ...reconcileVirtualAddresses(context, id)];
 }
 
-function lookAtPorts(look: Look, id: string): readonly string[] {
-  const { tx, portless } = look;
+function reconcilePorts(context: ReconcileContext, id: string): readonly string[] {
+  const { tx, portErrors } = context;
   const service = tx.table("service").get(id);
   const lack = service && publish(tx, service);
-  if (lack === undefined) portless.delete(id);
-  else portless.set(id, lack);
+  if (lack === undefined) portErrors.delete(id);
+  else portErrors.set(id, lack);
   if (service === undefined || ingressPortsOf(specOf(tx, service)).length === 0) return [];
   const ingress = ingressOf(tx);
-  if (ingress) lookAtNetwork(look, ingress.id);
+  if (ingress) reconcileNetwork(context, ingress.id);
   return [...(ingress ? [] : [""]), ...(lack === undefined ? [] : [freePort])];
 }
 
-function lookAtVirtualAddresses({ tx, giving }: Look, id: string): readonly string[] {
+function reconcileVirtualAddresses({ tx, ipam }: ReconcileContext, id: string): readonly string[] {
   const service = tx.table("service").get(id);
   const networks = service ? virtualNetworks(tx, service) : [];
-  const full = giving.settle(
+  const full = ipam.setNetworks(
     { $case: "serviceId", value: id },
     networks.filter(({ allocation }) => allocation),
   );
@@ -147,41 +136,41 @@ function virtualNetworks(view: View, service: Service): readonly Network[] {
   });
 }
 
-function endTask({ tx, giving, nodeOf }: Look, id: string): readonly string[] {
+function endTask({ tx, ipam, nodeOf }: ReconcileContext, id: string): readonly string[] {
   const task = tx.table("task").get(id);
   if (task === undefined || isTerminal(stateOf(task))) {
-    giving.settle({ $case: "taskId", value: id }, [], task?.nodeId ?? nodeOf.get(id));
+    ipam.setNetworks({ $case: "taskId", value: id }, [], task?.nodeId ?? nodeOf.get(id));
   }
   return [];
 }
 
-function expire({ tx, giving }: Look, id: string): readonly string[] {
-  if (tx.table("address").get(id)?.endedAt) giving.forget(id);
+function expire({ tx, ipam }: ReconcileContext, id: string): readonly string[] {
+  if (tx.table("address").get(id)?.endedAt) ipam.release(id);
   return [];
 }
 
 /** NEW → PENDING, with everything the task needs or with nothing. */
-function lookAtTask({ tx, giving, now, bare, portless }: Look, id: string): readonly string[] {
+function reconcileTask({ tx, ipam, now, subnetErrors, portErrors }: ReconcileContext, id: string): readonly string[] {
   const task = tx.table("task").get(id);
   if (task === undefined || stateOf(task) !== TaskState.NEW) return [];
-  if (task.serviceId === "" || !isWanted(task)) return pend(tx, task, [], now);
+  if (task.serviceId === "" || !isWanted(task)) return setPending(tx, task, [], now);
   const granted = grant(taskSpecOf(tx, task), {
     ingress: () => ingressOf(tx),
-    portLack: portless.get(task.serviceId),
+    portError: portErrors.get(task.serviceId),
     find: (idOrName) => findNetwork(tx, idOrName),
-    reasonOf: ({ id }) => bare.get(id),
-    address: (network) => giving.nextForTask(network),
+    reasonOf: ({ id }) => subnetErrors.get(id),
+    address: (network) => ipam.nextForTask(network),
   });
   if (granted.kind === "waiting") {
     const wait = waitOf(task, granted.reason, now);
     if (wait !== task.wait) tx.put("task", { ...task, wait });
     return [granted.networkId];
   }
-  for (const { network, ip } of granted.addresses) giving.give(network, ip, { $case: "taskId", value: id });
-  return pend(tx, task, granted.networkIds, now);
+  for (const { network, ip } of granted.addresses) ipam.allocate(network, ip, { $case: "taskId", value: id });
+  return setPending(tx, task, granted.networkIds, now);
 }
 
-function pend(tx: Transaction, task: Task, networkIds: readonly string[], now: WallTime): readonly string[] {
+function setPending(tx: Transaction, task: Task, networkIds: readonly string[], now: WallTime): readonly string[] {
   const status = pendingStatus(task, now);
   if (networkIds.length === 0 && task.wait === undefined) tx.setStatus(task.id, status);
   else tx.put("task", { ...task, status, wait: undefined, networkIds: [...networkIds] });

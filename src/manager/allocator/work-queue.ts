@@ -4,9 +4,9 @@
  * In this order they are checked. Networks get what they lack first, then owners that need an address before tasks take
  * the last ones.
  */
-const kinds = ["network", "attachment", "node", "service", "over", "expired", "task"] as const;
+const kinds = ["network", "attachment", "node", "service", "endedTask", "expired", "task"] as const;
 /**
- * `over`: a task that has ended or is gone, whose addresses end. `expired`: an address that ended long enough ago.
+ * `endedTask`: a task that has ended or is gone, whose addresses end. `expired`: an address that ended long enough ago.
  * `task`: a new task. The others are rows of that name.
  */
 export type Kind = (typeof kinds)[number];
@@ -16,13 +16,13 @@ export interface Item {
   readonly id: string;
 }
 
-export class Agenda {
+export class WorkQueue {
   readonly #ids: Readonly<Record<Kind, Set<string>>> = {
     network: new Set(),
     attachment: new Set(),
     node: new Set(),
     service: new Set(),
-    over: new Set(),
+    endedTask: new Set(),
     expired: new Set(),
     task: new Set(),
   };
@@ -35,7 +35,7 @@ export class Agenda {
     this.#ids[kind].add(id);
   }
 
-  /** Takes the next rows off the agenda. */
+  /** Takes the next rows off the queue. */
   take(count: number): readonly Item[] {
     const items: Item[] = [];
     for (const kind of kinds) {
@@ -56,7 +56,7 @@ export const freePort = "free port";
  * Rows that wait for a network: for an address in it, or for its subnet. Under the id "" they wait for a network that
  * does not exist yet.
  */
-export class Waiting {
+export class WaitList {
   readonly #byNetwork = new Map<string, Map<string, Item>>();
 
   add(networkId: string, item: Item): void {

@@ -1,4 +1,4 @@
-// Gives and ends addresses within one transaction. The rows at that moment decide who gets the next address.
+// IP address management within one transaction. The rows at that moment decide which owner gets the next address.
 
 import type { WallTime } from "../../base/index.js";
 import { Address, type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
@@ -9,7 +9,7 @@ import type { AddressPools } from "./pools.js";
 export type Owner = NonNullable<Address["owner"]>;
 
 /** The free addresses of one network, as this transaction sees them. */
-interface Stock {
+interface PoolCursor {
   /** The address given last. */
   last: number;
   /** Addresses that nobody has, without those this transaction gave. It is an estimate, and never too high for long. */
@@ -27,12 +27,12 @@ interface Reserve {
   readonly nodes: number;
 }
 
-export class Giving {
+export class Ipam {
   readonly given: Address[] = [];
   readonly #tx: Transaction;
   readonly #pools: AddressPools;
   readonly #now: WallTime;
-  readonly #stocks = new Map<string, Stock>();
+  readonly #cursors = new Map<string, PoolCursor>();
   #changes = 0;
 
   constructor(tx: Transaction, pools: AddressPools, now: WallTime) {
@@ -51,19 +51,19 @@ export class Giving {
    * addresses are kept for the nodes that get the tasks: a task could never start on a node without one.
    */
   nextForTask(network: Network): string | undefined {
-    const stock = this.#stockOf(network);
-    if (stock.free <= this.#tx.table("node").size + 1) {
-      stock.reserve ??= this.#reserveOf(network.id);
-      const { tasks, nodes } = stock.reserve;
-      if (stock.free <= Math.min(tasks + 1, nodes)) return undefined;
+    const cursor = this.#cursorOf(network);
+    if (cursor.free <= this.#tx.table("node").size + 1) {
+      cursor.reserve ??= this.#reserveOf(network.id);
+      const { tasks, nodes } = cursor.reserve;
+      if (cursor.free <= Math.min(tasks + 1, nodes)) return undefined;
     }
     return this.#next(network);
   }
 
-  give(network: Network, ip: string, owner: Owner): void {
-    const stock = this.#stockOf(network);
-    if (owner.$case === "taskId" && stock.reserve) stock.reserve.tasks += 1;
-    stock.free -= 1;
+  allocate(network: Network, ip: string, owner: Owner): void {
+    const cursor = this.#cursorOf(network);
+    if (owner.$case === "taskId" && cursor.reserve) cursor.reserve.tasks += 1;
+    cursor.free -= 1;
     const row = Address.fromPartial({ id: `${network.id}/${ip}`, networkId: network.id, owner });
     this.#put(row);
     this.given.push(row);
@@ -73,7 +73,7 @@ export class Giving {
    * Gives the owner an address in each of these networks, and ends its addresses in others. Returns the networks that
    * are full.
    */
-  settle(owner: Owner, networks: readonly Network[], endedOn = ""): readonly Network[] {
+  setNetworks(owner: Owner, networks: readonly Network[], endedOn = ""): readonly Network[] {
     const missing = new Map(networks.map((network) => [network.id, network]));
     for (const row of [...this.#tx.table("address").by("owner", owner.value)]) {
       const isWanted = missing.delete(row.networkId);
@@ -82,7 +82,7 @@ export class Giving {
     }
     return [...missing.values()].filter((network) => {
       const ip = this.#next(network);
-      if (ip !== undefined) this.give(network, ip, owner);
+      if (ip !== undefined) this.allocate(network, ip, owner);
       return ip === undefined;
     });
   }
@@ -91,24 +91,24 @@ export class Giving {
    * Gives an address to a container whose node is known, and to that node if it has none. `asked` must be free. False:
    * the network is full, and nothing was given.
    */
-  giveWithNode(network: Network, owner: Owner, wish: { nodeId: string; asked: string | undefined }): boolean {
-    const own = [...this.#tx.table("address").by("owner", wish.nodeId)].find((row) => row.networkId === network.id);
-    const ip = wish.asked ?? this.#next(network);
+  allocateWithNode(network: Network, owner: Owner, request: { nodeId: string; asked: string | undefined }): boolean {
+    const own = [...this.#tx.table("address").by("owner", request.nodeId)].find((row) => row.networkId === network.id);
+    const ip = request.asked ?? this.#next(network);
     if (ip === undefined) return false;
     if (own === undefined) {
       const next = this.#next(network);
       const nodeIp = next === ip ? this.#next(network) : next;
       if (nodeIp === undefined || nodeIp === ip) return false;
-      this.give(network, nodeIp, { $case: "nodeId", value: wish.nodeId });
+      this.allocate(network, nodeIp, { $case: "nodeId", value: request.nodeId });
     } else if (own.endedAt) this.#put({ ...own, endedAt: undefined, endedOn: "" });
     const rested = this.#tx.table("address").get(`${network.id}/${ip}`);
     if (rested) this.#put({ ...rested, owner, endedAt: undefined, endedOn: "" });
-    else this.give(network, ip, owner);
+    else this.allocate(network, ip, owner);
     return true;
   }
 
   /** Deletes the row, so the address may be given again. */
-  forget(addressId: string): void {
+  release(addressId: string): void {
     this.#tx.delete("address", addressId);
     this.#changes += 1;
   }
@@ -119,22 +119,22 @@ export class Giving {
   }
 
   #next(network: Network): string | undefined {
-    const stock = this.#stockOf(network);
+    const cursor = this.#cursorOf(network);
     const isFree = (address: number): boolean =>
       this.#tx.table("address").get(`${network.id}/${ipv4Text(address)}`) === undefined;
-    const address = stock.free > 0 ? this.#pools.of(network).next(stock.last, isFree) : undefined;
+    const address = cursor.free > 0 ? this.#pools.of(network).next(cursor.last, isFree) : undefined;
     if (address === undefined) return undefined;
-    stock.last = address;
+    cursor.last = address;
     return ipv4Text(address);
   }
 
-  #stockOf(network: Network): Stock {
-    const known = this.#stocks.get(network.id);
+  #cursorOf(network: Network): PoolCursor {
+    const known = this.#cursors.get(network.id);
     if (known) return known;
     const pool = this.#pools.of(network);
-    const stock = { last: pool.last, free: pool.free, reserve: undefined };
-    this.#stocks.set(network.id, stock);
-    return stock;
+    const cursor = { last: pool.last, free: pool.free, reserve: undefined };
+    this.#cursors.set(network.id, cursor);
+    return cursor;
   }
 
   /** Reads every address of the network. It is called only when few are left. */

@@ -1,0 +1,17 @@
+// The input of the allocator's decisions within one transaction.
+
+import type { WallTime } from "../../base/index.js";
+import type { Transaction } from "../../store/index.js";
+import type { Ipam } from "./ipam.js";
+
+export interface ReconcileContext {
+  readonly tx: Transaction;
+  readonly ipam: Ipam;
+  readonly now: WallTime;
+  /** Why networks have no subnet yet, by their id: a clause that follows the name. */
+  readonly subnetErrors: Map<string, string>;
+  /** Why services lack an ingress port, by their id. */
+  readonly portErrors: Map<string, string>;
+  /** The last node of tasks and attachments that are gone, by their id. */
+  readonly nodeOf: ReadonlyMap<string, string>;
+}
