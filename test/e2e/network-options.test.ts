@@ -94,7 +94,8 @@ onRealHosts("options of overlay networks", () => {
       ["run --rm --network nowhere web:1", "network nowhere not found"],
       ["run --network app --ip 10.8.0.1 web:1", "network app has the subnet 10.9.0.0/24"],
       ["run --network app --ip 10.9.0.65 web:1", "Address already in use"],
-      ["run --network app --mac-address 02:00:00:00:00:01 web:1", "leave out --mac-address"],
+      // A new CLI refuses this flag by itself when the engine is old.
+      ["run --network app --mac-address 02:00:00:00:00:01 web:1", /leave out --mac-address|requires API version 1.44/],
     ])("is refused: docker %s", async (words, text) => {
       await expect(docker(worker, words)).rejects.toThrow(text);
     });
@@ -207,17 +208,18 @@ onRealHosts("options of overlay networks", () => {
 
     test("takes no plain frame, and sends none when the tunnel is down", async () => {
       const ip = await addressOf(worker, await taskOn(worker, "vault"), "safe");
-      const ping = () => docker(manager, `exec heir ping -c1 -W1 -p 5a ${ip}`);
+      const ping = (mayFail = false) =>
+        manager.docker(`exec heir ping -c1 -W1 -p 5a ${ip}`.split(" "), { to: "engine", mayFail });
       await soon(ping);
       await manager.killDaemon("SIGTERM");
       const wire = await record(manager);
       await shell(manager, "ip link set skw0 down");
-      await expect(ping()).rejects.toThrow();
+      expect((await ping(true)).stdout).toContain("100% packet loss");
       expect(wire()).not.toContain("ZZZZZZZZ");
       await shell(manager, "ip link set skw0 up");
       await soon(ping);
       await shell(manager, "bridge fdb show | sed -n 's/^/fdb replace /; s/ via skw0//p' | bridge -batch -");
-      await expect(ping()).rejects.toThrow();
+      expect((await ping(true)).stdout).toContain("100% packet loss");
       await soon(async () => expect(wire()).toContain("ZZZZZZZZ"));
       await manager.startDaemon();
       await soon(ping);
