@@ -66,3 +66,8 @@ test.each([
 ])("a wrong endpoint is refused: %#", (endpoint, text) => {
   expect(() => addressRequestOf("app", read(endpoint))).toThrow(text);
 });
+
+test("a chosen MAC address is refused", () => {
+  const body = read({ MacAddress: "02:00:00:00:00:01", HostConfig: { NetworkMode: "n1" } });
+  expect(() => rewritten(body)).toThrow("leave out --mac-address");
+});

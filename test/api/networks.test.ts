@@ -40,7 +40,7 @@ class FakeEngine {
         200,
         this.networks.filter((network) => isAsked(network, query)),
       );
-    const name = decodeURIComponent(rest.replace("/networks/", ""));
+    const name = decodeURIComponent(rest.split("/")[2] ?? "");
     const found = this.networks.find(({ Id: id, Name }) => Name === name || String(id).startsWith(name));
     return found ? answer(200, found) : answer(404, { message: `network ${name} not found` });
   }
