@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { NetworkSpec } from "../../src/gen/skep/v1/specs.js";
+import { IpamConfig, NetworkSpec } from "../../src/gen/skep/v1/specs.js";
 import { ipv4Behind, ipv6Of, parseSubnet6, subnet6Of, subnet6Text, validateIpv6 } from "../../src/model/index.js";
 
 test("a container has the same host number in both subnets", () => {
@@ -34,6 +34,8 @@ test.each([
   [{ subnet: "fd00::/124" }, "use /120 or a larger subnet"],
   [{ subnet: "fd00::/64", gateway: "fd00::9" }, "its gateway must be fd00::1"],
   [{ subnet: "fd00::/64", ipRange: "fd00::/80" }, "for the IPv4 subnet"],
-])("%j is refused", (config, text) => {
-  expect(() => validateIpv6(NetworkSpec.fromPartial({ ipv6: true, ipam: [config] }), 24)).toThrow(text);
+])("%j is refused", (config: Partial<IpamConfig>, text) => {
+  expect(() =>
+    validateIpv6({ ...NetworkSpec.fromPartial({ ipv6: true }), ipam: [IpamConfig.fromPartial(config)] }, 24),
+  ).toThrow(text);
 });
