@@ -11,6 +11,7 @@
  */
 
 export * from "./api-version.js";
+export * from "./capabilities.js";
 export { forClient, keepCluster, keepService, withoutCleared } from "./client-version.js";
 export * from "./cluster.js";
 export type * from "./common.js";
@@ -41,6 +42,7 @@ export type { ConfigReference, FileTarget, SecretReference } from "./references.
 export * from "./service.js";
 export * from "./service-spec.js";
 export { type Shape, shapeOf } from "./shapes.js";
+export * from "./stack.js";
 export type * from "./status.js";
 export type * from "./system.js";
 export * from "./task.js";

@@ -39,6 +39,8 @@ const createRequest = table("network.CreateRequest", {
   Labels: map("labels"),
 });
 
+export type NetworkCreateRequest = Partial<JsonOf<typeof createRequest>>;
+
 /** The request of `POST /networks/create`. */
 export interface WantedNetwork {
   readonly name: string;

@@ -10,6 +10,7 @@ import type {
   ServiceSpec,
   TaskSpec,
 } from "../../../docker/index.js";
+import { capabilitiesToCreate } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { list, oneOf, text, uint } from "../../flags/basic.js";
 import {
@@ -26,7 +27,6 @@ import { mounts } from "../../flags/mount.js";
 import { keyValues, sortedRecord } from "../../flags/pairs.js";
 import { ports } from "../../flags/publish.js";
 import { fileReferences, networkReferences } from "../../flags/references.js";
-import { capabilitiesToCreate } from "./capabilities.js";
 import { asSent, plainFields } from "./container-fields.js";
 import { hostEntry } from "./container-lists.js";
 import { commonFlags, genericResourceCheck } from "./flags.js";

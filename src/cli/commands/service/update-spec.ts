@@ -12,9 +12,9 @@ import type {
   ServiceSpec,
   TaskSpec,
 } from "../../../docker/index.js";
+import { capabilitiesToUpdate } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { keyValues } from "../../flags/pairs.js";
-import { capabilitiesToUpdate } from "./capabilities.js";
 import { asSent, plainFields } from "./container-fields.js";
 import { changedEnv, changedHosts, changedRecord, changedSet } from "./container-lists.js";
 import { logDriver } from "./create-spec.js";

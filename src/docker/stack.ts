@@ -1,0 +1,5 @@
+// A stack is no object of its own. It is the set of objects that have its name in a label.
+
+export const stackLabel = "com.docker.stack.namespace";
+/** The image of a service as its Compose file names it. */
+export const stackImageLabel = "com.docker.stack.image";
