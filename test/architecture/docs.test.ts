@@ -136,7 +136,7 @@ function constantOf(source: string, name: string): number {
 
 /** The source of the daemon, without generated files. */
 function daemonSource(): readonly string[] {
-  const others = /^src\/(?:gen|cli|sim)\//;
+  const others = /^src\/(?:gen|cli|compose|sim)\//;
   return below("src")
     .filter((path) => path.endsWith(".ts") && !others.test(path))
     .map(read);

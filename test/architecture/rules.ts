@@ -15,6 +15,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   gotemplate: [],
   model: ["base", "gen", "gotemplate"],
   docker: ["base", "gen", "model"],
+  compose: ["base", "model", "docker"],
   raft: ["base", "gen"],
   engine: ["base"],
   store: ["base", "gen", "model"],
@@ -43,7 +44,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "rpc",
     "api",
   ],
-  cli: ["base", "gotemplate", "docker"],
+  cli: ["base", "gotemplate", "docker", "compose"],
   sim: ["*"],
 };
 

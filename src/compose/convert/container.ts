@@ -1,0 +1,129 @@
+// The ContainerSpec of a service.
+import {
+  type ContainerSpec,
+  capabilitiesToCreate,
+  type HealthConfig,
+  type Isolation,
+  type Ulimit,
+} from "../../docker/index.js";
+import { child, textOf } from "../tree.js";
+import { hasNoNewPrivileges, hostAccessOf } from "./host-access.js";
+import { mountsOf } from "./mounts.js";
+import { filesOf, usePayload } from "./payloads.js";
+import { labelsOf, type Scope } from "./scope.js";
+import { defined, ifAny, sortedBy, type Value } from "./value.js";
+
+/** Secrets and configs have no ids yet. Skep's own fields are always present, because an absent field keeps its value. */
+export async function containerOf(key: string, service: Value, scope: Scope): Promise<ContainerSpec> {
+  const { added, dropped } = capabilitiesToCreate(
+    service.at("cap_add").texts ?? [],
+    service.at("cap_drop").texts ?? [],
+  );
+  const credentials = credentialsOf(service.at("credential_spec"), scope);
+  return defined({
+    Image: service.at("image").text ?? builtImage(key, service, scope),
+    Labels: labelsOf(service, scope),
+    ...commandOf(service),
+    Hostname: hostnameOf(key, service),
+    Env: service
+      .at("environment")
+      .entries.map(([name, { tree }]) => (textOf(tree) === undefined ? name : `${name}=${textOf(tree)}`))
+      .sort(),
+    Dir: service.at("working_dir").text,
+    User: service.at("user").text,
+    Groups: service.at("group_add").texts,
+    Privileges: { CredentialSpec: credentials, SELinuxContext: null, NoNewPrivileges: hasNoNewPrivileges(service) },
+    Init: service.at("init").flag,
+    StopSignal: service.at("stop_signal").text,
+    TTY: service.at("tty").flag,
+    OpenStdin: service.at("stdin_open").flag,
+    ReadOnly: service.at("read_only").flag,
+    Mounts: mountsOf(service, scope),
+    StopGracePeriod: service.at("stop_grace_period").nanoseconds,
+    Healthcheck: healthcheckOf(service.at("healthcheck")),
+    Hosts: service.at("extra_hosts").texts?.map((line) => line.split("=").reverse().join(" ")),
+    DNSConfig: ifAny({
+      Nameservers: service.at("dns").texts,
+      Search: service.at("dns_search").texts,
+      Options: service.at("dns_opt").texts,
+    }),
+    Secrets: filesOf("secret", service, scope).map(({ name, File }) => ({ File, SecretID: "", SecretName: name })),
+    Configs: [
+      ...filesOf("config", service, scope).map(({ name, File }) => ({ File, ConfigID: "", ConfigName: name })),
+      ...(credentials?.Config ? [{ Runtime: {}, ConfigID: "", ConfigName: credentials.Config }] : []),
+    ],
+    Isolation: service.at("isolation").word<Isolation>(),
+    Sysctls: service.at("sysctls").record,
+    CapabilityAdd: added,
+    CapabilityDrop: dropped,
+    Ulimits: sortedBy(service.at("ulimits").entries.map(ulimitOf), ({ Name }) => Name),
+    OomScoreAdj: service.at("oom_score_adj").number,
+    ShmSize: service.at("shm_size").bytes ?? 0,
+    HostAccess: await hostAccessOf(service, scope),
+  });
+}
+
+function builtImage(key: string, service: Value, scope: Scope): string {
+  if (child(service.tree, "build") === undefined) service.refuse('no image specified. Add the key "image".');
+  const project = scope.name.toLowerCase();
+  const image = `${project}-${key.toLowerCase()}`;
+  service
+    .at("build")
+    .ignore(
+      `Skep builds no images. The nodes need the image ${image}, which 'docker compose -p ${project} build' makes`,
+    );
+  return image;
+}
+
+/** The name of a service leads only to healthy tasks. A healthcheck can use it only if it is the task's host name. */
+function hostnameOf(key: string, service: Value): string | undefined {
+  const [given, check] = [service.at("hostname").text, service.at("healthcheck")];
+  if (check.at("disable").flag === true) return given;
+  const test = check.at("test");
+  const called = test.texts?.join(" ").match(hostInCommand);
+  const own = [key, service.at("container_name").text].find((name) => name && name !== given && called?.includes(name));
+  if (own === undefined) return given;
+  test.warn(`the name ${own} leads only to healthy tasks${given ? ". Use localhost" : ", so it becomes the hostname"}`);
+  return given ?? own;
+}
+
+/** `http://NAME`, `-h NAME`, `--host=NAME`, `nc -z NAME` and `NAME:80` */
+const hostInCommand = /(?<=:\/\/| -[hz] | --host[ =])[\w.-]+|(?<=[ =@"'])[\w.-]+(?=:\d)/g;
+
+/** For an engine, one empty word clears the entrypoint of the image. */
+function commandOf(service: Value): Pick<ContainerSpec, "Command" | "Args"> {
+  const [entrypoint, command] = [service.at("entrypoint").texts, service.at("command").texts];
+  if (command?.length === 0 && !entrypoint)
+    service.at("command").ignore("the command of the image applies. Set entrypoint to drop it");
+  return defined({ Command: entrypoint?.length === 0 ? [""] : entrypoint, Args: command });
+}
+
+function credentialsOf(spec: Value, scope: Scope): { Config?: string; File?: string; Registry?: string } | null {
+  const config = spec.at("config");
+  const Config = config.exists ? usePayload("config", config, scope) : undefined;
+  return ifAny({ Config, File: spec.at("file").text, Registry: spec.at("registry").text }) ?? null;
+}
+
+function healthcheckOf(check: Value): HealthConfig | undefined {
+  if (check.at("disable").flag === true) {
+    check.ignoreRest("the healthcheck is disabled");
+    return { Test: ["NONE"] };
+  }
+  const test = check.at("test");
+  if (!["CMD", "CMD-SHELL", "NONE", undefined].includes(test.texts?.[0]))
+    test.refuse('a list must start with "CMD", "CMD-SHELL" or "NONE"');
+  return ifAny({
+    Test: test.texts,
+    Interval: check.at("interval").nanoseconds,
+    Timeout: check.at("timeout").nanoseconds,
+    StartPeriod: check.at("start_period").nanoseconds,
+    StartInterval: check.at("start_interval").nanoseconds,
+    Retries: check.at("retries").number,
+  });
+}
+
+function ulimitOf([Name, limit]: readonly [string, Value]): Ulimit {
+  const Soft =
+    limit.at("soft").number ?? limit.at("hard").number ?? limit.refuse('must be a number, or have "soft" and "hard"');
+  return { Name, Soft, Hard: limit.at("hard").number ?? Soft };
+}

@@ -1,0 +1,63 @@
+// `depends_on`: the order in which the services of a stack start.
+import { quoted, suggestion } from "../messages.js";
+import { type Scope, serviceNameOf } from "./scope.js";
+import type { Value } from "./value.js";
+
+export interface Dependency {
+  /** The name of the service in the swarm. */
+  readonly service: string;
+  readonly condition: "service_started" | "service_healthy" | "service_completed_successfully";
+  readonly isRequired: boolean;
+  /** Whether new tasks of the dependency also replace the tasks of the dependent service. */
+  readonly restarts: boolean;
+}
+
+/** The most services of a stack. */
+export const stackServicesMax = 1_000;
+
+/** The dependencies of each service, by its key. A service comes after its dependencies. */
+export function startOrder(scope: Scope): ReadonlyMap<string, readonly Dependency[]> {
+  const services = new Map(scope.root.at("services").entries);
+  if (services.size > stackServicesMax)
+    scope.root.at("services").refuse(`a stack has at most ${stackServicesMax} services`);
+  const order = new Map<string, readonly Dependency[]>();
+  const visit = (key: string, path: readonly string[]): void => {
+    if (order.has(key)) return;
+    const chain = [...path, key];
+    const dependencies = (services.get(key)?.at("depends_on").entries ?? []).flatMap(([other, entry]) => {
+      const dependency = dependencyOf(serviceNameOf(other, scope), entry);
+      const fault = services.has(other) ? cycleOf(other, chain) : absenceOf(other, [...services.keys()], scope);
+      if (fault === undefined) {
+        visit(other, chain);
+        return [dependency];
+      }
+      // The stock CLI never reads a plain list. So stacks with such faults are in use.
+      if (dependency.isRequired && dependency.condition !== "service_started") entry.refuse(fault);
+      return entry.ignore(`${key} starts without waiting: ${fault}`) ?? [];
+    });
+    order.set(key, dependencies);
+  };
+  for (const key of services.keys()) visit(key, []);
+  return order;
+}
+
+function dependencyOf(service: string, entry: Value): Dependency {
+  return {
+    service,
+    condition: entry.at("condition").word<Dependency["condition"]>() ?? "service_started",
+    isRequired: entry.at("required").flag ?? true,
+    restarts: entry.at("restart").flag ?? false,
+  };
+}
+
+function cycleOf(key: string, chain: readonly string[]): string | undefined {
+  const at = chain.indexOf(key);
+  return at < 0
+    ? undefined
+    : `dependency cycle ${[...chain.slice(at), key].join(" → ")}. Remove one of these dependencies.`;
+}
+
+function absenceOf(key: string, known: readonly string[], { inactive }: Scope): string {
+  if (inactive.includes(key)) return `the profile of ${key} is off. Switch it on with --profile.`;
+  return `undefined service ${quoted(key)}.${suggestion(key, known)}`;
+}

@@ -1,0 +1,67 @@
+// Devices, GPUs, privileges and namespaces of the host. A node must allow each of them.
+import type { DeviceRequest, HostAccess } from "../../docker/index.js";
+import { resolvePath } from "../paths.js";
+import type { Scope } from "./scope.js";
+import { defined, type Value } from "./value.js";
+
+export async function hostAccessOf(service: Value, scope: Scope): Promise<HostAccess> {
+  const devices = service.at("devices").items;
+  const isFile = (device: Value): boolean => device.at("source").text?.includes("=") !== true;
+  const named = devices.filter((device) => !isFile(device)).map((device) => device.at("source").text ?? "");
+  const reserved = service.at("deploy").at("resources").at("reservations").at("devices").items;
+  return defined({
+    Privileged: service.at("privileged").flag,
+    Devices: devices.filter(isFile).map((device) => ({
+      PathOnHost: device.at("source").text ?? "",
+      ...defined({ PathInContainer: device.at("target").text, CgroupPermissions: device.at("permissions").text }),
+    })),
+    DeviceCgroupRules: service.at("device_cgroup_rules").texts,
+    DeviceRequests: [
+      ...service.at("gpus").items.map((request) => requestOf(request, ["gpu"])),
+      ...reserved.map((request) => requestOf(request, [])),
+      ...(named.length === 0 ? [] : [{ Driver: "cdi", DeviceIDs: named }]),
+    ],
+    SecurityOpt: await securityOptions(service, scope),
+    PidMode: namespaceOf(service.at("pid")),
+    IpcMode: namespaceOf(service.at("ipc")),
+  });
+}
+
+/** Without a count and without ids, the request means all devices. */
+function requestOf(request: Value, implied: readonly string[]): DeviceRequest {
+  const [ids, count] = [request.at("device_ids").texts, request.at("count").number];
+  if (ids && count !== undefined) request.refuse("count and device_ids are mutually exclusive");
+  const capabilities = [...new Set([...(request.at("capabilities").texts ?? []), ...implied])];
+  return defined({
+    Driver: request.at("driver").text,
+    Count: ids ? undefined : (count ?? -1),
+    DeviceIDs: ids,
+    Capabilities: capabilities.length === 0 ? undefined : [capabilities],
+    Options: request.at("options").record,
+  });
+}
+
+function namespaceOf(mode: Value): string | undefined {
+  return /^(service|container):/.test(mode.text ?? "")
+    ? mode.ignore("each task has a namespace of its own")
+    : mode.text;
+}
+
+const noNewPrivileges = /^no-new-privileges(?:[:=](true|false))?$/;
+
+export function hasNoNewPrivileges(service: Value): boolean {
+  const last = service.at("security_opt").texts?.findLast((option) => noNewPrivileges.test(option));
+  return last !== undefined && !last.endsWith("false");
+}
+
+/** The engine wants the content of a seccomp profile. */
+async function securityOptions(service: Value, { reading }: Scope): Promise<readonly string[]> {
+  const options: string[] = [];
+  for (const { text = "", place } of service.at("security_opt").items) {
+    if (noNewPrivileges.test(text)) continue;
+    const option = text.replace(/^([\w-]+):/, "$1=");
+    const file = /^seccomp=(?!unconfined$|builtin$|\{)(.+)/.exec(option)?.[1];
+    options.push(file ? `seccomp=${await reading.files.text(resolvePath(reading.folder, file), place)}` : option);
+  }
+  return options;
+}

@@ -1,0 +1,90 @@
+// The secrets and configs of a stack, and their files in a container.
+import type { Driver, FileTarget, Labels, PayloadKind } from "../../docker/index.js";
+import { placeText } from "../messages.js";
+import { isExternal, labelsOf, nameOf, type Scope } from "./scope.js";
+import { defined, sortedBy, type Value } from "./value.js";
+
+export interface StackPayload {
+  readonly kind: PayloadKind;
+  readonly name: string;
+  /** File, line and key, for messages. */
+  readonly origin: string;
+  /** Absent: the secret or config is external. */
+  readonly spec?: {
+    readonly Labels?: Labels;
+    /** Base64. It may be secret. */
+    readonly Data?: string;
+    readonly Templating?: Driver;
+    readonly Driver?: Driver;
+  };
+}
+
+export function usePayload(kind: PayloadKind, source: Value, scope: Scope): string {
+  const payload = scope.root.definition(kind, source.text ?? "", source);
+  scope.used.add(payload);
+  return nameOf(payload);
+}
+
+export function filesOf(
+  kind: PayloadKind,
+  service: Value,
+  scope: Scope,
+): readonly { name: string; File: FileTarget }[] {
+  const files = service.at(`${kind}s`).items.map((each) => ({
+    name: usePayload(kind, each.at("source"), scope),
+    File: {
+      Name: each.at("target").text ?? each.at("source").text ?? "",
+      UID: each.at("uid").text ?? "0",
+      GID: each.at("gid").text ?? "0",
+      Mode: each.at("mode").fileMode ?? 0o444,
+    },
+  }));
+  return sortedBy(files, ({ name }) => name);
+}
+
+/** Includes those that no service uses, as Docker does. Some programs find them by their labels. */
+export async function payloadsOf(kind: PayloadKind, scope: Scope): Promise<readonly StackPayload[]> {
+  const payloads = new Map<string, StackPayload>();
+  for (const [, payload] of scope.root.at(`${kind}s`).entries) {
+    const head = { kind, name: nameOf(payload), origin: placeText(payload.place) };
+    if (isExternal(payload)) {
+      if (scope.used.has(payload) && !payloads.has(head.name)) payloads.set(head.name, head);
+      continue;
+    }
+    if (payloads.get(head.name)?.spec)
+      payload.refuse(`an earlier ${kind} has the name ${head.name}. Rename one of the two.`);
+    const spec = await specOf(payload, scope);
+    if (spec !== undefined) payloads.set(head.name, { ...head, spec });
+  }
+  return [...payloads.values()];
+}
+
+async function specOf(payload: Value, scope: Scope): Promise<StackPayload["spec"]> {
+  const [template, driver] = [payload.at("template_driver").text, payload.at("driver").text];
+  const common = { Labels: labelsOf(payload, scope), ...(template && { Templating: { Name: template } }) };
+  if (driver) return { ...common, Driver: defined({ Name: driver, Options: payload.at("driver_opts").record }) };
+  const { source, data, lack } = await contentOf(payload, scope);
+  if (data.length > 0) return { ...common, Data: Buffer.from(data).toString("base64") };
+  return scope.used.has(payload) ? source.refuse(lack) : payload.ignore(`no service uses it, and ${lack}`);
+}
+
+/** `lack` explains empty data. */
+async function contentOf(
+  payload: Value,
+  { reading }: Scope,
+): Promise<{ source: Value; data: Uint8Array | string; lack: string }> {
+  const { files, lookup } = reading;
+  const [file, variable, content] = [payload.at("file"), payload.at("environment"), payload.at("content")];
+  if (variable.text)
+    return {
+      source: variable,
+      data: lookup(variable.text) ?? "",
+      lack: `the variable ${variable.text} is empty or not set`,
+    };
+  const empty = "is empty. A secret or config needs at least one byte";
+  if (!file.text) return { source: content, data: content.text ?? "", lack: `the content ${empty}` };
+  const name = files.name(file.text);
+  if (!(await files.exists(file.text, file.place)))
+    return { source: file, data: "", lack: `there is no such file: ${name}` };
+  return { source: file, data: await files.bytes(file.text, file.place), lack: `${name} ${empty}` };
+}

@@ -1,0 +1,32 @@
+// What the conversion of a service knows about its stack.
+import { type Labels, stackLabel } from "../../docker/index.js";
+import type { Reading } from "../read/documents.js";
+import type { Value } from "./value.js";
+
+export interface Scope {
+  readonly name: string;
+  readonly root: Value;
+  readonly reading: Reading;
+  /** The services that profiles switch off. */
+  readonly inactive: readonly string[];
+  /** The top-level networks, secrets and configs that a service uses. */
+  readonly used: Set<Value>;
+}
+
+export function labelsOf(object: Value, { name }: Scope): Labels {
+  return { ...object.at("labels").record, [stackLabel]: name };
+}
+
+/** The name of a service has no dots. The key stays its name in the networks. */
+export const serviceNameOf = (key: string, { name }: Scope): string => `${name}_${key.replaceAll(".", "-")}`;
+
+/** The name of a network, volume, secret or config in the swarm. */
+export function nameOf(object: Value): string {
+  return object.at("name").text ?? object.at("name").refuse("must be a name, not empty");
+}
+
+export function isExternal(object: Value): boolean {
+  if (object.at("external").flag !== true) return false;
+  object.ignoreRest(`${nameOf(object)} is external, and is used as it is`);
+  return true;
+}

@@ -1,0 +1,121 @@
+// The ServiceSpec of a service.
+import {
+  type Placement,
+  type RestartPolicy,
+  type ServiceMode,
+  type ServiceSpec,
+  stackImageLabel,
+  type UpdateConfig,
+} from "../../docker/index.js";
+import { restartConditions } from "../schema/deploy.js";
+import { containerOf } from "./container.js";
+import { attachmentsOf } from "./networks.js";
+import { portsOf, type TakenPorts } from "./ports.js";
+import { resourcesOf } from "./resources.js";
+import { labelsOf, type Scope, serviceNameOf } from "./scope.js";
+import { defined, ifAny, type Value } from "./value.js";
+
+/** What the other services of the stack decide about a service. */
+export interface Role {
+  /** Its names in its networks. */
+  readonly names: readonly string[];
+  /** Another service waits for its completion, so it becomes a job. */
+  readonly mustComplete: boolean;
+  readonly takenPorts: TakenPorts;
+}
+
+export async function serviceSpecOf(key: string, role: Role, scope: Scope): Promise<ServiceSpec> {
+  const service = scope.root.at("services").at(key);
+  const [deploy, logging] = [service.at("deploy"), service.at("logging")];
+  const container = await containerOf(key, service, scope);
+  const Mode = modeOf(service, role);
+  const isJob = Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
+  const Networks = attachmentsOf(service, role.names, scope);
+  const portless = Networks.find(({ Target }) => Target === "host" || Target === "none");
+  // Loading has applied the profiles.
+  service.at("profiles");
+  return {
+    Name: serviceNameOf(key, scope),
+    Labels: { ...labelsOf(deploy, scope), [stackImageLabel]: container.Image ?? "" },
+    TaskTemplate: {
+      ForceUpdate: 0,
+      ...defined({
+        ContainerSpec: container,
+        Resources: resourcesOf(service),
+        RestartPolicy:
+          restartPolicyOf(service) ?? (role.mustComplete ? { Condition: "none", MaxAttempts: 0 } : undefined),
+        Placement: placementOf(service),
+        Networks,
+        LogDriver: ifAny({ Name: logging.at("driver").text, Options: logging.at("options").record }),
+      }),
+    },
+    Mode,
+    ...(!isJob &&
+      defined({
+        UpdateConfig: rolloutOf(deploy.at("update_config")),
+        RollbackConfig: rolloutOf(deploy.at("rollback_config")),
+      })),
+    EndpointSpec: defined({
+      Mode: deploy.at("endpoint_mode").word<"vip" | "dnsrr">(),
+      Ports: portless
+        ? service.at("ports").ignore(`the network ${portless.Target} maps no ports`)
+        : portsOf(service, role.takenPorts),
+    }),
+  };
+}
+
+function modeOf(service: Value, { mustComplete }: Role): ServiceMode {
+  const mode = service.at("deploy").at("mode").text ?? "replicated";
+  const replicas = service.at("deploy").at("replicas").or(service.at("scale"));
+  const isJob = mode.endsWith("-job") || mustComplete;
+  if (mode.startsWith("global")) {
+    replicas.ignore("a global service has one task on each node");
+    return isJob ? { GlobalJob: {} } : { Global: {} };
+  }
+  const count = replicas.number;
+  return isJob
+    ? { ReplicatedJob: defined({ MaxConcurrent: count, TotalCompletions: count }) }
+    : { Replicated: defined({ Replicas: count }) };
+}
+
+function restartPolicyOf(service: Value): RestartPolicy | undefined {
+  const [policy, restart] = [service.at("deploy").at("restart_policy"), service.at("restart")];
+  const [word, attempts] = restart.text?.split(":") ?? [];
+  const asked = restartConditions.get(word);
+  if (!policy.exists) return asked && { Condition: asked, MaxAttempts: Number(attempts ?? 0) };
+  const Condition = policy.at("condition").word<"any" | "none" | "on-failure">();
+  if (asked !== (Condition ?? "any") || attempts !== undefined) restart.ignore("deploy.restart_policy applies");
+  return {
+    MaxAttempts: policy.at("max_attempts").number ?? 0,
+    ...defined({ Condition, Delay: policy.at("delay").nanoseconds, Window: policy.at("window").nanoseconds }),
+  };
+}
+
+function placementOf(service: Value): Placement {
+  const placement = service.at("deploy").at("placement");
+  const [OS, Architecture] = service.at("platform").text?.split("/") ?? [];
+  return defined({
+    Constraints: placement.at("constraints").texts,
+    Preferences: placement
+      .at("preferences")
+      .items.map((each) => ({ Spread: { SpreadDescriptor: each.at("spread").text ?? "" } })),
+    MaxReplicas: placement.at("max_replicas_per_node").number,
+    // Nodes name the variants of 32-bit ARM in many ways. Docker leaves this architecture out, too.
+    Platforms:
+      OS === undefined ? undefined : [defined({ OS, Architecture: Architecture === "arm" ? undefined : Architecture })],
+  });
+}
+
+function rolloutOf(config: Value): UpdateConfig | undefined {
+  if (!config.exists) return undefined;
+  return {
+    Parallelism: config.at("parallelism").number ?? 1,
+    MaxFailureRatio: config.at("max_failure_ratio").number ?? 0,
+    ...defined({
+      Delay: config.at("delay").nanoseconds,
+      FailureAction: config.at("failure_action").word<"pause" | "continue" | "rollback">(),
+      Monitor: config.at("monitor").nanoseconds,
+      Order: config.at("order").word<"stop-first" | "start-first">(),
+    }),
+  };
+}

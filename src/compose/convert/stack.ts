@@ -1,0 +1,84 @@
+// Turns a merged Compose file into the objects of a swarm, in Docker's JSON.
+import type { ServiceSpec } from "../../docker/index.js";
+import type { Project } from "../load.js";
+import { placeText } from "../messages.js";
+import { normalize } from "../read/normalize.js";
+import { checkSources } from "../schema/project.js";
+import { child } from "../tree.js";
+import { type Dependency, startOrder } from "./dependencies.js";
+import { warnOfLocalData } from "./locality.js";
+import { networksOf, type StackNetwork, serviceNames } from "./networks.js";
+import { payloadsOf, type StackPayload } from "./payloads.js";
+import { type Scope, serviceNameOf } from "./scope.js";
+import { serviceSpecOf } from "./service.js";
+import { Value } from "./value.js";
+
+export interface Stack {
+  readonly name: string;
+  readonly networks: readonly StackNetwork[];
+  readonly payloads: readonly StackPayload[];
+  /** A service comes after its dependencies. */
+  readonly services: readonly StackService[];
+}
+
+export interface StackService {
+  readonly name: string;
+  /** File, line and key, for messages. */
+  readonly origin: string;
+  /** It refers to networks, secrets and configs by name. */
+  readonly spec: ServiceSpec;
+  readonly dependencies: readonly Dependency[];
+}
+
+/** Adds a warning for each key that the objects do not carry. @throws ComposeError */
+export async function stackOf({ tree, inactive, reading }: Project, name: string): Promise<Stack> {
+  checkSources(tree);
+  const root = new Value(normalize(tree, name), tree.place, reading.warnings);
+  const scope: Scope = { name, root, reading, inactive, used: new Set() };
+  const services = await servicesOf(scope);
+  const networks = networksOf(scope);
+  const payloads = [...(await payloadsOf("secret", scope)), ...(await payloadsOf("config", scope))];
+  if (services.size + payloads.length === 0) {
+    root
+      .at("services")
+      .refuse(
+        inactive.length > 0
+          ? "every service has a profile. Choose one with --profile."
+          : 'nothing to deploy. Add a service under "services".',
+      );
+  }
+  root.at("volumes").ignoreRest("no service uses the volume");
+  warnOfLocalData(services, scope);
+  // Loading has applied the name, and the specification gives the version no meaning.
+  for (const key of ["name", "version"]) root.at(key);
+  root.warnOfUnread();
+  return { name, networks, payloads, services: [...services.values()] };
+}
+
+async function servicesOf(scope: Scope): Promise<ReadonlyMap<string, StackService>> {
+  const order = startOrder(scope);
+  const names = serviceNames(scope);
+  const awaited = [...order.values()].flat().filter(({ condition }) => condition === "service_completed_successfully");
+  const jobs = new Set(awaited.map(({ service }) => service));
+  const takenPorts = new Map<string, Value>();
+  const takenNames = new Set<string>();
+  const services = new Map<string, StackService>();
+  for (const [key, dependencies] of order) {
+    const service = scope.root.at("services").at(key);
+    if (child(service.tree, "provider") && !child(service.tree, "image")) {
+      service.ignore("Skep calls no provider. Create the resource before the stack");
+      continue;
+    }
+    const name = serviceNameOf(key, scope);
+    if (takenNames.has(name)) service.refuse(`another service also gets the name ${name}. Rename one of the two.`);
+    takenNames.add(name);
+    const role = { names: [...(names.get(key) ?? [])], mustComplete: jobs.has(name), takenPorts };
+    services.set(key, {
+      name,
+      origin: placeText(service.place),
+      spec: await serviceSpecOf(key, role, scope),
+      dependencies,
+    });
+  }
+  return services;
+}

@@ -1,0 +1,19 @@
+/**
+ * Compose files: reads and merges them as the Compose specification says, and turns them into the objects of a swarm.
+ * Files and variables come in as arguments. The CLI loads this area only for `skep stack`.
+ *
+ * What must stay true:
+ * Y1  each error and warning about a file names the file, the line and the key.
+ * Y2  each key reaches a request, or a warning says what happens instead.
+ * Y3  the work for a stack has a bound, whatever its files contain.
+ * Y4  the printed form of a file gives the same stack as the file.
+ *
+ * Start at load.ts. schema/ lists the keys with their short forms and merge rules, and convert/ makes the requests.
+ */
+export type { Dependency } from "./convert/dependencies.js";
+export type { StackNetwork } from "./convert/networks.js";
+export type { StackPayload } from "./convert/payloads.js";
+export { type Stack, type StackService, stackOf } from "./convert/stack.js";
+export { type LoadOptions, loadProject, type Project } from "./load.js";
+export { ComposeError, Warnings } from "./messages.js";
+export { printProject } from "./print.js";

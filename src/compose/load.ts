@@ -1,0 +1,113 @@
+// From the command line to one merged Compose file: finds the files, the variables, the name and the profiles.
+import { Budget } from "./budget.js";
+import { ComposeError, quoted, refuse, suggestion, type Warnings } from "./messages.js";
+import { folderOf, resolvePath } from "./paths.js";
+import { mergeDocuments, parseFiles, type Reading, withDotenv } from "./read/documents.js";
+import { Files, type ReadFile } from "./read/files.js";
+import { interpolate, type Lookup } from "./read/interpolate.js";
+import { normalize } from "./read/normalize.js";
+import { checkSources } from "./schema/project.js";
+import { child, entriesOf, itemsOf, mapChildren, type Tree, textOf, withKeys } from "./tree.js";
+
+export interface LoadOptions {
+  /** Empty: `COMPOSE_FILE`, otherwise the usual file names in the working folder. */
+  readonly paths: readonly string[];
+  readonly workingFolder: string;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly name?: string | undefined;
+  readonly envFiles?: readonly string[] | undefined;
+  readonly profiles?: readonly string[] | undefined;
+  readonly skipsInterpolation?: boolean | undefined;
+}
+
+export interface Project {
+  readonly name: string | undefined;
+  /** In the long form, with only the services that the profiles switch on. */
+  readonly tree: Tree;
+  /** The keys of the other services. */
+  readonly inactive: readonly string[];
+  readonly reading: Reading;
+}
+
+/** @throws ComposeError */
+export async function loadProject(
+  options: LoadOptions,
+  { read, warnings }: { readonly read: ReadFile; readonly warnings: Warnings },
+): Promise<Project> {
+  const { workingFolder, env } = options;
+  const budget = new Budget();
+  const start: Reading = {
+    files: new Files(workingFolder, { read, budget }),
+    budget,
+    warnings,
+    folder: workingFolder,
+    lookup: (name) => (Object.hasOwn(env, name) ? env[name] : undefined),
+    interpolates: options.skipsInterpolation !== true,
+    includers: [],
+    isActive: () => true,
+  };
+  const sourceOf = (path: string) => ({ path: path === "-" ? path : resolvePath(workingFolder, path) });
+  const envFiles = (options.envFiles ?? []).map(sourceOf);
+  const paths = options.paths.length > 0 ? options.paths : await usualPaths(await withDotenv(envFiles, start), start);
+  const sources = paths.map(sourceOf);
+  const folder = folderOf(resolvePath(workingFolder, paths[0] ?? "-"));
+  const lookup = await withDotenv(envFiles, { ...start, folder });
+  const documents = await parseFiles(sources, start);
+  const name = options.name ?? (lookup("COMPOSE_PROJECT_NAME") || nameIn(documents, { ...start, lookup }));
+  const profiles = options.profiles ?? lookup("COMPOSE_PROFILES")?.match(/[^\s,]+/g) ?? [];
+  const reading: Reading = {
+    ...start,
+    folder,
+    lookup: (variable) => (variable === "COMPOSE_PROJECT_NAME" ? name : lookup(variable)),
+    isActive: (service) => isActive(profilesOf(service), profiles),
+  };
+  const merged = await mergeDocuments(documents, reading);
+  // `docker stack config` prints a file of version 3 without this check.
+  if (child(merged, "version") === undefined) checkSources(merged);
+  warnOfUnknown(profiles, merged, warnings);
+  const all = child(merged, "services");
+  const services = all && mapChildren(all, (service) => (reading.isActive(service) ? service : undefined));
+  const inactive = entriesOf(all).flatMap(([key]) => (child(services, key) ? [] : [key]));
+  return { name, tree: normalize(withKeys(merged, { services }), name), inactive, reading };
+}
+
+const usualNames = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+
+async function usualPaths(lookup: Lookup, { files, folder }: Reading): Promise<readonly string[]> {
+  const listed = lookup("COMPOSE_FILE");
+  if (listed) return listed.split(":");
+  const firstOf = async (names: readonly string[]): Promise<readonly string[]> => {
+    for (const name of names) if (await files.exists(resolvePath(folder, name))) return [name];
+    return [];
+  };
+  const main = await firstOf(usualNames);
+  if (main.length === 0)
+    throw new ComposeError(`${folder} has no compose.yaml: name a Compose file with --compose-file`);
+  return [...main, ...(await firstOf(usualNames.map((name) => name.replace(".", ".override."))))];
+}
+
+function nameIn(documents: readonly Tree[], reading: Reading): string | undefined {
+  const given = documents.map((document) => child(document, "name")).findLast((name) => name !== undefined);
+  const name = given && interpolate(textOf(given) ?? "", given.place, reading);
+  if (given === undefined || !name) return undefined;
+  return /^[a-zA-Z0-9][\w-]*$/.test(name)
+    ? name
+    : refuse(given.place, `must consist of letters, digits, _ and -, not ${quoted(name)}`);
+}
+
+const profilesOf = (service: Tree): string[] =>
+  itemsOf(child(service, "profiles")).flatMap((item) => textOf(item) ?? []);
+
+function isActive(own: readonly string[], chosen: readonly string[]): boolean {
+  return own.length === 0 || chosen.includes("*") || own.some((profile) => profile === "" || chosen.includes(profile));
+}
+
+function warnOfUnknown(chosen: readonly string[], project: Tree, warnings: Warnings): void {
+  const known = [...new Set(entriesOf(child(project, "services")).flatMap(([, service]) => profilesOf(service)))];
+  for (const profile of chosen.filter((each) => each !== "*" && !known.includes(each))) {
+    warnings.add(
+      { ...project.place, line: 0 },
+      `no service has the profile ${quoted(profile)}.${suggestion(profile, known)}`,
+    );
+  }
+}

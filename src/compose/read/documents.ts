@@ -1,0 +1,170 @@
+// Reads Compose files with all that they extend and include, and merges them into one tree.
+import { checkDepth } from "../budget.js";
+import { placeText, quoted, refuse, suggestion } from "../messages.js";
+import { folderOf, resolvePath } from "../paths.js";
+import { project, sections } from "../schema/project.js";
+import { service } from "../schema/service.js";
+import { type Context, expand, merge, withoutTags } from "../schema/shape.js";
+import {
+  child,
+  entriesOf,
+  itemsOf,
+  mapping,
+  mapTexts,
+  type Place,
+  plainOf,
+  type Tree,
+  textAt,
+  textOf,
+  withKeys,
+} from "../tree.js";
+import { parseDotenv } from "./dotenv.js";
+import { withEnvironment } from "./environment.js";
+import type { Files } from "./files.js";
+import { interpolate, type Lookup } from "./interpolate.js";
+import { parseYaml } from "./yaml.js";
+
+export interface Reading extends Context {
+  readonly files: Files;
+  /** The files that include the present file. */
+  readonly includers: readonly string[];
+  /** Whether the chosen profiles switch the service on. */
+  readonly isActive: (service: Tree) => boolean;
+}
+
+export interface Source {
+  readonly path: string;
+  /** Absent: the command line names the file. */
+  readonly from?: Place;
+}
+
+export const composeFileCharactersMax = 4 * 1024 * 1024;
+
+export async function parseFiles(sources: readonly Source[], { files, budget }: Reading): Promise<readonly Tree[]> {
+  const trees: (readonly Tree[])[] = [];
+  for (const { path, from } of sources) {
+    const [text, file] = [await files.text(path, from), files.name(path)];
+    const start = { file, line: 1, key: "" };
+    if (text.length > composeFileCharactersMax) refuse(start, `longer than ${composeFileCharactersMax} characters`);
+    const documents = parseYaml(text, file, budget);
+    if (documents.length + trees.length === 0)
+      refuse(start, 'the file is empty. A Compose file starts with "services:".');
+    trees.push(documents);
+  }
+  return trees.flat();
+}
+
+/** A later document overrides the earlier documents. There is at least one document. */
+export async function mergeDocuments(documents: readonly Tree[], reading: Reading): Promise<Tree> {
+  const trees: Tree[] = [];
+  for (const document of documents) {
+    const tree = await withIncluded(longForm(document, reading), reading);
+    trees.push(await new Extender(reading).extendAll(tree));
+  }
+  const merged = withoutTags(trees.reduce((base, over) => merge(project, base, over)));
+  return reading.interpolates ? withEnvironment(merged, reading) : merged;
+}
+
+/** Adds the variables of the given files, otherwise of `.env`. Variables that are set already win. */
+export async function withDotenv(given: readonly Source[], reading: Reading): Promise<Lookup> {
+  const { files } = reading;
+  const usual = resolvePath(reading.folder, ".env");
+  const sources: readonly Source[] = given.length === 0 && (await files.exists(usual)) ? [{ path: usual }] : given;
+  const values = new Map<string, string>();
+  const lookup: Lookup = (name) => reading.lookup(name) ?? values.get(name);
+  for (const { path, from } of sources) {
+    const read = parseDotenv(await files.text(path, from), files.name(path), { ...reading, lookup });
+    for (const [name, value] of read) values.set(name, value);
+  }
+  return lookup;
+}
+
+function longForm(document: Tree, reading: Reading): Tree {
+  const tree = reading.interpolates ? mapTexts(document, (text, place) => interpolate(text, place, reading)) : document;
+  return expand(project, tree, reading);
+}
+
+/** The including file can override what it includes. Two included files must not disagree. */
+async function withIncluded(tree: Tree, reading: Reading): Promise<Tree> {
+  const found = new Map(sections.map((section) => [section, new Map<string, Tree>()]));
+  for (const entry of itemsOf(child(tree, "include"))) {
+    const included = await readIncluded(entry, reading);
+    for (const [section, known] of found) {
+      for (const [key, value] of entriesOf(child(included, section))) {
+        const twin = known.get(key);
+        if (twin !== undefined && JSON.stringify(plainOf(twin)) !== JSON.stringify(plainOf(value))) {
+          refuse(value.place, `conflicts with ${placeText(twin.place)}. Rename one of the two.`);
+        }
+        known.set(key, value);
+      }
+    }
+  }
+  const filled = [...found].filter(([, known]) => known.size > 0);
+  const base = mapping(
+    tree.place,
+    filled.map(([section, known]) => [section, mapping(tree.place, known)]),
+  );
+  return merge(project, base, withKeys(tree, { include: undefined }));
+}
+
+async function readIncluded(entry: Tree, outer: Reading): Promise<Tree> {
+  const sourcesAt = (key: string): Source[] =>
+    itemsOf(child(entry, key)).map((item) => ({ path: textOf(item) ?? "", from: item.place }));
+  const sources = sourcesAt("path");
+  const { path } = sources[0] ?? refuse(entry.place, "must name a file");
+  if (outer.includers.includes(path)) refuse(entry.place, `${outer.files.name(path)} includes itself`);
+  checkDepth(entry.place, outer.includers.length);
+  const folder = textAt(entry, "project_directory") ?? folderOf(path);
+  const reading = { ...outer, folder, includers: [...outer.includers, path] };
+  const lookup = await withDotenv(sourcesAt("env_file"), reading);
+  return mergeDocuments(await parseFiles(sources, reading), { ...reading, lookup });
+}
+
+/** Resolves `extends`. The paths in another file are relative to that file. */
+class Extender {
+  readonly #reading: Reading;
+  readonly #documents = new Map<string, Tree>();
+
+  constructor(reading: Reading) {
+    this.#reading = reading;
+  }
+
+  async extendAll(document: Tree): Promise<Tree> {
+    const services = child(document, "services");
+    if (services?.kind !== "mapping") return document;
+    const entries = new Map<string, Tree>();
+    for (const [key, own] of services.entries) entries.set(key, await this.#extend(own, document, []));
+    return withKeys(document, { services: { ...services, entries } });
+  }
+
+  async #extend(own: Tree, document: Tree, chain: readonly Tree[]): Promise<Tree> {
+    const link = child(own, "extends");
+    const name = textAt(link, "service");
+    if (link === undefined || name === undefined) return own;
+    if (chain.includes(own)) refuse(link.place, "the service extends itself");
+    checkDepth(link.place, chain.length);
+    const path = textAt(link, "file");
+    const home = path === undefined ? document : await this.#open(path, link.place);
+    const services = child(home, "services");
+    const parent = child(services, name);
+    if (parent === undefined) {
+      const known = entriesOf(services).map(([key]) => key);
+      refuse(link.place, `${home.place.file} has no service ${quoted(name)}.${suggestion(name, known)}`);
+    }
+    const base = withoutTags(await this.#extend(parent, home, [...chain, own]));
+    this.#reading.budget.spendOnCopy(base);
+    const extended = merge(service, base, { ...withKeys(own, { extends: undefined }), tag: undefined });
+    return { ...extended, tag: own.tag };
+  }
+
+  async #open(path: string, from: Place): Promise<Tree> {
+    const reading = { ...this.#reading, folder: folderOf(path) };
+    const document =
+      this.#documents.get(path) ??
+      (await parseFiles([{ path, from }], reading))
+        .map((each) => longForm(each, reading))
+        .reduce((base, over) => merge(project, base, over));
+    this.#documents.set(path, document);
+    return document;
+  }
+}

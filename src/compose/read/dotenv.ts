@@ -1,0 +1,52 @@
+// Reads `.env` and the files of `env_file`. An error never quotes a line, because values may be secret.
+import { refuse } from "../messages.js";
+import type { Place } from "../tree.js";
+import { interpolate, type Variables } from "./interpolate.js";
+
+/** `isRaw`: quotes, `#` and `$` are part of the value, as for `docker run --env-file`. */
+export function parseDotenv(text: string, file: string, outer: Variables, isRaw = false): Map<string, string> {
+  const values = new Map<string, string>();
+  const variables = { ...outer, lookup: (name: string) => outer.lookup(name) ?? values.get(name) };
+  const lines = text.split(/\r?\n/).entries();
+  for (const [at, line] of lines) {
+    if (/^\s*(#|$)/.test(line)) continue;
+    const [, key = "", rest] = /^(?:export\s+)?([\p{L}\p{N}_.[\]/-]+)\s*(?:[=:](.*))?$/su.exec(line.trimStart()) ?? [];
+    const place = { file, line: at + 1, key };
+    if (key === "") refuse(place, "must be NAME=value, with a name of letters, digits and _ . -");
+    outer.budget.spend(place, 0);
+    const value = rest === undefined ? outer.lookup(key) : isRaw ? rest : valueOf(rest, lines, place, variables);
+    if (value !== undefined) values.set(key, value);
+  }
+  return values;
+}
+
+type Lines = Iterator<readonly [number, string], undefined>;
+
+const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", $: "$$", '"': '"', "\\": "\\" };
+
+function valueOf(rest: string, lines: Lines, place: Place, variables: Variables): string {
+  const text = rest.trimStart();
+  const quote = text.charAt(0);
+  if (quote !== '"' && quote !== "'") return interpolate(rest.replace(/\s#.*/s, "").trim(), place, variables);
+  const inner = untilQuote(text.slice(1), quote, lines, place);
+  if (quote === "'") return inner.replaceAll("\\'", "'");
+  return interpolate(
+    inner.replace(/\\(.)/g, (all, letter: string) => escapes[letter] ?? all),
+    place,
+    variables,
+  );
+}
+
+/** Takes more lines until the quote closes. */
+function untilQuote(first: string, quote: string, lines: Lines, place: Place): string {
+  let before = "";
+  for (let line: string | undefined = first; line !== undefined; line = lines.next().value?.[1]) {
+    for (let at = 0; at < line.length; at += line[at] === "\\" ? 2 : 1) {
+      if (line[at] !== quote) continue;
+      if (/^\s*(#|$)/.test(line.slice(at + 1))) return before + line.slice(0, at);
+      refuse(place, `text follows the closing quote. Write \\${quote} for a quote within the value.`);
+    }
+    before += `${line}\n`;
+  }
+  return refuse(place, `the closing quote ${quote} is missing`);
+}

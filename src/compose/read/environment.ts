@@ -1,0 +1,67 @@
+// Gives values to the variables that a file only names, and reads `env_file` and `label_file`.
+import {
+  child,
+  entriesOf,
+  isNull,
+  itemsOf,
+  mapChildren,
+  mapping,
+  scalar,
+  type Tree,
+  textAt,
+  withKeys,
+} from "../tree.js";
+import { parseDotenv } from "./dotenv.js";
+import type { Files } from "./files.js";
+import type { Variables } from "./interpolate.js";
+
+interface Parts extends Variables {
+  readonly files: Files;
+}
+
+export async function withEnvironment(
+  project: Tree,
+  parts: Parts & { readonly isActive: (service: Tree) => boolean },
+): Promise<Tree> {
+  const services = child(project, "services");
+  if (services?.kind !== "mapping") return project;
+  const entries = new Map(services.entries);
+  for (const [key, service] of services.entries) {
+    // The files of a service that is switched off need not exist.
+    if (!parts.isActive(service)) continue;
+    const build = child(service, "build");
+    const args = inherited(child(build, "args"), parts);
+    const resolved = withKeys(service, {
+      environment: await overFiles(inherited(child(service, "environment"), parts), child(service, "env_file"), parts),
+      labels: await overFiles(child(service, "labels"), child(service, "label_file"), parts),
+      build: build && withKeys(build, { args: args && mapChildren(args, (arg) => (isNull(arg) ? undefined : arg)) }),
+      env_file: undefined,
+      label_file: undefined,
+    });
+    entries.set(key, resolved);
+  }
+  return withKeys(project, { services: { ...services, entries } });
+}
+
+function inherited(pairs: Tree | undefined, { lookup }: Variables): Tree | undefined {
+  return (
+    pairs && mapChildren(pairs, (value, name) => (isNull(value) ? scalar(value.place, lookup(name) ?? null) : value))
+  );
+}
+
+/** A later file wins over an earlier file, and the service's own values win over both. */
+async function overFiles(own: Tree | undefined, sources: Tree | undefined, parts: Parts): Promise<Tree | undefined> {
+  if (sources === undefined) return own;
+  const { files } = parts;
+  const values = new Map<string, string>();
+  const variables = { ...parts, lookup: (name: string) => parts.lookup(name) ?? textAt(own, name) ?? values.get(name) };
+  for (const source of itemsOf(sources)) {
+    const path = textAt(source, "path") ?? "";
+    if (textAt(source, "required") === "false" && !(await files.exists(path, source.place))) continue;
+    const text = await files.text(path, source.place);
+    const read = parseDotenv(text, files.name(path), variables, textAt(source, "format") === "raw");
+    for (const [name, value] of read) values.set(name, value);
+  }
+  const fromFiles = [...values].map(([name, value]) => [name, scalar(sources.place, value)] as const);
+  return mapping(sources.place, [...fromFiles, ...entriesOf(own)]);
+}

@@ -1,0 +1,56 @@
+// The files of one stack. Each is read once, and a failure names the line that asked for the file.
+import { decodeText, TextError } from "../../base/index.js";
+import type { Budget } from "../budget.js";
+import { refuse } from "../messages.js";
+import type { Place } from "../tree.js";
+
+/** Takes an absolute path, or `-` for standard input. Undefined: no such file. Rejects with a text for the user. */
+export type ReadFile = (path: string) => Promise<Uint8Array | undefined>;
+
+export class Files {
+  readonly #known = new Map<string, Uint8Array | undefined>();
+  readonly #workingFolder: string;
+  readonly #read: ReadFile;
+  readonly #budget: Budget;
+
+  constructor(workingFolder: string, modules: { readonly read: ReadFile; readonly budget: Budget }) {
+    this.#workingFolder = workingFolder;
+    this.#read = modules.read;
+    this.#budget = modules.budget;
+  }
+
+  /** The path as messages show it. */
+  name(path: string): string {
+    if (path === "-") return "standard input";
+    return path.startsWith(`${this.#workingFolder}/`) ? path.slice(this.#workingFolder.length + 1) : path;
+  }
+
+  async exists(path: string, from?: Place): Promise<boolean> {
+    if (!this.#known.has(path)) {
+      const failed = (error: Error): never => refuse(from ?? this.#whole(path), error.message);
+      this.#known.set(path, await this.#read(path).catch(failed));
+    }
+    return this.#known.get(path) !== undefined;
+  }
+
+  async bytes(path: string, from?: Place): Promise<Uint8Array> {
+    await this.exists(path, from);
+    const place = from ?? this.#whole(path);
+    const bytes = this.#known.get(path) ?? refuse(place, `no such file${from ? `: ${this.name(path)}` : ""}`);
+    this.#budget.spend(place, bytes.length);
+    return bytes;
+  }
+
+  async text(path: string, from?: Place): Promise<string> {
+    try {
+      return decodeText(await this.bytes(path, from));
+    } catch (error) {
+      if (error instanceof TextError) refuse(this.#whole(path), error.message);
+      throw error;
+    }
+  }
+
+  #whole(path: string): Place {
+    return { file: this.name(path), line: 0, key: "" };
+  }
+}

@@ -1,0 +1,63 @@
+// Replaces `$NAME` and `${NAME}` with its operators `:-`, `-`, `:+`, `+`, `:?` and `?`. `$$` is a dollar sign.
+import { type Budget, checkDepth } from "../budget.js";
+import { refuse, type Warnings } from "../messages.js";
+import type { Place } from "../tree.js";
+
+export type Lookup = (name: string) => string | undefined;
+
+export interface Variables {
+  readonly lookup: Lookup;
+  readonly warnings: Warnings;
+  readonly budget: Budget;
+}
+
+const invalid = "invalid interpolation format: write ${NAME} or ${NAME:-default}, or $$ for a dollar sign";
+
+export function interpolate(text: string, place: Place, variables: Variables, depth = 0): string {
+  if (!text.includes("$")) return text;
+  checkDepth(place, depth);
+  const start = /\$(\$|\{|[A-Za-z_]\w*)/g;
+  let [result, from] = ["", 0];
+  for (let match = start.exec(text); match !== null; match = start.exec(text)) {
+    let expression = match[1] ?? "";
+    if (expression === "{") {
+      const end = closingBrace(text, start.lastIndex) ?? refuse(place, invalid);
+      expression = text.slice(start.lastIndex, end);
+      start.lastIndex = end + 1;
+    }
+    // The stock CLI expands nothing within a default. So defaults in use hold password hashes, as `$2y$05$abc`.
+    const isText = depth > 0 && /^\w/.test(match[1] ?? "") && variables.lookup(expression) === undefined;
+    if (isText)
+      variables.warnings.add(
+        place,
+        "a $NAME in the default is not set, so it stays as text. Write $$ for a dollar sign",
+      );
+    const value = isText ? match[0] : match[1] === "$" ? "$" : evaluate(expression, place, variables, depth);
+    variables.budget.spend(place, value.length);
+    result += text.slice(from, match.index) + value;
+    from = start.lastIndex;
+  }
+  return result + text.slice(from);
+}
+
+function closingBrace(text: string, from: number): number | undefined {
+  for (let at = from, open = 1; at < text.length; at++) {
+    if (text[at] === "{") open++;
+    else if (text[at] === "}" && --open === 0) return at;
+  }
+  return undefined;
+}
+
+function evaluate(expression: string, place: Place, variables: Variables, depth: number): string {
+  const [, name, colon, operator, rest = ""] = /^([A-Za-z_]\w*)(?:(:?)([-+?])(.*))?$/s.exec(expression) ?? [];
+  if (name === undefined) refuse(place, invalid);
+  const value = variables.lookup(name);
+  const isSet = value !== undefined && (value !== "" || colon !== ":");
+  const operand = (): string => interpolate(rest, place, variables, depth + 1);
+  if (operator === "+") return isSet ? operand() : "";
+  if (isSet) return value;
+  if (operator === "-") return operand();
+  if (operator === "?") refuse(place, `required variable ${name} is missing a value${rest && `: ${operand()}`}`);
+  variables.warnings.add(place, `the variable ${name} is not set, so it is empty`);
+  return "";
+}

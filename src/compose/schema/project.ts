@@ -1,0 +1,56 @@
+// The top level of a Compose file, with its networks, volumes, secrets and configs.
+import { refuse } from "../messages.js";
+import { child, entriesOf, scalar, type Tree, textAt, withKeys } from "../tree.js";
+import { service } from "./service.js";
+import { expand, ignored, orText, prepared, type Shape, setOf, struct } from "./shape.js";
+import { flag, pairs, path, section, text } from "./values.js";
+
+export const sections = ["services", "networks", "volumes", "secrets", "configs", "models"];
+
+/** Also reads the old form `external: { name: … }`. */
+function resource(fields: Readonly<Record<string, Shape>>): Shape {
+  return prepared(struct({ name: text, external: flag, labels: pairs, ...fields }), (tree, context) => {
+    const external = child(tree, "external");
+    if (external?.kind !== "mapping") return tree;
+    const name = child(expand(struct({ name: text }), external, context), "name");
+    if (name && child(tree, "name")) refuse(name.place, "name and external.name conflict. Use only name.");
+    return withKeys(tree, { name: name ?? child(tree, "name"), external: scalar(external.place, true) });
+  });
+}
+
+const driver = { driver: text, driver_opts: pairs };
+const pool = struct({ subnet: text, ip_range: text, gateway: text, aux_addresses: pairs });
+
+const network = resource({
+  ...driver,
+  attachable: flag,
+  internal: flag,
+  enable_ipv4: flag,
+  enable_ipv6: flag,
+  ipam: struct({ driver: text, options: pairs, config: setOf(pool, (each) => textAt(each, "subnet")) }),
+});
+
+const content = { file: path, environment: text, content: text, template_driver: text };
+const include = struct({ path: setOf(path), env_file: setOf(path), project_directory: path }, { required: ["path"] });
+
+export const project = struct({
+  version: text,
+  name: text,
+  include: setOf(orText(include, (typed) => ({ path: typed }))),
+  services: section(service),
+  networks: section(network),
+  volumes: section(resource(driver)),
+  secrets: section(resource({ ...content, ...driver })),
+  configs: section(resource(content)),
+  models: ignored("Skep starts no models. Run the model's server as a service"),
+});
+
+/** Each secret and config has one source. Only the merged file shows that. */
+export function checkSources(merged: Tree): void {
+  for (const [, object] of [...entriesOf(child(merged, "secrets")), ...entriesOf(child(merged, "configs"))]) {
+    const given = ["file", "environment", "content"].filter((key) => child(object, key));
+    if (given.length > 1) refuse(object.place, "file|environment|content attributes are mutually exclusive");
+    const isElsewhere = (textAt(object, "external") ?? "false") !== "false" || child(object, "driver") !== undefined;
+    if (given.length === 0 && !isElsewhere) refuse(object.place, "one of file|environment|content must be set");
+  }
+}

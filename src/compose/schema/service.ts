@@ -1,0 +1,251 @@
+// Every key of a service in the Compose specification.
+import { isAddress } from "../../model/index.js";
+import { quoted, refuse } from "../messages.js";
+import { resolvePath } from "../paths.js";
+import { entriesOf, list, scalar, textAt, textOf, treeOf } from "../tree.js";
+import { deploy, deviceRequests } from "./deploy.js";
+import { mounts } from "./mounts.js";
+import { ports } from "./ports.js";
+import { ignored, mapOf, merge, orText, prepared, refuseValue, type Shape, setOf, struct, whole } from "./shape.js";
+import {
+  address,
+  bytes,
+  bytesOrUnlimited,
+  command,
+  count,
+  cpus,
+  duration,
+  fileMode,
+  flag,
+  integer,
+  namesWith,
+  oneOf,
+  pairs,
+  path,
+  requireText,
+  single,
+  text,
+  texts,
+  words,
+} from "./values.js";
+
+const extraHost: Shape = {
+  expand: (tree, { warnings }) => {
+    const [name, listed = ""] = requireText(tree).split(/[=:](.*)/s);
+    if (listed === "") {
+      warnings.add(tree.place, "ignored: the name has no address. Write NAME=IP");
+      return list(tree.place, []);
+    }
+    const ips = listed.split(",").map((ip) => ip.trim().replace(/^\[(.*)\]$/, "$1"));
+    if (!name || !ips.every((ip) => ip === "host-gateway" || isAddress(ip)))
+      refuseValue(tree, "NAME=IP, as db=10.0.0.5");
+    return treeOf(
+      tree.place,
+      ips.map((ip) => `${name}=${ip}`),
+    );
+  },
+};
+
+const extraHosts = prepared(setOf(extraHost), (tree) => {
+  if (tree.kind !== "mapping") return tree;
+  const lines = entriesOf(tree)
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .flatMap(([name, ips]) =>
+      (ips.kind === "list" ? ips.items : [ips]).map((ip) => scalar(ip.place, `${name}=${requireText(ip)}`)),
+    );
+  return list(tree.place, lines);
+});
+
+const buildLists = {
+  tags: texts,
+  platform: texts,
+  platforms: texts,
+  cache_from: texts,
+  cache_to: texts,
+  extra_hosts: extraHosts,
+};
+const build = orText(
+  struct({ args: pairs, labels: pairs, additional_contexts: pairs, ...buildLists }, { isOpen: true }),
+  (context) => ({ context }),
+);
+
+const device = orText(
+  struct({ source: text, target: text, permissions: text }, { required: ["source"] }),
+  (typed, place) => {
+    if (!typed.startsWith("/")) return { source: typed };
+    const [source, second = source, permissions, ...rest] = typed.split(":");
+    if (rest.length > 0) refuse(place, `must be SOURCE[:TARGET][:PERMISSIONS], not ${quoted(typed)}`);
+    const hasTarget = permissions !== undefined || second?.startsWith("/") === true;
+    return hasTarget ? { source, target: second, permissions } : { source, target: source, permissions: second };
+  },
+);
+
+const envFile = struct({ path, required: flag, format: oneOf("raw", "dotenv") }, { required: ["path"] });
+const envFiles = setOf(whole(orText(envFile, (typed) => ({ path: typed }))), (each) => textAt(each, "path"));
+
+/** `folder`: where a relative target lies in the container. */
+function fileReferences(folder: string): Shape {
+  const reference = struct(
+    { source: text, target: text, uid: text, gid: text, mode: fileMode },
+    { required: ["source"] },
+  );
+  return setOf(whole(orText(reference, (source) => ({ source }))), (each) =>
+    resolvePath(folder, textAt(each, "target") ?? textAt(each, "source") ?? textOf(each) ?? ""),
+  );
+}
+
+const healthcheck = struct({
+  test: orText(words, (line) => ["CMD-SHELL", line]),
+  disable: flag,
+  interval: duration,
+  timeout: duration,
+  retries: count,
+  start_period: duration,
+  start_interval: duration,
+});
+
+const loggingFields = struct({ driver: text, options: pairs });
+
+/** The options of one driver mean nothing to another driver. */
+const logging: Shape = {
+  expand: loggingFields.expand,
+  merge: (base, over) => {
+    const [before, after] = [textAt(base, "driver"), textAt(over, "driver")];
+    return before && after && before !== after ? over : merge(loggingFields, base, over);
+  },
+};
+
+const chosenAddress = ignored("the swarm chooses the address of each task. Reach the service by its name");
+const chosenMac = ignored("each task gets a MAC address of its own");
+const chosenInterface = ignored("the engine names and orders the interfaces");
+
+const attachment = struct({
+  aliases: texts,
+  driver_opts: pairs,
+  ipv4_address: chosenAddress,
+  ipv6_address: chosenAddress,
+  link_local_ips: ignored("tasks get no further addresses", texts),
+  mac_address: chosenMac,
+  interface_name: chosenInterface,
+  priority: chosenInterface,
+  gw_priority: chosenInterface,
+});
+
+const dependency = struct({
+  condition: oneOf("service_started", "service_healthy", "service_completed_successfully"),
+  required: flag,
+  restart: flag,
+});
+
+const restart = single("one of no, always, unless-stopped, on-failure, on-failure:3", (word) => {
+  if (word === "false" || word === "none") return "no";
+  return /^(|no|always|unless-stopped|on-failure(:\d{1,9})?)$/.test(word) ? word : undefined;
+});
+
+const cpuTuning = ignored("tasks share all CPUs of a node. Set cpus, or deploy.resources.reservations.cpus");
+const engineDefault = ignored("the default of each node's engine applies");
+const hooks = (advice: string): Shape =>
+  ignored(`the command does not run. ${advice}`, setOf(struct({}, { isOpen: true })));
+
+export const service = struct({
+  annotations: ignored("containers get no annotations. Use labels", pairs),
+  attach: ignored("'skep stack logs' shows every service, or the services that you name", flag),
+  blkio_config: ignored("disk access is not limited"),
+  build: ignored("Skep builds no images. The nodes must have the image, or pull it", build),
+  cap_add: texts,
+  cap_drop: texts,
+  cgroup: engineDefault,
+  cgroup_parent: engineDefault,
+  cgroupns_mode: engineDefault,
+  command,
+  configs: fileReferences("/"),
+  container_name: text,
+  cpu_count: cpuTuning,
+  cpu_percent: cpuTuning,
+  cpu_period: ignored("it counts only with cpu_quota, and without cpus", count),
+  cpu_quota: ignored("cpus applies", integer(-1)),
+  cpu_rt_period: cpuTuning,
+  cpu_rt_runtime: cpuTuning,
+  cpu_shares: cpuTuning,
+  cpus,
+  cpuset: cpuTuning,
+  credential_spec: struct({ config: text, file: text, registry: text }),
+  depends_on: namesWith(dependency),
+  deploy,
+  develop: ignored("Skep watches no files. Deploy again after a change"),
+  device_cgroup_rules: texts,
+  devices: setOf(whole(device), (each) => textAt(each, "target") ?? textAt(each, "source")),
+  dns: setOf(address),
+  dns_opt: texts,
+  dns_search: texts,
+  domainname: ignored("containers get no domain name. Put the full name into hostname"),
+  entrypoint: command,
+  env_file: envFiles,
+  environment: pairs,
+  expose: ignored("services on one network reach all ports of each other", texts),
+  extends: orText(struct({ service: text, file: path }, { required: ["service"] }), (name) => ({ service: name })),
+  external_links: ignored("other services are found by their own names on a shared network", texts),
+  extra_hosts: extraHosts,
+  gpus: orText(deviceRequests, (typed) => [{ count: typed }]),
+  group_add: texts,
+  healthcheck,
+  hostname: text,
+  image: text,
+  init: flag,
+  ipc: text,
+  isolation: oneOf("default", "process", "hyperv"),
+  label_file: envFiles,
+  labels: pairs,
+  links: setOf(text, (each) => textOf(each)?.split("=")[0]),
+  logging,
+  mac_address: chosenMac,
+  mem_limit: bytes,
+  mem_reservation: bytes,
+  mem_swappiness: integer(0, 100),
+  memswap_limit: bytesOrUnlimited,
+  models: ignored(
+    "Skep starts no models. Run the model's server as a service",
+    namesWith(struct({}, { isOpen: true })),
+  ),
+  network_mode: text,
+  networks: namesWith(attachment),
+  oom_kill_disable: ignored("the kernel may kill a task that runs out of memory. Set oom_score_adj", flag),
+  oom_score_adj: integer(-1000, 1000),
+  pid: text,
+  pids_limit: integer(-1),
+  platform: text,
+  ports,
+  post_start: hooks("Put it into the entrypoint"),
+  pre_start: hooks("Make it a service, and depend on it with service_completed_successfully"),
+  pre_stop: hooks("Handle the stop signal in the container"),
+  privileged: flag,
+  profiles: texts,
+  provider: ignored("Skep calls no providers. Create the resource before the stack"),
+  pull_policy: ignored("nodes pull the image when they need it. --resolve-image decides when a tag is looked up"),
+  pull_refresh_after: ignored("--resolve-image decides when a tag is looked up"),
+  read_only: flag,
+  restart,
+  runtime: ignored("the default runtime of each node's engine applies. For GPUs use gpus"),
+  scale: count,
+  secrets: fileReferences("/run/secrets"),
+  security_opt: texts,
+  shm_size: bytes,
+  stdin_open: flag,
+  stop_grace_period: duration,
+  stop_signal: text,
+  storage_opt: engineDefault,
+  sysctls: pairs,
+  tmpfs: setOf(text, (each) => textOf(each)?.split(":")[0]),
+  tty: flag,
+  ulimits: mapOf(
+    whole(orText(struct({ soft: integer(-1), hard: integer(-1) }), (both) => ({ soft: both, hard: both }))),
+  ),
+  use_api_socket: ignored("the container gets no socket. Mount the socket under volumes", flag),
+  user: text,
+  userns_mode: engineDefault,
+  uts: ignored('each task has its own host name. hostname: "{{.Node.Hostname}}" gives it the name of the node'),
+  volume_driver: ignored("each volume uses its own driver. Set driver under the top-level volumes"),
+  volumes: mounts,
+  volumes_from: texts,
+  working_dir: text,
+});

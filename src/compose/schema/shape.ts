@@ -1,0 +1,172 @@
+// The parts of the schema. A shape checks a value, turns its short forms into the long form, and merges two long forms.
+import { quoted, refuse, suggestion } from "../messages.js";
+import type { Variables } from "../read/interpolate.js";
+import {
+  child,
+  entriesOf,
+  isNull,
+  itemsOf,
+  list,
+  mapChildren,
+  mapping,
+  type Place,
+  type Plain,
+  plainOf,
+  type Tree,
+  textOf,
+  treeOf,
+} from "../tree.js";
+
+export interface Context extends Variables {
+  /** Relative paths start here. */
+  readonly folder: string;
+  /** If false, a text with `$` stays unchecked. */
+  readonly interpolates: boolean;
+}
+
+export interface Shape {
+  readonly expand: (tree: Tree, context: Context) => Tree;
+  /** Absent: the later value replaces the earlier value. */
+  readonly merge?: (base: Tree, over: Tree) => Tree;
+}
+
+export function expand(shape: Shape, tree: Tree, context: Context): Tree {
+  if (tree.tag === "!reset") return { ...treeOf(tree.place, null), tag: tree.tag };
+  if (!context.interpolates && textOf(tree)?.includes("$")) return tree;
+  const long = shape.expand(tree, context);
+  return tree.tag === undefined ? long : { ...long, tag: tree.tag };
+}
+
+export function merge(shape: Shape, base: Tree | undefined, over: Tree): Tree {
+  if (base?.kind !== over.kind || over.kind === "scalar" || over.tag !== undefined) return over;
+  return shape.merge?.(base, over) ?? over;
+}
+
+/** Deletes the values with `!reset`. They stay until the last merge, because they hide every earlier value. */
+export function withoutTags(tree: Tree): Tree {
+  return mapChildren({ ...tree, tag: undefined }, (each) => (each.tag === "!reset" ? undefined : withoutTags(each)));
+}
+
+export function refuseValue(tree: Tree, wanted: string): never {
+  const text = textOf(tree);
+  const found = tree.kind !== "scalar" ? `a ${tree.kind}` : text ? quoted(text) : "empty";
+  return refuse(tree.place, `must be ${wanted}, not ${found}`);
+}
+
+/** For extensions, and for the inside of keys that Skep ignores. */
+export const anything: Shape = {
+  expand: (tree, context) => {
+    if (tree.kind !== "scalar") return mapChildren(tree, (each) => expand(anything, each, context));
+    const text = tree.isUnquoted ? String(tree.value) : "";
+    return /^(true|false|0|[1-9]\d{0,14})$/.test(text) ? treeOf(tree.place, JSON.parse(text) as Plain) : tree;
+  },
+  merge: (base, over) => (over.kind === "mapping" ? mergeKeys(base, over, () => anything) : over),
+};
+
+interface StructOptions {
+  readonly required?: readonly string[];
+  /** Whether unknown keys are accepted. */
+  readonly isOpen?: boolean;
+}
+
+/** A mapping with fixed keys. A key without a value counts as absent. */
+export function struct(fields: Readonly<Record<string, Shape>>, { required = [], isOpen }: StructOptions = {}): Shape {
+  const shapes = new Map(Object.entries(fields));
+  const shapeOf = (key: string): Shape => shapes.get(key) ?? anything;
+  return {
+    expand: (tree, context) => {
+      const long = mapChildren(asMapping(tree), (value, key) => {
+        if (!shapes.has(key) && !isOpen && !key.startsWith("x-"))
+          refuse(value.place, unknownKey(key, [...shapes.keys()]));
+        return isNull(value) && value.tag !== "!reset" ? undefined : expand(shapeOf(key), value, context);
+      });
+      const missing = required.find((key) => child(long, key) === undefined || child(long, key)?.tag === "!reset");
+      return missing === undefined ? long : refuse(tree.place, `needs the key ${quoted(missing)}`);
+    },
+    merge: (base, over) => mergeKeys(base, over, shapeOf),
+  };
+}
+
+function unknownKey(key: string, known: readonly string[]): string {
+  if (/[\u00a0\u200b\ufeff]/.test(key))
+    return "unknown key. It has an invisible character: type the line again with plain spaces.";
+  return `unknown key.${suggestion(key, known) || ' Check its indentation. Keys of your own start with "x-".'}`;
+}
+
+/** A mapping whose keys the user chooses. */
+export function mapOf(shape: Shape): Shape {
+  return {
+    expand: (tree, context) => mapChildren(asMapping(tree), (value) => expand(shape, value, context)),
+    merge: (base, over) => mergeKeys(base, over, () => shape),
+  };
+}
+
+/** Does not quote a text, because a misplaced secret looks like this. */
+function asMapping(tree: Tree): Tree {
+  if (tree.kind === "mapping") return tree;
+  if (isNull(tree)) return mapping(tree.place);
+  return refuse(
+    tree.place,
+    `must be a mapping with lines of "key: value", not a ${tree.kind === "list" ? "list" : "text"}`,
+  );
+}
+
+function mergeKeys(base: Tree, over: Tree, shapeOf: (key: string) => Shape): Tree {
+  const entries = new Map(entriesOf(base));
+  for (const [key, value] of entriesOf(over)) entries.set(key, merge(shapeOf(key), entries.get(key), value));
+  return { ...over, kind: "mapping", entries };
+}
+
+/**
+ * A list in which a later item overrides an earlier item with the same identity. A single text stands for a list of
+ * one. An item may expand to several items, as a range of ports does.
+ */
+export function setOf(shape: Shape, identity?: (item: Tree) => string | undefined): Shape {
+  const idOf = (item: Tree): string => identity?.(item) ?? JSON.stringify(plainOf(item));
+  return {
+    expand: (tree, context) => {
+      if (tree.kind === "mapping") refuseValue(tree, 'a list with lines of "- item"');
+      const given = (tree.kind === "list" ? tree.items : [tree]).filter((item) => textOf(item) !== "");
+      const items = new Map<string, Tree>();
+      for (const long of given.map((item) => expand(shape, item, context))) {
+        for (const item of long.kind === "list" ? long.items : [long]) setLast(items, idOf(item), item, context);
+      }
+      return list(tree.place, [...items.values()]);
+    },
+    merge: (base, over) => {
+      const items = new Map(itemsOf(base).map((item) => [idOf(item), item]));
+      for (const item of itemsOf(over)) items.set(idOf(item), merge(shape, items.get(idOf(item)), item));
+      return { ...over, kind: "list", items: [...items.values()] };
+    },
+  };
+}
+
+/** Warns if the value replaces a different value of the same list. */
+export function setLast(values: Map<string, Tree>, key: string, value: Tree, { warnings }: Context): void {
+  const earlier = values.get(key);
+  if (earlier !== undefined && JSON.stringify(plainOf(earlier)) !== JSON.stringify(plainOf(value))) {
+    warnings.add(value.place, `replaces line ${earlier.place.line}, which also sets ${quoted(key)}`);
+  }
+  values.set(key, value);
+}
+
+/** Rewrites a value before the shape sees it. */
+export function prepared(shape: Shape, prepare: Shape["expand"]): Shape {
+  return { ...shape, expand: (tree, context) => shape.expand(prepare(tree, context), context) };
+}
+
+/** Accepts a text as the short form of the shape. */
+export function orText(shape: Shape, longForm: (text: string, place: Place, context: Context) => Plain): Shape {
+  return prepared(shape, (tree, context) => {
+    const text = textOf(tree);
+    return text === undefined ? tree : treeOf(tree.place, longForm(text, tree.place, context));
+  });
+}
+
+/** A later file replaces the value as a whole. */
+export const whole = (shape: Shape): Shape => ({ expand: shape.expand });
+
+/** `instead` says what happens if the conversion does not read the key. */
+export function ignored(instead: string, shape: Shape = anything): Shape {
+  return { ...shape, expand: (tree, context) => ({ ...shape.expand(tree, context), instead }) };
+}

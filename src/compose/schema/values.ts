@@ -1,0 +1,148 @@
+// The shapes of single values, and of the lists that many keys share.
+import { parseBytes, parseDuration, parseNanoCpus, splitCommand } from "../../base/index.js";
+import { isAddress } from "../../model/index.js";
+import { quoted, refuse } from "../messages.js";
+import { resolvePath } from "../paths.js";
+import { isNull, mapChildren, mapping, type Place, type Scalar, scalar, type Tree, textOf } from "../tree.js";
+import { type Context, mapOf, orText, prepared, refuseValue, type Shape, setLast, setOf } from "./shape.js";
+
+/** `read` returns undefined for a wrong text. */
+export function single(wanted: string, read: (text: string) => Scalar["value"] | undefined): Shape {
+  return {
+    expand: (tree) => scalar(tree.place, read(textOf(tree) ?? refuseValue(tree, wanted)) ?? refuseValue(tree, wanted)),
+  };
+}
+
+export function requireText(tree: Tree): string {
+  if (tree.kind === "mapping") refuse(tree.place, 'must be a text, not a mapping. Put a text with ": " in quotes.');
+  return textOf(tree) ?? refuseValue(tree, "a text");
+}
+
+export const text: Shape = { expand: (tree) => scalar(tree.place, requireText(tree)) };
+export const texts = setOf(text);
+
+export const flag = single("true or false", (word) => {
+  if (/^(true|yes|y|on)$/i.test(word)) return true;
+  return /^(false|no|n|off)$/i.test(word) ? false : undefined;
+});
+
+export function integer(min: number, max = Number.MAX_SAFE_INTEGER): Shape {
+  return single(`a whole number from ${min}${max === Number.MAX_SAFE_INTEGER ? "" : ` to ${max}`}`, (digits) => {
+    const value = /^[+-]?\d[\d_]*(\.0)?$/.test(digits) ? Number(digits.replaceAll("_", "")) : Number.NaN;
+    return value >= min && value <= max ? value : undefined;
+  });
+}
+
+export const count = integer(0);
+export const ratio = single("a number from 0 to 1", (digits) =>
+  /^[\d.]+$/.test(digits) && Number(digits) <= 1 ? Number(digits) : undefined,
+);
+export const address = single("an IP address", (ip) => (isAddress(ip) ? ip : undefined));
+
+export function oneOf(...words: readonly string[]): Shape {
+  return single(`one of ${words.join(", ")}`, (word) =>
+    words.includes(word) ? word : words.find((each) => each === word.toLowerCase()),
+  );
+}
+
+/** Keeps the text, which is easier to read than nanoseconds or bytes. */
+function quantity(wanted: string, parse: (text: string) => number): Shape {
+  return single(wanted, (typed) => {
+    try {
+      const value = parse(typed);
+      return value >= 0 && value < 2 ** 63 ? typed : undefined;
+    } catch {
+      return undefined;
+    }
+  });
+}
+
+export const duration = quantity("a duration with a unit, as 30s or 1m30s", parseDuration);
+export const bytes = quantity("a size, as 512m or 2g", parseBytes);
+export const bytesOrUnlimited = quantity("a size, as 2g, or -1", (size) => (size === "-1" ? 0 : parseBytes(size)));
+export const cpus = quantity("a number of CPUs, as 0.5", parseNanoCpus);
+
+/**
+ * Permission bits, as an octal text. A bare number is decimal in YAML, and `docker stack config` prints modes so. But
+ * a bare 644 makes sense only as octal.
+ */
+export const fileMode: Shape = {
+  expand: (tree, { warnings }) => {
+    const typed = textOf(tree) ?? "";
+    const octal = /^(?:0o?)?([0-7]{1,4})$/.exec(typed)?.[1];
+    const isBare = tree.kind === "scalar" && tree.isUnquoted === true;
+    const fitsDecimal = /^[1-9]\d*$/.test(typed) && (Number(typed) <= 0o777 || Number(typed) === 0o1777);
+    if (octal !== undefined && !(isBare && fitsDecimal)) return scalar(tree.place, `0${octal}`);
+    if (!fitsDecimal) refuseValue(tree, "an octal file mode, as 0440");
+    const mode = `0${Number(typed).toString(8)}`;
+    if (octal !== undefined)
+      warnings.add(tree.place, `${typed} is decimal and means ${mode}. Write 0${typed} for octal.`);
+    return scalar(tree.place, mode);
+  },
+};
+
+export const path: Shape = {
+  expand: (tree, context) => scalar(tree.place, absolute(requireText(tree), tree.place, context)),
+};
+
+function absolute(typed: string, place: Place, { folder, lookup }: Context): string {
+  if (typed === "") refuse(place, "must be a path, not empty");
+  if (/^(\w+:\/\/|git@)/.test(typed)) refuse(place, "must be a path. Download a remote file first.");
+  if (/^(\/|\\\\|[a-zA-Z]:[/\\]|\{\{)/.test(typed)) return typed;
+  if (!/^~(\/|$)/.test(typed)) return resolvePath(folder, /^\.\.?\\/.test(typed) ? typed.replaceAll("\\", "/") : typed);
+  return resolvePath(lookup("HOME") ?? refuse(place, "~ needs the variable HOME"), `.${typed.slice(1)}`);
+}
+
+/** A list in which order and repeats matter. */
+export const words: Shape = {
+  expand: (tree, context) =>
+    tree.kind === "list"
+      ? mapChildren(tree, (word) => text.expand(word, context))
+      : refuseValue(tree, "a text or a list"),
+};
+
+export const command = orText(words, (line, place) => {
+  try {
+    return splitCommand(line);
+  } catch {
+    return refuse(place, "a quote or a backslash is not closed. Close it, or write the command as a list.");
+  }
+});
+
+const textOrNull: Shape = { expand: (tree, context) => (isNull(tree) ? tree : text.expand(tree, context)) };
+
+/** A mapping, or a list of `key=value`. */
+export const pairs = prepared(mapOf(textOrNull), (tree, context) => {
+  if (tree.kind !== "list") return tree;
+  const entries = new Map<string, Tree>();
+  for (const item of tree.items.filter((each) => textOf(each) !== "")) {
+    if (item.kind === "mapping") refuse(item.place, 'must be NAME=value. Put a text with ": " in quotes.');
+    const [key = "", value = null] = requireText(item).split(/=(.*)/s);
+    if (key === "") refuse(item.place, "must be NAME=value, but the name is empty");
+    setLast(entries, key, { ...scalar(item.place, value), tag: item.tag }, context);
+  }
+  return mapping(tree.place, entries);
+});
+
+/** A mapping from names to options, or a list of the names. */
+export function namesWith(options: Shape): Shape {
+  return prepared(mapOf(options), (tree) => {
+    if (tree.kind === "mapping") return tree;
+    const names = tree.kind === "list" ? tree.items : [tree];
+    return mapping(
+      tree.place,
+      names.map((name) => [requireText(name), { ...mapping(name.place), tag: name.tag }]),
+    );
+  });
+}
+
+/** The services, networks, volumes, secrets or configs of a file. */
+export function section(shape: Shape): Shape {
+  return prepared(mapOf(shape), (tree) =>
+    mapChildren(tree, (value, key) =>
+      /^[\w.-]+$/.test(key)
+        ? value
+        : refuse(value.place, `a name must consist of letters, digits and _ . -, not ${quoted(key)}`),
+    ),
+  );
+}

@@ -1,0 +1,92 @@
+// Stacks from public repositories, compared with what the stock CLI makes of them.
+import { describe, expect, test } from "vitest";
+import type { ServiceSpec } from "../../src/docker/index.js";
+import {
+  compact,
+  hasPublicStacks,
+  loadReal,
+  publicNames,
+  publicStacks,
+  publicText,
+  realNames,
+  whereAbsent,
+} from "./support.js";
+
+const recorded = realNames.filter((name) => publicNames("real").includes(`${name}.api-28.2.2.json`));
+const stockText = (file: string): string => publicText(`real/${file}`).replaceAll("@DIR@", `${publicStacks}/real`);
+
+/** Ids and tags come later in a deploy. The stock CLI drops the keys behind the other fields. */
+const notInStock = [
+  "SecretID",
+  "ConfigID",
+  "Image",
+  "CreateMountpoint",
+  "HostAccess",
+  "HostIP",
+  "ShmSize",
+  "NoNewPrivileges",
+];
+
+const byName = (objects: readonly object[]): unknown =>
+  compact(Object.fromEntries(objects.map((each) => [(each as { Name: string }).Name, each])), notInStock);
+
+describe.skipIf(!hasPublicStacks)(`real stacks ${whereAbsent}`, () => {
+  test("there are 40", () => expect(realNames).toHaveLength(40));
+
+  test.each(recorded)("%s gives the requests of the stock CLI, and so does its printed form", async (name) => {
+    const loaded = await loadReal(name);
+    const { services, networks, payloads } = await loaded.stack();
+    const stock = JSON.parse(stockText(`${name}.api-28.2.2.json`)) as Record<
+      "networks" | "secrets" | "configs",
+      object[]
+    > & { services: ServiceSpec[] };
+    expect(byName(services.map(({ spec }) => comparable(spec)))).toEqual(byName(stock.services.map(comparable)));
+    expect(byName(networks.flatMap(({ request }) => (request ? { ...request, Scope: "" } : [])))).toEqual(
+      byName(stock.networks),
+    );
+    expect(byName(payloads.flatMap(({ name: Name, spec }) => (spec ? { Name, ...spec } : [])))).toEqual(
+      byName([...stock.secrets, ...stock.configs]),
+    );
+    expect((await loadReal(name, { printed: loaded.yaml() }, "printed")).model).toEqual(loaded.model);
+  });
+
+  test.each([
+    ["answer-dokploy", 2],
+    ["erpnext-dokploy", 14],
+    ["jupyterhub-swarm", 2],
+  ])("%s, which the stock CLI rejects, has %i services", async (name, count) => {
+    expect((await (await loadReal(name)).stack()).services).toHaveLength(count);
+  });
+
+  test.each([
+    ["gitlab-geek", "gitlab-geek.yml:15: services.postgresql.env_file: no such file: env/gitlab.env"],
+    ["nginx-flask-mysql-awesome", ":58: secrets.db-password.file: there is no such file: db/password.txt"],
+    ["ollama-mvladislav", ":126: services.ollama.extends: no such file: docker-hwaccel.yaml"],
+    ["traefik-mvladislav", ":38: services.traefik.env_file: no such file: env/traefik-mvladislav.env"],
+  ])("%s names each file that it lacks, and works with these files", async (name, first) => {
+    const files: Record<string, string> = {};
+    const attempt = () =>
+      loadReal(name, files)
+        .then((loaded) => loaded.stack())
+        .then(
+          () => "",
+          ({ message }: Error) => message,
+        );
+    let message = await attempt();
+    expect(message).toContain(first);
+    for (; message !== ""; message = await attempt()) {
+      const [, path = expect.fail(message)] = /no such file: (.*)/.exec(message) ?? [];
+      files[path] = path.endsWith(".yaml") ? "services: {hwaccel-amd: {devices: [/dev/dri]}}" : "A=1";
+    }
+  });
+
+  test("mail-geek is no YAML", async () => {
+    await expect(loadReal("mail-geek")).rejects.toThrow(/^mail-geek.yml:33: invalid YAML: .*Check the indentation/);
+  });
+});
+
+/** Without the default protocol, and without the mounts of the key `tmpfs`, which the stock CLI loses. */
+function comparable(spec: ServiceSpec): object {
+  const text = JSON.stringify(spec).replaceAll('"Protocol":"tcp",', "");
+  return JSON.parse(text.replace(/,?\{"Type":"tmpfs","Target":"\/tmp"\}/, "")) as object;
+}

@@ -1,0 +1,58 @@
+// Loads Compose files from memory, and from the public files in ../shared/stacks.
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { type LoadOptions, loadProject, printProject, stackOf, Warnings } from "../../src/compose/index.js";
+
+export type FileSet = Readonly<Record<string, string | Uint8Array>>;
+
+export const publicStacks = resolve("../shared/stacks");
+export const hasPublicStacks = existsSync(publicStacks);
+export const whereAbsent = "(skipped where ../shared/stacks is absent)";
+
+export const publicText = (path: string): string => readFileSync(`${publicStacks}/${path}`, "utf8");
+export const publicNames = (folder: string): string[] =>
+  hasPublicStacks ? readdirSync(`${publicStacks}/${folder}`) : [];
+export const realNames = publicNames("real").flatMap((name) => /^([^.]+)\.yml$/.exec(name)?.[1] ?? []);
+
+export function varsOf(name: string): Record<string, string> {
+  const lines = existsSync(`${publicStacks}/real/${name}.vars`)
+    ? publicText(`real/${name}.vars`).trim().split("\n")
+    : [];
+  return Object.fromEntries(lines.map((line) => line.split(/=(.*)/, 2) as [string, string]));
+}
+
+/** A text is the file /app/compose.yaml. The names in a set are relative to the working folder. */
+export async function load(given: string | FileSet, options: Partial<LoadOptions> = {}) {
+  const { workingFolder = "/app" } = options;
+  const named = Object.entries(typeof given === "string" ? { "compose.yaml": given } : given);
+  const files = new Map(named.map(([name, content]) => [resolve(workingFolder, name), Buffer.from(content)]));
+  const read = async (path: string) =>
+    files.get(path) ?? (path.startsWith(publicStacks) && existsSync(path) ? readFileSync(path) : undefined);
+  const warnings = new Warnings();
+  const project = await loadProject({ paths: [], env: {}, workingFolder, ...options }, { read, warnings });
+  return {
+    warnings,
+    yaml: () => printProject(project, "yaml"),
+    model: JSON.parse(printProject(project, "json")) as Model,
+    stack: () => stackOf(project, project.name ?? "demo"),
+  };
+}
+
+type Section = Record<string, Record<string, unknown>>;
+export type Model = { services: Section } & Partial<Record<"networks" | "volumes" | "secrets" | "configs", Section>>;
+
+export function loadReal(name: string, files: FileSet = {}, path = `${name}.yml`) {
+  return load(files, { paths: [path], workingFolder: `${publicStacks}/real`, env: varsOf(name) });
+}
+
+/** Leaves out empty values, which mean the same as absent values, and the keys in `without`. */
+export function compact(value: unknown, without: readonly string[] = []): unknown {
+  if (typeof value !== "object" || value === null) return value || undefined;
+  if (Array.isArray(value)) return value.length === 0 ? undefined : value.map((item) => compact(item, without));
+  const entries = Object.entries(value).map(([key, each]) => [
+    key,
+    without.includes(key) ? undefined : compact(each, without),
+  ]);
+  const kept = entries.filter(([, each]) => each !== undefined);
+  return kept.length === 0 ? undefined : Object.fromEntries(kept);
+}
