@@ -17,6 +17,10 @@ export async function readTextFile(
 }
 
 export async function readText(chunks: AsyncIterable<Uint8Array>, decode: Decode = decodeText): Promise<string> {
+  return decode(await readBytes(chunks));
+}
+
+export async function readBytes(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const read: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of chunks) {
@@ -24,7 +28,7 @@ export async function readText(chunks: AsyncIterable<Uint8Array>, decode: Decode
     if (length > textFileBytesMax) throw new TextError(`longer than ${textFileBytesMax} bytes`);
     read.push(chunk);
   }
-  return decode(Buffer.concat(read));
+  return Buffer.concat(read);
 }
 
 /** `open x: no such file or directory` rather than Node's `ENOENT: …`. */

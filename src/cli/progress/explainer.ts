@@ -17,10 +17,12 @@ interface Parts {
 export class Explainer {
   private readonly id: string;
   private readonly parts: Parts;
+  private readonly lastLine: string;
   private nextMs = explainAfterMs;
   private told = "";
 
-  constructor(id: string, parts: Parts) {
+  constructor(id: string, parts: Parts, lastLine = "Ctrl-C leaves it to go on in the background.\n") {
+    this.lastLine = lastLine;
     this.id = id;
     this.parts = parts;
   }
@@ -36,9 +38,7 @@ export class Explainer {
     if (explanation === undefined || causesOf(explanation) === this.told) return;
     this.told = causesOf(explanation);
     view.leave();
-    world.stderr.write(
-      `${explanationText(explanation, paintFor({ ...world, stdout: world.stderr }))}Ctrl-C leaves it to go on in the background.\n`,
-    );
+    world.stderr.write(`${explanationText(explanation, paintFor({ ...world, stdout: world.stderr }))}${this.lastLine}`);
   }
 }
 

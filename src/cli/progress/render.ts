@@ -11,6 +11,8 @@ const reasonCharactersMax = 75;
 /** A shorter wait needs no explanation. */
 const patienceMs = 1000;
 
+type Shown = Pick<Observation, "summary" | "lines">;
+
 export class ProgressView {
   private readonly output: Output;
   private drawn = 0;
@@ -20,7 +22,7 @@ export class ProgressView {
     this.output = output;
   }
 
-  show(seen: Observation, notes: readonly string[], nowMs: number): void {
+  show(seen: Shown, notes: readonly string[], nowMs: number): void {
     if (this.output.isTerminal)
       this.redraw([...seen.summary, ...seen.lines.map((line) => this.wide(line, nowMs)), ...notes]);
     else this.tell(seen, notes, nowMs);
@@ -29,6 +31,11 @@ export class ProgressView {
   /** Keeps the lines on the screen; the next look is drawn below them. */
   leave(): void {
     this.drawn = 0;
+  }
+
+  /** Takes the lines off a terminal, so that other text can come before them. */
+  erase(): void {
+    if (this.drawn > 0) this.redraw([]);
   }
 
   /** Prints one more line, which stays. */
@@ -51,7 +58,7 @@ export class ProgressView {
   }
 
   /** A line is repeated only when it changed. The seconds of a wait do not count as a change. */
-  private tell(seen: Observation, notes: readonly string[], nowMs: number): void {
+  private tell(seen: Shown, notes: readonly string[], nowMs: number): void {
     seen.summary.forEach((text, index) => this.once(`summary ${index}`, text));
     for (const line of seen.lines) {
       const waits = line.reason !== undefined && nowMs - line.sinceMs >= patienceMs;

@@ -1,5 +1,5 @@
 // Measures how long a wait has made no progress. The user is told why and, in the end, the wait is given up. Pure.
-import type { Service } from "../../docker/index.js";
+import type { Service, ServiceSpec } from "../../docker/index.js";
 import type { Observation } from "./observe.js";
 
 export interface Standstill {
@@ -30,11 +30,13 @@ export function standstillAfter(
   return { ...before, ms: before.ms + (isMoving ? 0 : nowMs - before.lookedAtMs), lookedAtMs: nowMs };
 }
 
+export const standstillMaxOf = ({ Spec }: Service): number => standstillMaxMs + ownDelaysMs(Spec);
+
 /** Between two tasks an update may rest, monitor the last task, and wait for the old one to stop. */
-export function standstillMaxOf({ Spec }: Service): number {
+export function ownDelaysMs(Spec: ServiceSpec): number {
   const rollouts = [Spec.UpdateConfig, Spec.RollbackConfig].map(
     (config) => (config?.Delay ?? 0) + (config?.Monitor ?? 0),
   );
   const grace = Spec.TaskTemplate.ContainerSpec?.StopGracePeriod ?? 0;
-  return standstillMaxMs + (Math.max(...rollouts) + grace) / 1e6;
+  return (Math.max(...rollouts) + grace) / 1e6;
 }

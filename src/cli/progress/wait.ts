@@ -25,7 +25,7 @@ interface Parts {
 
 const pollMs = 200;
 /** While managers elect a leader, no look succeeds. After this time the wait has failed. */
-const blindMaxMs = 30_000;
+export const blindMaxMs = 30_000;
 
 /** Returns the exit code. @throws CliError when the update paused, there is no progress, or the daemon stays away */
 export async function waitOnService(service: Waited, { client, world }: Parts): Promise<number> {

@@ -11,7 +11,7 @@ import type { HttpResponse, Output, World } from "../../world.js";
 import { logFrames } from "./log-frames.js";
 import { LogLines } from "./log-lines.js";
 
-const flags = {
+export const logFlags = {
   details: toggle("Show extra details provided to logs"),
   follow: toggle("Follow log output", { short: "f" }),
   "no-resolve": toggle("Do not map IDs to Names in output"),
@@ -29,7 +29,7 @@ export const logs = verb({
   about: "Fetch the logs of a service or task",
   args: oneArgument,
   offers: { names: ["service", "task"] },
-  flags,
+  flags: logFlags,
   async run({ flags: given, args: [name = ""], client, world }) {
     const source = await findSource(name, client);
     const isRaw = given.raw === true;
@@ -91,7 +91,7 @@ async function orMissing<T>(get: () => Promise<T>): Promise<T | undefined> {
   }
 }
 
-function logQuery(given: FlagValues<typeof flags>, nowMs: number): Query {
+export function logQuery(given: FlagValues<typeof logFlags>, nowMs: number): Query {
   const on = (flag: boolean | undefined): 1 | undefined => (flag === true ? 1 : undefined);
   return {
     details: on(given.raw === true ? given.details : true),
@@ -104,7 +104,7 @@ function logQuery(given: FlagValues<typeof flags>, nowMs: number): Query {
   };
 }
 
-function lineOptions(given: FlagValues<typeof flags>, slotDigits: number) {
+export function lineOptions(given: FlagValues<typeof logFlags>, slotDigits: number) {
   return {
     resolves: given["no-resolve"] !== true,
     truncates: given["no-trunc"] !== true,

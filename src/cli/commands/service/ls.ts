@@ -22,12 +22,12 @@ export const ls = verb({
     const query = { filters: filtersParam(flags.filter ?? {}), status: quiet ? undefined : true };
     const services = await client.get<readonly Service[]>("/services", { query });
     const sorted = services.toSorted((a, b) => compareNatural(a.Spec.Name ?? "", b.Spec.Name ?? ""));
-    world.stdout.write(renderListing(listing, sorted, { format: flags.format, quiet }));
+    world.stdout.write(renderListing(serviceListing, sorted, { format: flags.format, quiet }));
     return undefined;
   },
 });
 
-const listing: Listing<Service> = {
+export const serviceListing: Listing<Service> = {
   typeName: "*service.serviceContext",
   headers: { ID: "ID", Name: "NAME", Mode: "MODE", Replicas: "REPLICAS", Image: "IMAGE", Ports: "PORTS" },
   table: "{{.ID}}\t{{.Name}}\t{{.Mode}}\t{{.Replicas}}\t{{.Image}}\t{{.Ports}}",

@@ -8,16 +8,20 @@ import { helpLines, plural, waitLines } from "./explain-text.js";
 
 /** `end`: the last sentences. By default they name the command that makes the change. */
 export function planText(plan: Plan, paint: Paint, end = endText(plan)): string {
-  const lines = [
+  const last = sentences([...(plan.Rollout === undefined ? [] : [failureText(plan.Rollout)]), ...end]);
+  return `${[...planLines(plan, paint), last].filter((line) => line !== "").join("\n")}\n`;
+}
+
+/** The changes, and their effect on the tasks. */
+export function planLines(plan: Plan, paint: Paint): readonly string[] {
+  return [
     ...changeLines(plan.Changes, paint),
     sentences([...tasksText(plan), ...(plan.Rollout === undefined ? [] : rolloutText(plan.Rollout))]),
     ...placedLines(plan),
     ...(plan.UnplacedWhy === undefined ? [] : unplacedLines(plan, paint)),
     ...plan.Warnings.map((warning) => `WARNING: ${warning}`),
     ...helpLines(plan.WouldHelp),
-    sentences([...(plan.Rollout === undefined ? [] : [failureText(plan.Rollout)]), ...end]),
   ];
-  return `${lines.filter((line) => line !== "").join("\n")}\n`;
 }
 
 function sentences(parts: readonly string[]): string {

@@ -66,7 +66,7 @@ function matchOf(name: string, byId: readonly Service[], byName: readonly Servic
   return first?.ID;
 }
 
-async function withNodes(filters: FilterSet, client: Client): Promise<FilterSet> {
+export async function withNodes(filters: FilterSet, client: Client): Promise<FilterSet> {
   if (filters["node"] === undefined) return filters;
   const nodes: string[] = [];
   for (const reference of filters["node"]) nodes.push(await resolveNode(reference, client));
