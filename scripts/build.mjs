@@ -35,6 +35,8 @@ const cli = await build({
   outdir: "dist",
   splitting: true,
   chunkNames: "cli/[name]-[hash]",
+  // The build of `yaml` for Node is CommonJS and needs `require`. Its other build has the same code as ES modules.
+  alias: { yaml: "./node_modules/yaml/browser/index.js" },
   minifySyntax: true,
 });
 

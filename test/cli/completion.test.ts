@@ -93,7 +93,7 @@ describe("what comes next", () => {
     ["service ps --constructor ", ["web"]],
     ["servce ", []],
     ["service foo ", []],
-    ["stack ", []],
+    ["volume ", []],
   ])("%s", async (line, expected) => {
     expect(words(await offered(line.split(" ")))).toEqual(expected);
   });

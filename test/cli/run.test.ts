@@ -47,7 +47,7 @@ describe("only Skep", () => {
 });
 
 describe("what is not there yet says so, and what works meanwhile", () => {
-  it.each(["stack", "volume"])("%s", async (noun) => {
+  it.each(["volume"])("%s", async (noun) => {
     for (const argv of [[noun], [noun, "ls"], [noun, "deploy", "-c", "x", "y"]]) {
       const { exit, out, err } = await run(argv);
       expect({ exit, out }).toEqual({ exit: 1, out: "" });
@@ -71,7 +71,7 @@ describe("a command or flag that is not there", () => {
     ["node update --label-ad a=b h1", ["(Did you mean --label-add?)"]],
     ["--hots x info", ["(Did you mean --host?)"]],
     ["service --hlep", ["(Did you mean --help?)"]],
-    ["ps", ["(Did you mean one of node ps, service ps?)", docker("ps")]],
+    ["ps", ["(Did you mean one of node ps, service ps, stack ps?)", docker("ps")]],
     ["scale web=3", ["(Did you mean service scale?)"]],
     ["run nginx", [docker("run")]],
     ["images", [docker("images")]],
@@ -79,7 +79,7 @@ describe("a command or flag that is not there", () => {
     ["system df", [docker("system df")]],
     [
       "-H tcp://h1:2375 ps",
-      ["(Did you mean one of node ps, service ps?)", "Docker has it: docker -H tcp://h1:2375 ps"],
+      ["(Did you mean one of node ps, service ps, stack ps?)", "Docker has it: docker -H tcp://h1:2375 ps"],
     ],
     ["frobnicate", []],
     ["service frobnicate", []],

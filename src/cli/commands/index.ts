@@ -8,6 +8,7 @@ import { network } from "./network/index.js";
 import { node } from "./node/index.js";
 import { config, secret } from "./payload/index.js";
 import { service } from "./service/index.js";
+import { stack } from "./stack/index.js";
 import { swarm } from "./swarm/index.js";
 import { system } from "./system/index.js";
 import { info } from "./system/info.js";
@@ -20,6 +21,7 @@ export const nouns: readonly Noun[] = [
   node,
   secret,
   service,
+  stack,
   swarm,
   system,
   ...laterNouns,

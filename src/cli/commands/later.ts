@@ -6,11 +6,6 @@ const stock =
 
 export const laterNouns: readonly Noun[] = [
   later(
-    "stack",
-    "Manage Swarm stacks",
-    "stacks are not built yet. Meanwhile: one 'skep service create' per service of the file",
-  ),
-  later(
     "volume",
     "Manage volumes",
     `cluster volumes are not built yet. Local ones work: --mount type=volume. ${stock} volume ls`,

@@ -1,5 +1,5 @@
 // The names for tab completion. The daemon is asked while the user waits.
-import type { Node, Service, Task } from "../../docker/index.js";
+import { type Node, type Service, stackLabel, type Task } from "../../docker/index.js";
 import type { Client } from "../client.js";
 import { familiarImage } from "../commands/image.js";
 import type { NamedKind } from "../flags/flag.js";
@@ -57,6 +57,10 @@ const sources: Readonly<Record<NamedKind, (get: Get) => Promise<readonly Candida
       word: Spec.Name ?? "",
       about: familiarImage(Spec.TaskTemplate.ContainerSpec?.Image ?? ""),
     })),
+  stack: async (get) => {
+    const names = (await get<readonly Service[]>("/services")).map(({ Spec }) => Spec.Labels?.[stackLabel] ?? "");
+    return [...new Set(names)].map((word) => ({ word, about: "" }));
+  },
   task: async (get) =>
     tasks(...(await Promise.all([get<readonly Task[]>("/tasks"), get<readonly Service[]>("/services")]))),
 };

@@ -10,7 +10,16 @@ export interface FlagType<T> {
 }
 
 /** Kinds of objects whose names the daemon knows. */
-export type NamedKind = "config" | "image" | "log driver" | "network" | "node" | "secret" | "service" | "task";
+export type NamedKind =
+  | "config"
+  | "image"
+  | "log driver"
+  | "network"
+  | "node"
+  | "secret"
+  | "service"
+  | "stack"
+  | "task";
 
 /**
  * The candidates of tab completion for a value: fixed words, names of such objects (and what comes `after` each), or

@@ -1,0 +1,194 @@
+// Compares a stack with the swarm. The leader tries each service on a draft, so a refusal comes before any change.
+import type { Stack, StackService } from "../../../compose/index.js";
+import type { Plan, Service, ServiceSpec, Task } from "../../../docker/index.js";
+import type { Client } from "../../client.js";
+import { CliError } from "../../errors.js";
+import { oneOf, toggle } from "../../flags/basic.js";
+import type { FlagValues } from "../../flags/flag.js";
+import { Images } from "./images.js";
+import { byName, currentTasksOf, membersOf, nameOf, type Parts } from "./members.js";
+import { blaming } from "./origin.js";
+import { type ResourceChanges, resourceChanges } from "./resources.js";
+import {
+  following,
+  forced,
+  imageOf,
+  isJob,
+  payloadKey,
+  payloadKeysOf,
+  portKey,
+  wholeSpecPrefix,
+  withPayloadIds,
+  withTemplate,
+} from "./specs.js";
+import { outcomeOf } from "./standing.js";
+
+const resolveWords = ["always", "changed", "never"];
+
+export const changeFlags = {
+  prune: toggle("Prune services that are no longer referenced"),
+  "resolve-image": oneOf(
+    resolveWords,
+    'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")',
+    { shown: '"always"' },
+  ),
+  "with-registry-auth": toggle("Send registry authentication details to Swarm agents"),
+};
+
+export interface StackChanges {
+  readonly resources: ResourceChanges;
+  readonly services: readonly ServiceChange[];
+  /** Services of the stack that the file no longer has. */
+  readonly orphans: readonly Service[];
+}
+
+interface Candidate extends StackService {
+  readonly present: Service | undefined;
+  /** The X-Registry-Auth header. Secret. */
+  readonly auth: string | undefined;
+}
+
+export interface ServiceChange extends Candidate {
+  /** `replace` removes the service first, because an update cannot turn a service into a job or back. */
+  readonly action: "create" | "update" | "replace" | "keep";
+  readonly plan: Plan;
+  /** Reasons for an update that the plan's fields do not show. */
+  readonly causes: readonly string[];
+  /** Services that must give up a port before this service can have it. */
+  readonly after: readonly string[];
+}
+
+interface Survey {
+  readonly client: Client;
+  readonly resources: ResourceChanges;
+  /** The ports that this deploy frees, each with the name of its service. */
+  readonly freed: ReadonlyMap<string, string>;
+  readonly tasks: ReadonlyMap<string | undefined, readonly Task[]>;
+  readonly earlier: Map<string, ServiceChange>;
+}
+
+export async function stackChanges(
+  stack: Stack,
+  flags: FlagValues<typeof changeFlags>,
+  parts: Parts,
+): Promise<StackChanges> {
+  const { "resolve-image": resolve = "always" } = flags;
+  if (!resolveWords.includes(resolve))
+    throw new CliError(`Invalid option ${resolve} for flag --resolve-image: use always, changed or never`);
+  const { client } = parts;
+  const members = byName(await membersOf(stack.name, "services", client, { status: true }));
+  const resources = await resourceChanges(stack, parts);
+  const images = new Images({ resolve, sendsAuth: flags["with-registry-auth"] === true }, parts);
+  const known = new Map(members.map((service) => [nameOf(service), service]));
+  const candidates = await Promise.all(
+    stack.services.map((service) => candidateOf(service, known.get(service.name), images)),
+  );
+  const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
+  const changing = members.filter((service) => flags.prune === true || wanted.has(nameOf(service)));
+  const tasks = await currentTasksOf(stack.name, client);
+  const survey: Survey = { client, resources, tasks, freed: freedPorts(changing, wanted), earlier: new Map() };
+  for (const candidate of candidates) survey.earlier.set(candidate.name, await changeOf(candidate, survey));
+  return {
+    resources,
+    services: [...survey.earlier.values()],
+    orphans: members.filter((service) => !wanted.has(nameOf(service))),
+  };
+}
+
+async function candidateOf(service: StackService, present: Service | undefined, images: Images): Promise<Candidate> {
+  const pinned = await images.pin(service.spec, present?.Spec);
+  const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
+  const spec = present ? following(pinned, present.Spec, RunningTasks >= DesiredTasks) : pinned;
+  return { ...service, spec, present, auth: await images.auth(imageOf(spec)) };
+}
+
+function freedPorts(
+  services: readonly Service[],
+  wanted: ReadonlyMap<string, ServiceSpec>,
+): ReadonlyMap<string, string> {
+  const freed = services.flatMap((service) => {
+    const kept = new Set(wanted.get(nameOf(service))?.EndpointSpec?.Ports?.map(portKey));
+    const held = service.Spec.EndpointSpec?.Ports?.map(portKey) ?? [];
+    return held.filter((port) => !kept.has(port)).map((port) => [port, nameOf(service)] as const);
+  });
+  return new Map(freed);
+}
+
+async function changeOf(candidate: Candidate, survey: Survey): Promise<ServiceChange> {
+  const { present } = candidate;
+  const restarts = restartCauses(candidate, survey);
+  const spec = restarts.length > 0 ? forced(candidate.spec) : candidate.spec;
+  const { trial, pending } = trialOf(spec, survey);
+  const after = (spec.EndpointSpec?.Ports ?? []).flatMap((port) => survey.freed.get(portKey(port)) ?? []);
+  const ask = (body: object): Promise<Plan> =>
+    blaming(candidate, survey.client.postOwn(`${wholeSpecPrefix}/skep/v1/services/plan`, { body }));
+  const change = { ...candidate, spec, after, causes: [] };
+  if (present === undefined) return { ...change, action: "create", plan: await ask({ Spec: trial }) };
+  if (isJob(present.Spec) !== isJob(spec)) {
+    const plan = await ask({ Spec: { ...trial, Name: "", EndpointSpec: {} } });
+    return { ...change, action: "replace", plan: { ...plan, Name: candidate.name } };
+  }
+  // A forced update stands in for the parts that the trial lacks.
+  const plan = await ask({ Service: present.ID, Spec: pending.length > 0 ? forced(trial) : trial });
+  const Changes = plan.Changes.filter(({ Field }) => Field !== "TaskTemplate.ForceUpdate");
+  const causes = [...pending, ...restarts, ...stateCauses(present, candidate, survey)];
+  return {
+    ...change,
+    action: Changes.length + causes.length === 0 ? "keep" : "update",
+    plan: { ...plan, Changes },
+    causes,
+  };
+}
+
+/** The reasons to replace the tasks even if the spec is the same. */
+function restartCauses({ present, dependencies }: Candidate, survey: Survey): readonly string[] {
+  const causes = dependencies
+    .filter(({ service, restarts }) => restarts && survey.earlier.get(service)?.plan.Rollout)
+    .map(({ service }) => `${service} gets new tasks`);
+  const hasGivenUp = present && !isJob(present.Spec) && endOf(present, survey) === "failed";
+  return hasGivenUp ? [...causes, "its tasks have failed, and its restart policy starts no more"] : causes;
+}
+
+const endOf = (service: Service, { tasks }: Survey) => outcomeOf(service, tasks.get(service.ID) ?? [])?.phase;
+
+/** The spec without the networks, secrets, configs and ports that the deploy must provide first. */
+function trialOf(spec: ServiceSpec, { resources, freed }: Survey): { trial: ServiceSpec; pending: readonly string[] } {
+  const [networks, ports] = [spec.TaskTemplate.Networks ?? [], spec.EndpointSpec?.Ports ?? []];
+  const isNew = (target: string | undefined): boolean => resources.newNetworks.some(({ name }) => name === target);
+  const used = new Set(payloadKeysOf(spec));
+  const payloads = resources.payloads.filter(
+    ({ kind, name, action }) => action !== "relabel" && used.has(payloadKey(kind, name)),
+  );
+  const trial = withTemplate(withPayloadIds(spec, resources.ids), {
+    Networks: networks.filter(({ Target }) => !isNew(Target)),
+  });
+  return {
+    trial: {
+      ...trial,
+      EndpointSpec: { ...spec.EndpointSpec, Ports: ports.filter((port) => !freed.has(portKey(port))) },
+    },
+    pending: [
+      ...networks.filter(({ Target }) => isNew(Target)).map(({ Target }) => `network ${Target} is new`),
+      ...payloads.map(
+        ({ kind, name, action }) => `${kind} ${name} ${action === "create" ? "is new" : "has new content"}`,
+      ),
+      ...ports
+        .map(portKey)
+        .filter((port) => freed.has(port))
+        .map((port) => `port ${port} comes from ${freed.get(port)}`),
+    ],
+  };
+}
+
+/** Each update runs a job again. So a job that has completed gets no update for a new login alone. */
+function stateCauses(service: Service, { auth }: Candidate, survey: Survey): readonly string[] {
+  const { Spec, ServiceStatus, UpdateStatus } = service;
+  if (isJob(Spec)) {
+    const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
+    const total = Spec.Mode.ReplicatedJob?.TotalCompletions ?? Math.max(1, DesiredTasks + CompletedTasks);
+    return RunningTasks === 0 && CompletedTasks < total ? ["the job has not completed"] : [];
+  }
+  if (endOf(service, survey) === "done") return [];
+  if (UpdateStatus?.State?.endsWith("paused")) return ["the last update is paused"];
+  return auth === undefined ? [] : ["the registry login is sent again"];
+}

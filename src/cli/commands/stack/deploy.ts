@@ -1,0 +1,48 @@
+// `skep stack deploy`
+import { verb } from "../../command.js";
+import { toggle } from "../../flags/basic.js";
+import { positiveDuration } from "../../flags/quantities.js";
+import { quietProgress } from "../../flags/shared.js";
+import { changeFlags, stackChanges } from "./changes.js";
+import { Deployment } from "./deployment.js";
+import { fileFlags, readStack } from "./files.js";
+import { nameOf } from "./members.js";
+import { applyResources } from "./resources.js";
+import { withPayloadIds } from "./specs.js";
+
+export const deploy = verb({
+  name: "deploy",
+  aliases: ["up"],
+  use: "[OPTIONS] [STACK]",
+  about: "Deploy a new stack or update an existing stack",
+  args: { min: 0, max: 1 },
+  offers: { names: ["stack"] },
+  flags: {
+    ...fileFlags,
+    ...changeFlags,
+    detach: toggle("Exit once all services are sent, instead of waiting for them to converge", { short: "d" }),
+    quiet: quietProgress,
+    timeout: positiveDuration("Fail if the stack does not run after this time", { shown: "2m without progress" }),
+  },
+  async run({ flags, args: [name], client, world }) {
+    const parts = { client, world };
+    const stack = await readStack(name, flags, world);
+    const { resources, services, orphans } = await stackChanges(stack, flags, parts);
+    const ids = await applyResources(resources, stack, parts);
+    for (const orphan of orphans) {
+      if (flags.prune === true) {
+        world.stdout.write(`Removing service ${nameOf(orphan)}\n`);
+        await client.delete(`/services/${orphan.ID}`);
+      } else world.stderr.write(`WARNING: the service ${nameOf(orphan)} is not in the file: --prune removes it\n`);
+    }
+    const options = {
+      stack: stack.name,
+      changes: services.map((change) => ({ ...change, spec: withPayloadIds(change.spec, ids) })),
+      detaches: flags.detach === true,
+      isQuiet: flags.quiet === true,
+      timeoutMs: flags.timeout ? flags.timeout / 1e6 : undefined,
+    };
+    await new Deployment(options, parts).run();
+    return undefined;
+  },
+});

@@ -1,0 +1,68 @@
+// Reads the Compose files of a command line, and prints their warnings.
+import { resolve } from "node:path";
+import type * as Compose from "../../../compose/index.js";
+import { CliError } from "../../errors.js";
+import { list } from "../../flags/basic.js";
+import type { FlagValues } from "../../flags/flag.js";
+import { words } from "../../flags/words.js";
+import { fileFault, readBytes } from "../../text-file.js";
+import type { World } from "../../world.js";
+
+export const fileFlags = {
+  "compose-file": words('Path to a Compose file, or "-" to read from stdin', {
+    short: "c",
+    offers: "files",
+    shown: "compose.yaml",
+  }),
+  "env-file": list("Read variables from this file instead of .env", { offers: "files" }),
+  profile: words("Switch on the services of a profile"),
+};
+
+type FileValues = FlagValues<typeof fileFlags> & { readonly "skip-interpolation"?: boolean };
+
+export function readStack(given: string | undefined, flags: FileValues, world: World): Promise<Compose.Stack> {
+  return withProject(given, flags, world, (project, { stackOf }) => {
+    const { name } = project;
+    if (name === undefined)
+      throw new CliError('the stack needs a name: give it as an argument, or as "name" in the file');
+    if (/^[a-zA-Z0-9][\w-]*$/.test(name)) return stackOf(project, name);
+    throw new CliError(`invalid stack name: "${name}". Use letters, digits, _ and -.`);
+  });
+}
+
+export async function withProject<T>(
+  name: string | undefined,
+  flags: FileValues,
+  world: World,
+  use: (project: Compose.Project, compose: typeof Compose) => Promise<T>,
+): Promise<T> {
+  const compose = await import("../../../compose/index.js");
+  const warnings = new compose.Warnings();
+  const options = {
+    name,
+    paths: flags["compose-file"] ?? [],
+    envFiles: flags["env-file"],
+    profiles: flags.profile,
+    skipsInterpolation: flags["skip-interpolation"],
+    workingFolder: resolve(),
+    env: world.env,
+  };
+  try {
+    return await use(await compose.loadProject(options, { read: (path) => read(path, world), warnings }), compose);
+  } catch (error) {
+    throw error instanceof compose.ComposeError ? new CliError(error.message) : error;
+  } finally {
+    for (const warning of warnings.all) world.stderr.write(`WARNING: ${warning}\n`);
+  }
+}
+
+async function read(path: string, world: World): Promise<Uint8Array | undefined> {
+  try {
+    return await readBytes(path === "-" ? world.stdin.bytes() : await world.openFile(path));
+  } catch (error) {
+    const code = error instanceof Error && "code" in error ? error.code : "";
+    // A virtual environment of Python is often a folder named .env.
+    if (code === "ENOENT" || (code === "EISDIR" && path.endsWith("/.env"))) return undefined;
+    throw new Error(fileFault(path, error));
+  }
+}

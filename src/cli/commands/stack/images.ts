@@ -1,0 +1,64 @@
+// Pins the images of a stack to their digests. The registry is asked once for each image.
+import type { ServiceSpec } from "../../../docker/index.js";
+import { patiently } from "../../patience.js";
+import { hasDigest, taggedImage } from "../image.js";
+import { registryAuth, withResolvedImage } from "../service/registry.js";
+import type { Parts } from "./members.js";
+import { imageOf, withContainer, withTemplate } from "./specs.js";
+
+export interface ImageOptions {
+  /** `always`, `changed` or `never` */
+  readonly resolve: string;
+  readonly sendsAuth: boolean;
+}
+
+export class Images {
+  readonly #options: ImageOptions;
+  readonly #parts: Parts;
+  readonly #answers = new Map<string, Promise<ServiceSpec>>();
+  readonly #logins = new Map<string, Promise<string>>();
+
+  constructor(options: ImageOptions, parts: Parts) {
+    this.#options = options;
+    this.#parts = parts;
+  }
+
+  /** The X-Registry-Auth header. Secret. */
+  async auth(image: string): Promise<string | undefined> {
+    if (this.#options.sendsAuth && !this.#logins.has(image))
+      this.#logins.set(image, registryAuth(image, this.#parts.world));
+    return this.#logins.get(image);
+  }
+
+  /** Without an answer of the registry, an unchanged image keeps its digest. So an outage replaces no task. */
+  async pin(spec: ServiceSpec, present: ServiceSpec | undefined): Promise<ServiceSpec> {
+    const { resolve } = this.#options;
+    const image = taggedImage(imageOf(spec)) ?? imageOf(spec);
+    const kept =
+      present && hasDigest(imageOf(present)) && `${imageOf(present)}@`.startsWith(`${image}@`) ? present : undefined;
+    const isChanged = kept === undefined && (present === undefined || imageOf(present) !== image);
+    const answer = resolve === "always" || (resolve === "changed" && isChanged) ? await this.#ask(image) : undefined;
+    const source = answer && isAnswered(answer, image) ? answer : kept;
+    const { Placement } = spec.TaskTemplate;
+    const Platforms = Placement?.Platforms ?? source?.TaskTemplate.Placement?.Platforms ?? [];
+    return withTemplate(withContainer(spec, { Image: source ? imageOf(source) : image }), {
+      Placement: { ...Placement, Platforms },
+    });
+  }
+
+  #ask(image: string): Promise<ServiceSpec> {
+    const answer =
+      this.#answers.get(image) ?? patiently(`the registry of ${image}`, this.#resolve(image), this.#parts.world);
+    this.#answers.set(image, answer);
+    return answer;
+  }
+
+  async #resolve(Image: string): Promise<ServiceSpec> {
+    const bare = { Labels: {}, Mode: {}, TaskTemplate: { ForceUpdate: 0, ContainerSpec: { Image } } };
+    return withResolvedImage(bare, { resolves: true, auth: await this.auth(Image) }, this.#parts);
+  }
+}
+
+function isAnswered(answer: ServiceSpec, image: string): boolean {
+  return imageOf(answer) !== image || answer.TaskTemplate.Placement !== undefined;
+}

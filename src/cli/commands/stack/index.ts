@@ -1,0 +1,14 @@
+// `skep stack …`
+import type { Noun } from "../../command.js";
+import { config } from "./config.js";
+import { deploy } from "./deploy.js";
+import { ls, ps, services } from "./lists.js";
+import { logs } from "./logs.js";
+import { plan } from "./plan.js";
+import { rm } from "./rm.js";
+
+export const stack: Noun = {
+  name: "stack",
+  about: "Manage Swarm stacks",
+  verbs: [config, deploy, logs, ls, plan, ps, rm, services],
+};

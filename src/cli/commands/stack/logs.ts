@@ -1,0 +1,117 @@
+// `skep stack logs`: the logs of all services, in the order of time.
+import { type Clock, MergedStream } from "../../../base/index.js";
+import type { Service } from "../../../docker/index.js";
+import type { CallOptions, Client } from "../../client.js";
+import { someArguments, verb } from "../../command.js";
+import { CliError } from "../../errors.js";
+import type { World } from "../../world.js";
+import { type LogFrame, logFrames } from "../service/log-frames.js";
+import { LogLines } from "../service/log-lines.js";
+import { lineOptions, logFlags, logQuery } from "../service/logs.js";
+import { membersOf, nameOf } from "./members.js";
+
+interface Line {
+  readonly stream: LogFrame["stream"];
+  readonly timestamp: string;
+  readonly text: string;
+}
+
+/** How long a line waits for earlier lines of a silent service. */
+const followWindowMs = 200;
+const historyWindowMs = 5000;
+const heldBytesMax = 4 * 1024 * 1024;
+
+export const logs = verb({
+  name: "logs",
+  use: "[OPTIONS] STACK [SERVICE...]",
+  about: "Fetch the logs of the services in the stack",
+  args: someArguments,
+  offers: { names: ["stack", "service"] },
+  flags: logFlags,
+  async run({ flags, args: [stack = "", ...names], client, world }) {
+    const services = await chosenServices(stack, names, client);
+    const isEndless = flags.follow === true;
+    const windowMs = isEndless ? followWindowMs : historyWindowMs;
+    const merged = new MergedStream<Line>(
+      { windowMs, expectMs: 0, bytesMax: heldBytesMax, bytesOf: ({ text }) => text.length },
+      clockOf(world),
+    );
+    const stop = new AbortController();
+    const call = { query: logQuery({ ...flags, timestamps: true }, world.now()), signal: stop.signal, isEndless };
+    const forget = world.onInterrupt(() => stop.abort());
+    let exitCode = 0;
+    const readings = services.map((service) =>
+      merged.attach(service.ID, linesOf(service, call, client)).catch(({ message }: Error) => {
+        if (stop.signal.aborted) return;
+        world.stderr.write(`${nameOf(service)}: ${message}\n`);
+        exitCode = 1;
+      }),
+    );
+    merged.finish();
+    const lines = new LogLines(lineOptions(flags, 1), client);
+    try {
+      for await (const batch of merged.read(stop.signal)) {
+        for (const { stream, timestamp, text } of batch) {
+          const line = flags.timestamps === true ? `${timestamp} ${text}` : text;
+          world[stream].write(`${flags.raw === true ? line : await lines.format(line)}\n`);
+        }
+      }
+      await Promise.all(readings);
+    } catch (error) {
+      if (!stop.signal.aborted) throw error;
+    } finally {
+      forget();
+      stop.abort();
+    }
+    return exitCode;
+  },
+});
+
+async function chosenServices(stack: string, names: readonly string[], client: Client): Promise<readonly Service[]> {
+  const all = await membersOf(stack, "services", client);
+  if (all.length === 0) throw new CliError(`nothing found in stack: ${stack}`);
+  const chosen = names.map((name) => {
+    const service = all.find((each) => [name, `${stack}_${name.replaceAll(".", "-")}`].includes(nameOf(each)));
+    if (service === undefined) throw new CliError(`no such service in stack ${stack}: ${name}`);
+    return service;
+  });
+  return names.length === 0 ? all : [...new Set(chosen)];
+}
+
+async function* linesOf({ ID, Spec }: Service, call: CallOptions, client: Client): AsyncGenerator<readonly Line[]> {
+  const { body } = await client.stream(`/services/${ID}/logs`, call);
+  for await (const { stream, payload } of Spec.TaskTemplate.ContainerSpec?.TTY ? wholeLines(body) : logFrames(body)) {
+    yield Buffer.from(payload)
+      .toString("utf8")
+      .split("\n")
+      .filter(Boolean)
+      .map((line) => {
+        const [timestamp = "", text = ""] = line.split(/ (.*)/s);
+        return { stream, timestamp, text };
+      });
+  }
+}
+
+/** The logs of a service with a terminal have no frames. */
+async function* wholeLines(body: AsyncIterable<Uint8Array>): AsyncGenerator<LogFrame> {
+  let held = Buffer.alloc(0);
+  for await (const chunk of body) {
+    held = Buffer.concat([held, chunk]);
+    const end = held.lastIndexOf("\n") + 1;
+    yield { stream: "stdout", payload: held.subarray(0, end) };
+    held = held.subarray(end);
+  }
+  yield { stream: "stdout", payload: held };
+}
+
+function clockOf(world: World): Clock {
+  return {
+    now: () => world.now(),
+    monotonic: () => world.monotonic(),
+    after: (delayMs, fn) => {
+      const cancelled = new AbortController();
+      world.sleep(delayMs, cancelled.signal).then(fn, () => undefined);
+      return { cancel: () => cancelled.abort() };
+    },
+  };
+}

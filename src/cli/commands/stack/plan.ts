@@ -1,0 +1,78 @@
+// `skep stack plan`: shows what `stack deploy` would do.
+import type { Plan } from "../../../docker/index.js";
+import { goJson } from "../../../gotemplate/index.js";
+import { type Paint, paintFor } from "../../colour.js";
+import { verb } from "../../command.js";
+import { inspectFormat } from "../../flags/shared.js";
+import { renderOne } from "../render-one.js";
+import { planLines } from "../service/plan-text.js";
+import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
+import { fileFlags, readStack } from "./files.js";
+import { nameOf } from "./members.js";
+
+export const plan = verb({
+  name: "plan",
+  use: "[OPTIONS] [STACK]",
+  about: "Show what 'stack deploy' would do, without doing it",
+  args: { min: 0, max: 1 },
+  offers: { names: ["stack"] },
+  flags: { ...fileFlags, ...changeFlags, format: inspectFormat },
+  async run({ flags, args: [name], client, world }) {
+    const stack = await readStack(name, flags, world);
+    const Steps = stepsOf(await stackChanges(stack, flags, { client, world }), flags.prune === true);
+    const answer = { Name: stack.name, Changed: Steps.some(({ Action }) => Action !== "keep"), Steps };
+    const end = answer.Changed
+      ? "Nothing was changed. Run 'skep stack deploy' with the same flags to do it."
+      : "Nothing would change.";
+    const lines = [...Steps.flatMap((step) => stepLines(step, paintFor(world))), end];
+    world.stdout.write(
+      flags.format === undefined ? `${lines.join("\n")}\n` : renderOne(flags.format, answer, () => goJson(answer)),
+    );
+    return undefined;
+  },
+});
+
+interface Step {
+  readonly Action: string;
+  readonly Kind: string;
+  readonly Name: string;
+  readonly Notes: readonly string[];
+  readonly Plan?: Plan;
+}
+
+function stepsOf({ resources, services, orphans }: StackChanges, prunes: boolean): readonly Step[] {
+  const step = (Action: string, Kind: string, Name: string, Notes: readonly string[] = []): Step => ({
+    Action,
+    Kind,
+    Name,
+    Notes,
+  });
+  return [
+    ...resources.newNetworks.map(({ name }) => step("create", "network", name)),
+    ...resources.payloads.map(({ action, kind, name, others }) =>
+      step(
+        action,
+        kind,
+        name,
+        others.map((other) => `also updates the service ${other}`),
+      ),
+    ),
+    ...orphans.map((service) =>
+      step(
+        prunes ? "remove" : "keep",
+        "service",
+        nameOf(service),
+        prunes ? [] : ["not in the file: --prune removes it"],
+      ),
+    ),
+    ...services.map(({ action, name, causes, plan: Plan }) => ({
+      ...step(action, "service", name, causes),
+      ...(action !== "keep" && { Plan }),
+    })),
+  ];
+}
+
+function stepLines({ Action, Kind, Name, Notes, Plan }: Step, paint: Paint): readonly string[] {
+  const details = [...Notes.map((note) => `  ${note}`), ...(Plan ? planLines(Plan, paint) : [])];
+  return [`${Action} ${Kind} ${Name}`, ...details.filter(Boolean).map((line) => `  ${line}`)];
+}

@@ -1,0 +1,160 @@
+// The networks, secrets and configs of a stack: compares them with the swarm, then creates or rotates them.
+import type { Stack, StackNetwork, StackPayload } from "../../../compose/index.js";
+import {
+  type Network,
+  type NetworkCreateRequest,
+  type Payload,
+  type Rotation,
+  stackLabel,
+} from "../../../docker/index.js";
+import { type Client, type Query, segment } from "../../client.js";
+import { CliError, isNotFound } from "../../errors.js";
+import { nameOf, type Parts } from "./members.js";
+import { blaming } from "./origin.js";
+import { payloadKey } from "./specs.js";
+
+export interface ResourceChanges {
+  readonly newNetworks: readonly StackNetwork[];
+  readonly payloads: readonly PayloadChange[];
+  /** The present ids of secrets and configs, by `payloadKey`. */
+  readonly ids: ReadonlyMap<string, string>;
+}
+
+export interface PayloadChange extends StackPayload {
+  readonly action: "create" | "rotate" | "relabel";
+  /** Services outside the stack that get the new version, too. */
+  readonly others: readonly string[];
+}
+
+export async function resourceChanges(stack: Stack, parts: Parts): Promise<ResourceChanges> {
+  const newNetworks = await missingNetworks(stack, parts);
+  const ids = new Map<string, string>();
+  const payloads: PayloadChange[] = [];
+  for (const payload of stack.payloads) {
+    const present = await findPayload(payload, parts.client);
+    if (present) ids.set(payloadKey(payload.kind, payload.name), present.ID);
+    const change = await payloadChange(payload, present, stack, parts.client);
+    if (change) payloads.push(change);
+  }
+  return { newNetworks, payloads, ids };
+}
+
+async function missingNetworks({ networks }: Stack, { client, world }: Parts): Promise<readonly StackNetwork[]> {
+  const all = await client.get<readonly Network[]>("/networks");
+  const known = new Map(all.filter(({ Scope }) => Scope === "swarm").map((network) => [network.Name, network]));
+  return networks.filter(({ name, origin, request }) => {
+    if (["host", "bridge", "none"].includes(name)) return false;
+    const present = known.get(name);
+    if (!present && !request) {
+      throw new CliError(
+        `${origin}: network "${name}" is declared as external, but could not be found in the swarm. ` +
+          `Create it with 'skep network create --driver overlay ${name}'.`,
+      );
+    }
+    const differing = present && request ? differences(request, present).join(", ") : "";
+    if (differing)
+      world.stderr.write(
+        `WARNING: ${origin}: the network ${name} exists and keeps its own ${differing}. Rename it to get a new network.\n`,
+      );
+    return !present;
+  });
+}
+
+type Pairs = Readonly<Record<string, string>> | null | undefined;
+
+function isWithin(wanted: Pairs, present: Pairs): boolean {
+  return Object.entries(wanted ?? {}).every(([key, value]) => key === stackLabel || present?.[key] === value);
+}
+
+function differences(wanted: NetworkCreateRequest, present: Network): readonly string[] {
+  const subnets = present.IPAM.Config?.map(({ Subnet }) => Subnet) ?? [];
+  const isSame = {
+    internal: (wanted.Internal ?? false) === present.Internal,
+    attachable: (wanted.Attachable ?? false) === present.Attachable,
+    enable_ipv6: (wanted.EnableIPv6 ?? false) === present.EnableIPv6,
+    driver_opts: isWithin(wanted.Options, present.Options),
+    labels: isWithin(wanted.Labels, present.Labels),
+    ipam: (wanted.IPAM?.Config ?? []).every(({ Subnet }) => subnets.includes(Subnet)),
+  };
+  return Object.entries(isSame).flatMap(([key, same]) => (same ? [] : [key]));
+}
+
+async function findPayload({ kind, name }: StackPayload, client: Client): Promise<Payload | undefined> {
+  try {
+    const found = await client.get<Payload>(`/${kind}s/${segment(name)}`);
+    // The daemon also takes the name for the start of an id.
+    return nameOf(found) === name ? found : undefined;
+  } catch (error) {
+    if (isNotFound(error)) return undefined;
+    throw error;
+  }
+}
+
+async function payloadChange(
+  payload: StackPayload,
+  present: Payload | undefined,
+  stack: Stack,
+  client: Client,
+): Promise<PayloadChange | undefined> {
+  const { kind, name, origin, spec } = payload;
+  if (!present && !spec)
+    throw new CliError(`${origin}: ${kind} not found: ${name}. Create it with 'skep ${kind} create ${name} FILE'.`);
+  if (!present) return { ...payload, action: "create", others: [] };
+  if (!spec) return undefined;
+  const { Changed, Services } = await rotate(payload, stack, client, { dryRun: true });
+  const { Labels } = present.Spec;
+  if (Labels?.[stackLabel] !== stack.name) {
+    if (!Changed) return undefined;
+    throw new CliError(
+      `${origin}: the ${kind} ${name} has other content and is not part of this stack. Rename it, or mark it as external.`,
+    );
+  }
+  if (!Changed && isWithin(spec.Labels, Labels) && isWithin(Labels, spec.Labels)) return undefined;
+  return { ...payload, action: Changed ? "rotate" : "relabel", others: Services.map(({ Name }) => Name) };
+}
+
+/** The services of the stack get the new version with their own update, so that they roll once. */
+function rotate(payload: StackPayload, stack: Stack, client: Client, query: Query = {}): Promise<Rotation> {
+  const except = stack.services.map(({ name }) => name).join(",");
+  const path = `/skep/v1/${payload.kind}s/${segment(payload.name)}/rotate`;
+  return blaming(
+    payload,
+    client.postOwn(path, { query: { ...query, except }, body: { Templating: {}, ...payload.spec } }),
+  );
+}
+
+/** Returns the ids of all secrets and configs. If the daemon refuses a new object, the earlier ones are removed. */
+export async function applyResources(
+  changes: ResourceChanges,
+  stack: Stack,
+  { client, world }: Parts,
+): Promise<ReadonlyMap<string, string>> {
+  const ids = new Map(changes.ids);
+  const made: { readonly title: string; readonly path: string }[] = [];
+  const create = async (kind: string, object: StackNetwork | StackPayload, body: unknown): Promise<string> => {
+    world.stdout.write(`Creating ${kind} ${object.name}\n`);
+    const { Id = "", ID = Id } = await blaming(
+      object,
+      client.post<{ Id?: string; ID?: string }>(`/${kind}s/create`, { body }),
+    );
+    made.push({ title: `${kind} ${object.name}`, path: `/${kind}s/${ID}` });
+    return ID;
+  };
+  try {
+    for (const network of changes.newNetworks) await create("network", network, network.request);
+    for (const each of changes.payloads.filter(({ action }) => action === "create")) {
+      ids.set(payloadKey(each.kind, each.name), await create(each.kind, each, { Name: each.name, ...each.spec }));
+    }
+  } catch (error) {
+    for (const { title, path } of made) {
+      world.stdout.write(`Removing ${title}\n`);
+      await client.delete(path).catch(({ message }: Error) => world.stderr.write(`${message}\n`));
+    }
+    throw error;
+  }
+  for (const each of changes.payloads.filter(({ action }) => action !== "create")) {
+    world.stdout.write(`${each.action === "rotate" ? "Rotating" : "Updating"} ${each.kind} ${each.name}\n`);
+    ids.set(payloadKey(each.kind, each.name), (await rotate(each, stack, client)).ID);
+  }
+  return ids;
+}

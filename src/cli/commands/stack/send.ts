@@ -1,0 +1,51 @@
+// Sends one service of a stack to the daemon.
+import type { Service, ServiceCreateResponse, ServiceUpdateResponse } from "../../../docker/index.js";
+import type { Client } from "../../client.js";
+import { DaemonError } from "../../errors.js";
+import type { ServiceChange } from "./changes.js";
+import type { Parts } from "./members.js";
+import { blaming } from "./origin.js";
+import { wholeSpecPrefix } from "./specs.js";
+
+/** Returns the id of the service. */
+export async function sendService(change: ServiceChange, { client, world }: Parts): Promise<string> {
+  const { action, name, present, spec, auth } = change;
+  const request = { body: spec, headers: auth === undefined ? {} : { "X-Registry-Auth": auth } };
+  const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
+    Warnings?.forEach((text) => world.stderr.write(`${text}\n`));
+  if (present && action === "keep") {
+    world.stdout.write(`Service ${name} is up to date\n`);
+    return present.ID;
+  }
+  if (present && action === "update") {
+    world.stdout.write(`Updating service ${name} (id: ${present.ID})\n`);
+    warn(await blaming(change, update(present.ID, request, client)));
+    return present.ID;
+  }
+  if (present) {
+    world.stdout.write(`Removing service ${name}\n`);
+    await client.delete(`/services/${present.ID}`);
+  }
+  world.stdout.write(`Creating service ${name}\n`);
+  const answer = await blaming(change, client.post<ServiceCreateResponse>("/services/create", request));
+  warn(answer);
+  return answer.ID;
+}
+
+/** A running update changes the version of its service. */
+const updateTries = 5;
+
+async function update(id: string, request: object, client: Client): Promise<ServiceUpdateResponse> {
+  for (let attempt = 1; ; attempt++) {
+    const { Version } = await client.get<Service>(`/services/${id}`);
+    try {
+      return await client.postOwn(`${wholeSpecPrefix}/services/${id}/update`, {
+        ...request,
+        query: { version: Version.Index },
+      });
+    } catch (error) {
+      const isStale = error instanceof DaemonError && error.message.includes("update out of sequence");
+      if (!isStale || attempt === updateTries) throw error;
+    }
+  }
+}

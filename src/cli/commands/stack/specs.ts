@@ -1,0 +1,66 @@
+// Fits a spec from a Compose file to the swarm as it is. Pure.
+import type { ContainerSpec, Mount, PayloadKind, PortConfig, ServiceSpec } from "../../../docker/index.js";
+
+/** A file describes the whole service. In an older version of the API, an update would keep the settings of swap. */
+export const wholeSpecPrefix = "/v1.52";
+
+export const isJob = ({ Mode }: ServiceSpec): boolean => Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
+export const imageOf = (spec: ServiceSpec): string => spec.TaskTemplate.ContainerSpec?.Image ?? "";
+export const portKey = ({ PublishedPort, Protocol }: PortConfig): string => `${PublishedPort}/${Protocol}`;
+
+/** `secret shop_password` */
+export const payloadKey = (kind: PayloadKind, name: string): string => `${kind} ${name}`;
+
+export function payloadKeysOf({ TaskTemplate: { ContainerSpec } }: ServiceSpec): readonly string[] {
+  return [
+    ...(ContainerSpec?.Secrets ?? []).map(({ SecretName }) => payloadKey("secret", SecretName)),
+    ...(ContainerSpec?.Configs ?? []).map(({ ConfigName }) => payloadKey("config", ConfigName)),
+  ];
+}
+
+export function withTemplate(spec: ServiceSpec, changes: Partial<ServiceSpec["TaskTemplate"]>): ServiceSpec {
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ...changes } };
+}
+
+export function withContainer(spec: ServiceSpec, changes: ContainerSpec): ServiceSpec {
+  return withTemplate(spec, { ContainerSpec: { ...spec.TaskTemplate.ContainerSpec, ...changes } });
+}
+
+export const forced = (spec: ServiceSpec): ServiceSpec =>
+  withTemplate(spec, { ForceUpdate: spec.TaskTemplate.ForceUpdate + 1 });
+
+/** Leaves out the secrets and configs that have no id yet. */
+export function withPayloadIds(spec: ServiceSpec, ids: ReadonlyMap<string, string>): ServiceSpec {
+  const { Secrets, Configs, Privileges } = spec.TaskTemplate.ContainerSpec ?? {};
+  const idOf = (kind: PayloadKind, name: string): string => ids.get(payloadKey(kind, name)) ?? "";
+  const credentials = Privileges?.CredentialSpec?.Config;
+  const Config = idOf("config", credentials ?? "");
+  return withContainer(spec, {
+    Secrets: (Secrets ?? [])
+      .map((each) => ({ ...each, SecretID: idOf("secret", each.SecretName) }))
+      .filter(({ SecretID }) => SecretID),
+    Configs: (Configs ?? [])
+      .map((each) => ({ ...each, ConfigID: idOf("config", each.ConfigName) }))
+      .filter(({ ConfigID }) => ConfigID),
+    ...(credentials && { Privileges: { ...Privileges, CredentialSpec: Config ? { Config } : null } }),
+  });
+}
+
+/**
+ * Keeps two values whose change would replace tasks for nothing. One is the count of forced updates. The other is a
+ * bind mount from the stock CLI, which never asks to create the folder.
+ */
+export function following(spec: ServiceSpec, present: ServiceSpec, isRunning: boolean): ServiceSpec {
+  const pathsOf = ({ Source, Target }: Mount): string => `${Source}:${Target}`;
+  const plain = new Set(
+    present.TaskTemplate.ContainerSpec?.Mounts?.filter(({ BindOptions }) => !BindOptions?.CreateMountpoint).map(
+      pathsOf,
+    ),
+  );
+  const Mounts = (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).map((mount) => {
+    if (!isRunning || !mount.BindOptions || !plain.has(pathsOf(mount))) return mount;
+    const { CreateMountpoint: _, ...options } = mount.BindOptions;
+    return { ...mount, BindOptions: Object.keys(options).length === 0 ? null : options };
+  });
+  return withTemplate(withContainer(spec, { Mounts }), { ForceUpdate: present.TaskTemplate.ForceUpdate });
+}

@@ -1,0 +1,82 @@
+// Runs commands against the API of a whole cluster in memory, on its virtual clock.
+import { resolve } from "node:path";
+import { Api, type ApiBody } from "../../../src/api/index.js";
+import { SwarmError, silentLog, silentMetrics, sleep, Wake } from "../../../src/base/index.js";
+import { type HttpTransport, runCli, type World } from "../../../src/cli/index.js";
+import { createInsight } from "../../../src/manager/insight/index.js";
+import type { SimCluster } from "../../../src/sim/cluster/index.js";
+import { FakeNode } from "../../api/fixture.js";
+import { answer, fakeWorld } from "./world.js";
+
+export interface CommandOptions {
+  /** The names are relative to the working folder. */
+  readonly files?: Readonly<Record<string, string>>;
+  readonly interruptAtMs?: number;
+}
+
+const commandMaxMs = 30 * 60_000;
+
+export function commandLineOf(cluster: SimCluster) {
+  const { clock } = cluster;
+  const transport = transportOf(cluster);
+  return async (line: string, { files = {}, interruptAtMs }: CommandOptions = {}) => {
+    const named = Object.entries(files).map(([name, text]) => [resolve(name), text] as const);
+    const fake = fakeWorld({ transport, files: Object.fromEntries(named) });
+    const opened = new Wake();
+    const world: World = {
+      ...fake,
+      openFile: (path) => {
+        opened.ring();
+        return fake.openFile(path);
+      },
+      now: () => clock.now(),
+      monotonic: () => clock.monotonic(),
+      sleep: (ms, signal = new AbortController().signal) => sleep(clock, ms, signal),
+    };
+    if (interruptAtMs !== undefined) clock.after(interruptAtMs, fake.interrupt);
+    const running = runCli(line.split(" "), world);
+    // A command first imports the reader of its files. That takes real time, so the virtual clock must wait.
+    if (named.length > 0) await Promise.race([opened.next(), running]);
+    const exit = await cluster.do(running, commandMaxMs);
+    return { exit, out: fake.out(), err: fake.err() };
+  };
+}
+
+function transportOf(cluster: SimCluster): HttpTransport {
+  let count = 0;
+  const newId = () => `request${++count}`;
+  const absent = () => Promise.reject(new SwarmError("Unavailable", "not in this test"));
+  const api = new Api(
+    { version: "0.1.0" },
+    {
+      node: Object.assign(new FakeNode(), {
+        control: () => cluster.leading?.control,
+        logs: () => cluster.leading?.logs,
+      }),
+      engine: { address: "none", fetch: absent },
+      clock: cluster.clock,
+      log: silentLog,
+      metrics: silentMetrics,
+      interfaces: () => [],
+      status: absent,
+      newId,
+      insight: createInsight(async () => undefined),
+    },
+  );
+  return async (_, { method, path: url, headers, body = "", signal = new AbortController().signal }) => {
+    const [path = "", query = ""] = url.split("?");
+    const request = { id: newId(), method, path, query, headers: lowerCase(headers), body: Buffer.from(body) };
+    const reply = await api.handle({ ...request, closed: () => signal });
+    if ("passOn" in reply) return answer(502, { message: "no engine in this test" });
+    return { ...reply, headers: lowerCase({ ...api.headers(), ...reply.headers }), body: chunksOf(reply.body) };
+  };
+}
+
+function lowerCase(headers: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]));
+}
+
+async function* chunksOf(body: ApiBody): AsyncGenerator<Uint8Array> {
+  if (body.kind === "bytes") yield body.bytes;
+  else yield* body.kind === "pieces" ? body.pieces : body.stream;
+}
