@@ -216,6 +216,18 @@ export interface EngineInfo {
   readonly inSwarm: boolean;
 }
 
+/** The counters of a running container since its start, and its present memory. */
+export interface ContainerStats {
+  /** When the engine read the counters, by its own clock. */
+  readonly readMs: number;
+  readonly cpuNanos: number;
+  /** Without the inactive file cache. */
+  readonly memoryBytes: number;
+  /** Sums of all interfaces. They are 0 in the host's network. */
+  readonly rxBytes: number;
+  readonly txBytes: number;
+}
+
 export interface PullProgress {
   /** The registry's status line, e.g. "Downloading". */
   readonly status: string;
@@ -277,6 +289,8 @@ export interface Engine {
   remove(id: string, signal: AbortSignal): Promise<void>;
   /** Finds a container by id or exact name; undefined when there is none. */
   inspect(idOrName: string, signal: AbortSignal): Promise<Container | undefined>;
+  /** Undefined when the container is missing or does not run. Engine 20.10 answers all open calls once a second. */
+  stats(id: string, signal: AbortSignal): Promise<ContainerStats | undefined>;
   /** Containers in any state that have all these labels ("" = any value). */
   list(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly ContainerSummary[]>;
   /** Whether an ended container ended because the engine went away; undefined: the engine cannot tell. */

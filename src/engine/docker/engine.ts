@@ -7,6 +7,7 @@ import { bounds } from "../bounds.js";
 import type {
   Container,
   ContainerEvent,
+  ContainerStats,
   ContainerSummary,
   CreateContainer,
   CreateNetwork,
@@ -35,6 +36,7 @@ import { joiningOf, networkOf, removedNetworkOf } from "./network.js";
 import { outageFrom } from "./outage.js";
 import { followPull } from "./pull.js";
 import { lookupName, pullParts } from "./reference.js";
+import { statsOf } from "./stats.js";
 import { negotiated } from "./version.js";
 
 type Request = Omit<Call, "quick"> & { readonly quick?: boolean };
@@ -139,6 +141,12 @@ export class DockerEngine implements Engine {
     const found = answer && containerOf(parseJson(answer.body));
     // The engine also accepts a start of an id, and a name may look like one.
     return found?.id === idOrName || found?.name === idOrName ? found : undefined;
+  }
+
+  async stats(id: string, signal: AbortSignal): Promise<ContainerStats | undefined> {
+    const request = { what: `stats of ${id}`, signal, query: { stream: "0", "one-shot": "1" }, quick: true };
+    const answer = await absentIsUndefined(this.#send("GET", path`/containers/${id}/stats`, request));
+    return answer && statsOf(parseJson(answer.body));
   }
 
   async list(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly ContainerSummary[]> {

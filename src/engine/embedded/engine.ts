@@ -6,6 +6,7 @@ import { stopGraceDefaultSeconds } from "../bounds.js";
 import type {
   Container,
   ContainerEvent,
+  ContainerStats,
   ContainerSummary,
   CreateContainer,
   CreateNetwork,
@@ -148,6 +149,15 @@ export class EmbeddedEngine implements Engine {
     const { id, name, config } = machine;
     const shown = { state: stateOf(machine), ports: portsOf(machine), endpoints: endpointsOf(machine) };
     return { id, name, image: config.Image, labels: config.Labels, ...shown };
+  }
+
+  async stats(id: string, signal: AbortSignal): Promise<ContainerStats | undefined> {
+    await this.#power.enter(signal);
+    const machine = this.#yard.find(id)?.machine;
+    if (machine?.phase.kind !== "running" || !machine.script.use) return undefined;
+    const { nanoCpus, memoryBytes } = machine.script.use;
+    const readMs = this.clock.monotonic();
+    return { readMs, cpuNanos: (nanoCpus * readMs) / 1000, memoryBytes, rxBytes: 0, txBytes: 0 };
   }
 
   async list(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly ContainerSummary[]> {

@@ -6,8 +6,9 @@
 //                   then. Without a healthcheck of its own it gets one, every second, with three tries
 //   hang=stop       it ignores stop signals and needs the kill; `hang=start`: its start never returns
 //   fail=start      the engine refuses to start it; `fail=create`: to create it
+//   use=0.5,64m     it uses half a processor and 64 MiB; without this word it has no stats
 
-import { SwarmError } from "../../base/index.js";
+import { parseBytes, parseNanoCpus, SwarmError } from "../../base/index.js";
 import { parseDurationMs } from "./duration.js";
 
 export const simLabel = "skep.sim";
@@ -18,6 +19,7 @@ export interface Script {
   readonly exit?: { readonly code: number; readonly oom: boolean; readonly afterMs: number };
   /** The result of probes from `afterMs` on; before that, the opposite. */
   readonly health?: { readonly good: boolean; readonly afterMs: number };
+  readonly use?: { readonly nanoCpus: number; readonly memoryBytes: number };
   readonly hang?: "start" | "stop";
   readonly fail?: "create" | "start";
 }
@@ -34,6 +36,11 @@ const readers: Readonly<Record<string, (value: string) => Script>> = {
   health(value) {
     const { word, afterMs } = timed(value);
     return { health: { good: oneOf("health", word, ["good", "bad"]) === "good", afterMs } };
+  },
+  use(value) {
+    const [, cpus, memory] = /^(\d{1,3}(?:\.\d{1,3})?),(\d{1,6}[kmg]?)$/.exec(value) ?? [];
+    if (cpus === undefined || memory === undefined) throw bad(`use=${value}`);
+    return { use: { nanoCpus: parseNanoCpus(cpus), memoryBytes: parseBytes(memory) } };
   },
   hang: (value) => ({ hang: oneOf("hang", value, ["start", "stop"]) }),
   fail: (value) => ({ fail: oneOf("fail", value, ["create", "start"]) }),

@@ -26,6 +26,7 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
     kill: (id, signalName, signal) => change("kill", id, () => engine.kill(id, signalName, signal)),
     remove: (id, signal) => change("remove", id, () => engine.remove(id, signal)),
     inspect: (idOrName, signal) => program.call(() => engine.inspect(idOrName, signal)),
+    stats: (id, signal) => program.call(() => engine.stats(id, signal)),
     list: (labels, signal) => program.call(() => engine.list(labels, signal)),
     outageOf: (id, signal) => program.call(() => engine.outageOf(id, signal)),
     events: (labels, signal) => program.stream(engine.events(labels, signal)),
