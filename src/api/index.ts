@@ -34,5 +34,6 @@ export type {
   RestoreOptions,
   SwarmNode,
   SwarmNodeState,
+  UsageSource,
 } from "./modules.js";
 export { joinTimeout, locked, managerStarting } from "./texts.js";

@@ -1,7 +1,15 @@
 // The interfaces through which the API reaches this node, its engine and the managers.
 
 import type { Clock, Ending, Log, Metrics } from "../base/index.js";
-import type { DrainPlan, Explanation, OverviewChange, Planned, SystemStatus } from "../docker/index.js";
+import type {
+  DrainPlan,
+  Explanation,
+  OverviewChange,
+  Planned,
+  SystemStatus,
+  Usage,
+  UsageHistory,
+} from "../docker/index.js";
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { ClusterSpec, NodeAvailability } from "../gen/skep/v1/specs.js";
 import type { Control, ServiceWish, View } from "../manager/control/index.js";
@@ -80,6 +88,8 @@ export interface SwarmNode {
   execs?(): Execs | undefined;
   /** Addresses for plain containers, while this node is a member with a real engine. */
   attacher?(): NetworkAttacher | undefined;
+  /** The usage of tasks, while this node leads. */
+  usage?(): UsageSource | undefined;
   /** The connection to the leader, while another node is known to lead. */
   leader(): LeaderProxy | undefined;
   /**
@@ -111,6 +121,12 @@ export interface SwarmNode {
   backup?(signal: AbortSignal, key?: string): Promise<AsyncIterable<Uint8Array>>;
   /** Creates a swarm with one manager from a backup, on a node without a swarm. Resolves with the node's id. */
   restore?(options: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<string>;
+}
+
+export interface UsageSource {
+  /** Counts only the tasks that match the filter. */
+  current(filter: { readonly serviceId: string | undefined; readonly nodeId: string | undefined }): Usage;
+  history(table: "node" | "service" | "task", id: string): UsageHistory;
 }
 
 /** Reads the logs of containers on all nodes. */

@@ -13,6 +13,9 @@ export interface Histogram {
   observe(seconds: number, labels?: Readonly<Record<string, string>>): void;
 }
 
+/** Gives all present values of a metric. */
+export type Collect = () => readonly { readonly labels: Readonly<Record<string, string>>; readonly value: number }[];
+
 /**
  * Makes or finds an instrument. Names have the form `skep_<area>_<what>_<unit>`. The first call fixes the names of the
  * labels.
@@ -21,6 +24,8 @@ export interface Metrics {
   counter(name: string, help: string, labels?: readonly string[]): Counter;
   gauge(name: string, help: string, labels?: readonly string[]): Gauge;
   histogram(name: string, help: string, labels?: readonly string[]): Histogram;
+  /** For labels that come and go. A name that ends in `_total` is a counter. A later call replaces `collect`. */
+  collected(name: string, help: string, collect: Collect): void;
 }
 
 const nothing = { add() {}, set() {}, observe() {} };
@@ -30,4 +35,5 @@ export const silentMetrics: Metrics = {
   counter: () => nothing,
   gauge: () => nothing,
   histogram: () => nothing,
+  collected() {},
 };

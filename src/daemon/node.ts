@@ -10,6 +10,7 @@ import {
   type RestoreOptions,
   type SwarmNode,
   type SwarmNodeState,
+  type UsageSource,
 } from "../api/index.js";
 import { type Clock, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
@@ -106,6 +107,10 @@ export class LocalNode implements SwarmNode {
 
   execs(): Execs | undefined {
     return this.member?.manager?.leading?.execs;
+  }
+
+  usage(): UsageSource | undefined {
+    return this.member?.manager?.leading?.usage;
   }
 
   logs(): Logs | undefined {

@@ -18,6 +18,7 @@ import {
   RoleManager,
 } from "./members/index.js";
 import { Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
+import { UsageCollector } from "./usage/index.js";
 
 export interface LeadingOptions {
   /** Called once, with the first part that ended before all parts were told to stop. */
@@ -48,6 +49,7 @@ export class Leading {
   readonly members: Members;
   readonly logs: LogBroker;
   readonly execs: ExecBroker;
+  readonly usage: UsageCollector;
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
 
@@ -58,8 +60,10 @@ export class Leading {
     this.ca = new Ca({}, modulesOf("ca"));
     this.logs = new LogBroker({}, modules);
     const toldToAgents = { managers: () => managerPeers(managerStatuses), logs: this.logs };
-    this.dispatcher = new Dispatcher({}, { ...modulesOf("dispatcher"), ...toldToAgents });
     this.execs = new ExecBroker({}, { ...modules, offer: (nodeId, id) => this.dispatcher.offerExec(nodeId, id) });
+    this.usage = new UsageCollector({}, modules);
+    const usageReported = this.usage.report.bind(this.usage);
+    this.dispatcher = new Dispatcher({}, { ...modulesOf("dispatcher"), ...toldToAgents, usageReported });
     this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });
     this.members = new Members({}, { ...modulesOf("members"), signal: this.#scope.signal });
     this.#parts = {
@@ -75,6 +79,7 @@ export class Leading {
       rotator: new RootRotator({}, modulesOf("ca")),
       logs: this.logs,
       execs: this.execs,
+      usage: this.usage,
     };
   }
 

@@ -64,6 +64,7 @@ export {
   overlayMissing,
   overlayMtuOf,
 } from "./underlay.js";
+export { usagePeriodMs, usageTasksMax } from "./usage.js";
 export { clusterName, heartbeatMaxMs, heartbeatMinMs, validateCluster } from "./validation/cluster.js";
 export { attemptsMax, refuseExcess, replicasMax, tasksMax } from "./validation/excess.js";
 export { splitSecurityOption } from "./validation/host-access.js";

@@ -9,6 +9,7 @@ import {
   type HeldAssignment,
   RefusalKind,
   type SessionState,
+  type UsageReport,
 } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import type { AttachExec } from "./exec.js";
@@ -120,6 +121,11 @@ export class Agent {
   tellAttachments(): void {
     const { report } = this.#modules.attachments;
     if (report && this.#isWelcome) this.#session?.say({ $case: "attachments", value: report });
+  }
+
+  /** Without a session the report is dropped. */
+  tellUsage(report: UsageReport): void {
+    if (this.#isWelcome && !this.#isOver) this.#session?.say({ $case: "usage", value: report });
   }
 
   /** Tells the leader why the node goes, so that it need not guess from silence. No session follows. */

@@ -94,6 +94,11 @@ export class TaskRun {
     return this.#assignment;
   }
 
+  /** The id of the task's container, while the task runs. */
+  get runningContainerId(): string | undefined {
+    return this.#status.state === TaskState.RUNNING ? this.#status.container?.containerId : undefined;
+  }
+
   get isRemoved(): boolean {
     return this.#isRemoved;
   }

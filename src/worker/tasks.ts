@@ -27,6 +27,7 @@ import { Semaphore } from "./semaphore.js";
 import type { LocalContent, LocalState, LocalTask } from "./state.js";
 import type { TaskModules } from "./task-modules.js";
 import { TaskRun } from "./task-run.js";
+import type { RunningTask } from "./usage/sampler.js";
 
 /**
  * The fewest creates and starts at once; otherwise there are as many as the engine has processors. The engine does the
@@ -126,6 +127,12 @@ export class Tasks {
       if (!run.isRemoved) held.push({ id: run.id, version: run.heldVersion });
     }
     return held;
+  }
+
+  get running(): readonly RunningTask[] {
+    return [...this.#runs.values()].flatMap(({ assignment, runningContainerId: containerId }) =>
+      containerId ? [{ assignment, containerId }] : [],
+    );
   }
 
   /** Loads what the node remembers. Call it before anything else. */

@@ -24,6 +24,8 @@ import { Reporter } from "./reporter.js";
 import type { Connection } from "./session.js";
 import type { LocalState } from "./state.js";
 import { Tasks } from "./tasks.js";
+import { exposeUsage } from "./usage/metrics.js";
+import { UsageSampler } from "./usage/sampler.js";
 
 export interface WorkerOptions {
   readonly nodeId: string;
@@ -80,6 +82,7 @@ export class Worker {
   readonly #attachments: Attachments;
   readonly #logs: LogReadings;
   readonly #agent: Agent;
+  readonly #usage: UsageSampler;
   #life: AbortSignal | undefined;
   #removal: Promise<void> = Promise.resolve();
 
@@ -132,6 +135,12 @@ export class Worker {
       },
       removed: (message) => this.#removed(message),
     });
+    this.#usage = new UsageSampler({
+      ...modules,
+      running: () => (this.#engineWatch.isSilent ? [] : this.#tasks.running),
+      report: (report) => this.#agent.tellUsage(report),
+    });
+    exposeUsage(modules.metrics, this.#usage, () => name ?? this.#engineWatch.info?.hostname ?? "");
   }
 
   /** Whether this node has a session that a leader accepted. */
@@ -171,6 +180,7 @@ export class Worker {
       probePaths({ ...this.#watching, local: () => this.#networks.ability.dataPathAddr }, signal),
       this.#tasks.run(signal),
       this.#serve(signal),
+      this.#usage.run(signal),
     ]);
   }
 

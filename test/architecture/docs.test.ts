@@ -62,7 +62,7 @@ describe("docs/troubleshooting.md", () => {
   const page = read("docs/troubleshooting.md");
 
   test("lists every metric there is, and no other", () => {
-    const counted = foundIn(daemonSource(), /\.(?:counter|gauge|histogram)\(\s*"(skep_\w+)"/g);
+    const counted = foundIn(daemonSource(), /\.(?:counter|gauge|histogram|collected)\(\s*"(skep_\w+)"/g);
     expect(counted.length).toBeGreaterThan(10);
     expect(foundIn([page], /^\| `(skep_\w+)` \|/gm)).toEqual(counted);
   });

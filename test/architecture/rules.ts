@@ -24,6 +24,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   manager: [...manager, "scheduler", "raft", "manager/*"],
   // This area is not a loop. It only reads, and asks the loops' own pure functions what they would do.
   "manager/insight": [...manager, "docker", "scheduler", "manager/control", "manager/orchestrator"],
+  "manager/usage": [...manager, "docker"],
   "manager/members": [...manager, "raft", "manager/control"],
   "manager/backup": [...manager, "raft", "manager/members"],
   worker: ["base", "gen", "model", "engine"],

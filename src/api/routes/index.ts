@@ -18,6 +18,7 @@ import { swarmRoutes } from "./swarm.js";
 import { swarmNetworkRoutes } from "./swarm-networks.js";
 import { systemRoutes } from "./system.js";
 import { taskRoutes } from "./tasks.js";
+import { usageRoutes } from "./usage.js";
 import { volumeRoutes } from "./volumes.js";
 
 export const routes: readonly RouteSpec[] = [
@@ -36,6 +37,7 @@ export const routes: readonly RouteSpec[] = [
   ...volumeRoutes,
   ...insightRoutes,
   ...overviewRoutes,
+  ...usageRoutes,
   ...backupRoutes,
   ...payloadRoutes,
   ...rotationRoutes,

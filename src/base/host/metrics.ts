@@ -46,6 +46,10 @@ export function openMetrics(): MetricsRegistry {
         register(registry, { name, help, type: "histogram", values });
         return { observe: (seconds, values = {}) => observe(cells.of(values), seconds) };
       }),
+    collected(name, help, values) {
+      registry.removeSingleMetric(name);
+      register(registry, { name, help, type: name.endsWith("_total") ? "counter" : "gauge", values });
+    },
     render: () => registry.metrics(),
     contentType: registry.contentType,
   };

@@ -11,7 +11,7 @@ import {
   Wake,
   wallTime,
 } from "../../base/index.js";
-import type { AgentMessage, ManagerMessage, ManagerPeer } from "../../gen/skep/v1/dispatcher.js";
+import type { AgentMessage, ManagerMessage, ManagerPeer, UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { type Attachment, type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import type { SessionPeer } from "../../model/index.js";
 import { type RowChange, runControlLoop, type Store, type TableName, type Writer } from "../../store/index.js";
@@ -51,6 +51,7 @@ export interface DispatcherModules {
   managers(): readonly ManagerPeer[];
   /** The logs that nodes are asked for; absent: none. */
   readonly logs?: LogRequests;
+  readonly usageReported?: (nodeId: string, report: UsageReport) => void;
 }
 
 export class Dispatcher {

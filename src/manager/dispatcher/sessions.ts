@@ -19,6 +19,7 @@ import {
   GoodbyeReason,
   type ManagerMessage,
   type Refusal,
+  type UsageReport,
 } from "../../gen/skep/v1/dispatcher.js";
 import type { SessionPeer } from "../../model/index.js";
 import { NotLeader, type Store } from "../../store/index.js";
@@ -51,6 +52,7 @@ export interface SessionsModules {
   readonly reports: StatusReports;
   readonly states: SessionStates;
   readonly logs: LogRequests;
+  readonly usageReported?: (nodeId: string, report: UsageReport) => void;
   readonly feeds: NetworkFeeds;
   readonly attachments: AttachmentReports;
   readonly detach: Detach;
@@ -254,6 +256,8 @@ export class Sessions {
       case "attachments":
         this.#modules.attachments.store(session.nodeId, message.value).catch((error: unknown) => session.fail(error));
         return;
+      case "usage":
+        return this.#modules.usageReported?.(session.nodeId, message.value);
       case "goodbye":
         return this.#goodbye(session, message.value);
       default:

@@ -93,6 +93,8 @@ function agentText(message: AgentSays): string | undefined {
       return "its description";
     case "attachments":
       return `attachments: ${Object.keys(message.value.attachments).length}`;
+    case "usage":
+      return `usage of ${message.value.tasks.length} tasks`;
     case "goodbye":
       return "goodbye";
     case "engine":

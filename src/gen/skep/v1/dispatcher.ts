@@ -201,6 +201,7 @@ export interface AgentMessage {
     | { readonly $case: "engine"; readonly value: EngineHealth }
     | { readonly $case: "networksDone"; readonly value: NetworksDone }
     | { readonly $case: "attachments"; readonly value: AttachmentReport }
+    | { readonly $case: "usage"; readonly value: UsageReport }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -250,6 +251,23 @@ export interface StatusReport {
 export interface TaskStatusReport {
   readonly taskId: string;
   readonly status: TaskStatus | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The newest samples of a node's running tasks. It is neither stored nor acknowledged. Older leaders skip it. */
+export interface UsageReport {
+  readonly tasks: readonly TaskUsage[];
+  /** The time until the next report. */
+  readonly periodMs: number;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TaskUsage {
+  readonly taskId: string;
+  readonly nanoCpus: number;
+  readonly memoryBytes: number;
+  readonly rxBytesPerSecond: number;
+  readonly txBytesPerSecond: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -555,6 +573,9 @@ export const AgentMessage = {
       case "attachments":
         AttachmentReport.encode(message.message.value, writer.uint32(162).fork()).ldelim();
         break;
+      case "usage":
+        UsageReport.encode(message.message.value, writer.uint32(322).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -623,6 +644,13 @@ export const AgentMessage = {
 
           message.message = { $case: "attachments", value: AttachmentReport.decode(reader, reader.uint32()) };
           continue;
+        case 40:
+          if (tag !== 322) {
+            break;
+          }
+
+          message.message = { $case: "usage", value: UsageReport.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -650,6 +678,8 @@ export const AgentMessage = {
         ? { $case: "networksDone", value: NetworksDone.fromJSON(object.networksDone) }
         : isSet(object.attachments)
         ? { $case: "attachments", value: AttachmentReport.fromJSON(object.attachments) }
+        : isSet(object.usage)
+        ? { $case: "usage", value: UsageReport.fromJSON(object.usage) }
         : undefined,
     };
   },
@@ -679,6 +709,9 @@ export const AgentMessage = {
     }
     if (message.message?.$case === "attachments") {
       obj.attachments = AttachmentReport.toJSON(message.message.value);
+    }
+    if (message.message?.$case === "usage") {
+      obj.usage = UsageReport.toJSON(message.message.value);
     }
     return obj;
   },
@@ -720,6 +753,9 @@ export const AgentMessage = {
       object.message?.$case === "attachments" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "attachments", value: AttachmentReport.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "usage" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "usage", value: UsageReport.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -1235,6 +1271,203 @@ export const TaskStatusReport = {
     message.status = (object.status !== undefined && object.status !== null)
       ? TaskStatus.fromPartial(object.status)
       : undefined;
+    return message;
+  },
+};
+
+function createBaseUsageReport(): UsageReport {
+  return { tasks: [], periodMs: 0 };
+}
+
+export const UsageReport = {
+  encode(message: UsageReport, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.tasks) {
+      TaskUsage.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.periodMs !== 0) {
+      writer.uint32(16).uint32(message.periodMs);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): UsageReport {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseUsageReport() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.tasks.push(TaskUsage.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.periodMs = reader.uint32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): UsageReport {
+    return {
+      tasks: globalThis.Array.isArray(object?.tasks) ? object.tasks.map((e: any) => TaskUsage.fromJSON(e)) : [],
+      periodMs: isSet(object.periodMs) ? globalThis.Number(object.periodMs) : 0,
+    };
+  },
+
+  toJSON(message: UsageReport): unknown {
+    const obj: any = {};
+    if (message.tasks?.length) {
+      obj.tasks = message.tasks.map((e) => TaskUsage.toJSON(e));
+    }
+    if (message.periodMs !== 0) {
+      obj.periodMs = Math.round(message.periodMs);
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<UsageReport>, I>>(base?: I): UsageReport {
+    return UsageReport.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<UsageReport>, I>>(object: I): UsageReport {
+    const message = createBaseUsageReport() as any;
+    copyUnknown(object, message);
+    message.tasks = object.tasks?.map((e) => TaskUsage.fromPartial(e)) || [];
+    message.periodMs = object.periodMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseTaskUsage(): TaskUsage {
+  return { taskId: "", nanoCpus: 0, memoryBytes: 0, rxBytesPerSecond: 0, txBytesPerSecond: 0 };
+}
+
+export const TaskUsage = {
+  encode(message: TaskUsage, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.taskId !== "") {
+      writer.uint32(10).string(message.taskId);
+    }
+    if (message.nanoCpus !== 0) {
+      writer.uint32(16).uint64(message.nanoCpus);
+    }
+    if (message.memoryBytes !== 0) {
+      writer.uint32(24).uint64(message.memoryBytes);
+    }
+    if (message.rxBytesPerSecond !== 0) {
+      writer.uint32(32).uint64(message.rxBytesPerSecond);
+    }
+    if (message.txBytesPerSecond !== 0) {
+      writer.uint32(40).uint64(message.txBytesPerSecond);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TaskUsage {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTaskUsage() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.taskId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.nanoCpus = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.memoryBytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.rxBytesPerSecond = longToNumber(reader.uint64() as Long);
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.txBytesPerSecond = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): TaskUsage {
+    return {
+      taskId: isSet(object.taskId) ? globalThis.String(object.taskId) : "",
+      nanoCpus: isSet(object.nanoCpus) ? globalThis.Number(object.nanoCpus) : 0,
+      memoryBytes: isSet(object.memoryBytes) ? globalThis.Number(object.memoryBytes) : 0,
+      rxBytesPerSecond: isSet(object.rxBytesPerSecond) ? globalThis.Number(object.rxBytesPerSecond) : 0,
+      txBytesPerSecond: isSet(object.txBytesPerSecond) ? globalThis.Number(object.txBytesPerSecond) : 0,
+    };
+  },
+
+  toJSON(message: TaskUsage): unknown {
+    const obj: any = {};
+    if (message.taskId !== "") {
+      obj.taskId = message.taskId;
+    }
+    if (message.nanoCpus !== 0) {
+      obj.nanoCpus = Math.round(message.nanoCpus);
+    }
+    if (message.memoryBytes !== 0) {
+      obj.memoryBytes = Math.round(message.memoryBytes);
+    }
+    if (message.rxBytesPerSecond !== 0) {
+      obj.rxBytesPerSecond = Math.round(message.rxBytesPerSecond);
+    }
+    if (message.txBytesPerSecond !== 0) {
+      obj.txBytesPerSecond = Math.round(message.txBytesPerSecond);
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<TaskUsage>, I>>(base?: I): TaskUsage {
+    return TaskUsage.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TaskUsage>, I>>(object: I): TaskUsage {
+    const message = createBaseTaskUsage() as any;
+    copyUnknown(object, message);
+    message.taskId = object.taskId ?? "";
+    message.nanoCpus = object.nanoCpus ?? 0;
+    message.memoryBytes = object.memoryBytes ?? 0;
+    message.rxBytesPerSecond = object.rxBytesPerSecond ?? 0;
+    message.txBytesPerSecond = object.txBytesPerSecond ?? 0;
     return message;
   },
 };

@@ -1,0 +1,35 @@
+// /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage: the newest samples, and the last hour of one object.
+
+import { findNode, findService, findTask } from "../../manager/control/index.js";
+import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { type ApiResponse, jsonText } from "../http.js";
+import type { UsageSource } from "../modules.js";
+import { unavailable } from "../texts.js";
+
+const finders = { node: findNode, service: findService, task: findTask };
+
+export const usageRoutes: readonly RouteSpec[] = [
+  atLeader("GET", "/skep/v1/usage", current),
+  atLeader("GET", "/skep/v1/nodes/{id}/usage", (call) => history("node", call)),
+  atLeader("GET", "/skep/v1/services/{id}/usage", (call) => history("service", call)),
+  atLeader("GET", "/skep/v1/tasks/{id}/usage", (call) => history("task", call)),
+];
+
+function current(call: LeaderCall): ApiResponse {
+  const idOf = (table: "node" | "service"): string | undefined => {
+    const name = call.query.get(table);
+    return name === "" ? undefined : finders[table](call.control.view, name).id;
+  };
+  return jsonText(JSON.stringify(sourceOf(call).current({ serviceId: idOf("service"), nodeId: idOf("node") })));
+}
+
+function history(table: keyof typeof finders, call: LeaderCall): ApiResponse {
+  const { id } = finders[table](call.control.view, call.id);
+  return jsonText(JSON.stringify(sourceOf(call).history(table, id)));
+}
+
+function sourceOf({ shared }: LeaderCall): UsageSource {
+  const source = shared.modules.node.usage?.();
+  if (source === undefined) throw unavailable("usage comes from the leader, and there is none: try again");
+  return source;
+}

@@ -1,0 +1,115 @@
+// Holds the newest usage report of each node, and adds the totals to the history at each tick.
+
+import { type Clock, sleep, Wake } from "../../base/index.js";
+import type { Usage, UsageHistory } from "../../docker/index.js";
+import type { TaskUsage, UsageReport } from "../../gen/skep/v1/dispatcher.js";
+import { NodeState, TaskState } from "../../gen/skep/v1/objects.js";
+import { usagePeriodMs, usageTasksMax } from "../../model/index.js";
+import type { Store } from "../../store/index.js";
+import { Histories } from "./histories.js";
+import { noHistory } from "./series.js";
+import { Totals } from "./totals.js";
+
+/** A report counts for this many of its periods. */
+const periodsValid = 3;
+/** The most nodes with a history, and the most services. Each history takes 6 kB. */
+const sumHistoriesMax = 1_000;
+/** The most tasks with a history. Each history has one point a minute, and takes 1.2 kB. */
+const taskHistoriesMax = 10_000;
+
+const tables = ["node", "service", "task"] as const;
+
+export interface UsageCollectorModules {
+  readonly store: Store;
+  readonly clock: Clock;
+}
+
+interface Filter {
+  readonly serviceId?: string | undefined;
+  readonly nodeId?: string | undefined;
+}
+
+export class UsageCollector {
+  readonly #modules: UsageCollectorModules;
+  readonly #bell = new Wake();
+  readonly #reports = new Map<string, { readonly tasks: readonly TaskUsage[]; readonly validUntilMs: number }>();
+  readonly #histories = {
+    node: new Histories({ seriesMax: sumHistoriesMax, ticksPerPoint: 1 }),
+    service: new Histories({ seriesMax: sumHistoriesMax, ticksPerPoint: 1 }),
+    task: new Histories({ seriesMax: taskHistoriesMax, ticksPerPoint: 60_000 / usagePeriodMs }),
+  };
+  /** The last recorded tick: the monotonic time in periods. */
+  #tick = 0;
+
+  constructor(_options: Readonly<Record<string, never>>, modules: UsageCollectorModules) {
+    this.#modules = modules;
+  }
+
+  /** Replaces the node's report. */
+  report(nodeId: string, { tasks, periodMs }: UsageReport): void {
+    const validUntilMs = this.#modules.clock.monotonic() + periodsValid * periodMs;
+    this.#reports.set(nodeId, { tasks: tasks.slice(0, usageTasksMax), validUntilMs });
+    this.#bell.ring();
+  }
+
+  /** Counts only the tasks that match the filter. */
+  current(filter: Filter): Usage {
+    const totals = new Totals();
+    for (const _ of this.#count(totals, filter)) continue;
+    return {
+      Nodes: Object.fromEntries(totals.node),
+      Services: Object.fromEntries(totals.service),
+      Tasks: Object.fromEntries(totals.task),
+    };
+  }
+
+  history(table: (typeof tables)[number], id: string): UsageHistory {
+    const { clock } = this.#modules;
+    const series = this.#histories[table].of(id);
+    return series?.read(Math.max(this.#tick, series.lastTick), clock.now() - clock.monotonic()) ?? noHistory;
+  }
+
+  /** Rejects with the signal's reason. */
+  async run(signal: AbortSignal): Promise<never> {
+    const { store, clock } = this.#modules;
+    for (;;) {
+      if (this.#reports.size === 0 && tables.every((table) => this.#histories[table].isEmpty))
+        await this.#bell.wait(signal);
+      const tick = Math.max(this.#tick + 1, Math.ceil(clock.monotonic() / usagePeriodMs));
+      await sleep(clock, Math.max(0, tick * usagePeriodMs - clock.monotonic()), signal);
+      await store.turns.run(this.#record(tick), signal);
+      this.#tick = tick;
+    }
+  }
+
+  *#record(tick: number): Iterable<void> {
+    const { store } = this.#modules;
+    const totals = new Totals();
+    yield* this.#count(totals, {});
+    for (const table of tables) {
+      yield* this.#histories[table].record(tick, totals[table], (id) => store.table(table).get(id) !== undefined);
+    }
+  }
+
+  /** Adds one task to the totals in each step. */
+  *#count(totals: Totals, { nodeId, serviceId }: Filter): Iterable<void> {
+    for (const reporter of nodeId === undefined ? this.#reports.keys() : [nodeId]) {
+      for (const usage of this.#validSamples(reporter)) {
+        const task = this.#modules.store.table("task").get(usage.taskId);
+        const runsThere = task?.nodeId === reporter && task.status?.state === TaskState.RUNNING;
+        if (runsThere && (serviceId ?? task.serviceId) === task.serviceId) totals.add(task, usage);
+        yield;
+      }
+    }
+  }
+
+  /** Drops the node's report if it is too old, or if the node is not ready. */
+  #validSamples(nodeId: string): readonly TaskUsage[] {
+    const { store, clock } = this.#modules;
+    const report = this.#reports.get(nodeId);
+    const isReady = store.table("node").get(nodeId)?.status?.state === NodeState.READY;
+    if (report && isReady && clock.monotonic() < report.validUntilMs) return report.tasks;
+    this.#reports.delete(nodeId);
+    return [];
+  }
+}

@@ -1,0 +1,36 @@
+// Adds up the samples of tasks by node and by service.
+
+import type { UsageSample, UsageSum } from "../../docker/index.js";
+import type { TaskUsage } from "../../gen/skep/v1/dispatcher.js";
+import type { Task } from "../../gen/skep/v1/objects.js";
+
+export class Totals {
+  readonly node = new Map<string, UsageSum>();
+  readonly service = new Map<string, UsageSum>();
+  readonly task = new Map<string, UsageSample>();
+
+  /** Counts each task once. */
+  add({ id, nodeId, serviceId }: Task, usage: TaskUsage): void {
+    if (this.task.has(id)) return;
+    const sample = {
+      NanoCPUs: usage.nanoCpus,
+      MemoryBytes: usage.memoryBytes,
+      RxBytesPerSecond: usage.rxBytesPerSecond,
+      TxBytesPerSecond: usage.txBytesPerSecond,
+    };
+    this.task.set(id, sample);
+    this.node.set(nodeId, plus(this.node.get(nodeId), sample));
+    this.service.set(serviceId, plus(this.service.get(serviceId), sample));
+  }
+}
+
+function plus(sum: UsageSum | undefined, sample: UsageSample): UsageSum {
+  if (sum === undefined) return { ...sample, Tasks: 1 };
+  return {
+    NanoCPUs: sum.NanoCPUs + sample.NanoCPUs,
+    MemoryBytes: sum.MemoryBytes + sample.MemoryBytes,
+    RxBytesPerSecond: sum.RxBytesPerSecond + sample.RxBytesPerSecond,
+    TxBytesPerSecond: sum.TxBytesPerSecond + sample.TxBytesPerSecond,
+    Tasks: sum.Tasks + 1,
+  };
+}

@@ -1,0 +1,6 @@
+// The bounds of usage reports, which workers and the leader share.
+
+/** The shortest time between two reports of a node, and the finest step of the history. */
+export const usagePeriodMs = 10_000;
+/** The most tasks in one report. Further tasks of the node are not sampled. */
+export const usageTasksMax = 1_000;

@@ -1,0 +1,22 @@
+// Computes a task's usage from two readings of its container's counters.
+
+import type { ContainerStats } from "../../engine/index.js";
+import type { TaskUsage } from "../../gen/skep/v1/dispatcher.js";
+
+/** Undefined if the engine's clock went back, or the container started again between the readings. */
+export function usageBetween(taskId: string, before: ContainerStats, after: ContainerStats): TaskUsage | undefined {
+  const seconds = (after.readMs - before.readMs) / 1000;
+  if (seconds <= 0 || after.cpuNanos < before.cpuNanos) return undefined;
+  return {
+    taskId,
+    nanoCpus: unsigned((after.cpuNanos - before.cpuNanos) / seconds),
+    memoryBytes: unsigned(after.memoryBytes),
+    rxBytesPerSecond: unsigned((after.rxBytes - before.rxBytes) / seconds),
+    txBytesPerSecond: unsigned((after.txBytes - before.txBytes) / seconds),
+  };
+}
+
+/** The leader cannot decode other numbers, and would end the session. */
+function unsigned(value: number): number {
+  return Math.min(Math.max(0, Math.round(value)), Number.MAX_SAFE_INTEGER);
+}

@@ -1,0 +1,103 @@
+// Reads the counters of this node's running containers in rounds, and reports their usage. A node without running
+// tasks asks its engine nothing and reports nothing.
+
+import { type Clock, type Counter, type Log, type Metrics, messageOf, sleep } from "../../base/index.js";
+import type { ContainerStats, Engine } from "../../engine/index.js";
+import type { TaskAssignment, UsageReport } from "../../gen/skep/v1/dispatcher.js";
+import { usagePeriodMs, usageTasksMax } from "../../model/index.js";
+import { AbortFanOut } from "../abort-fan-out.js";
+import { usageBetween } from "./rates.js";
+
+/** The period is at least this long for each task. So the cost of sampling stops growing at 50 tasks. */
+const periodPerTaskMs = 200;
+/** The most calls at once. Engine 20.10 needs up to a second for a batch of any size. */
+const batchMax = 25;
+/** A rate needs two readings. So a new container is also read this long before its first round. */
+const firstSpanMs = 1_000;
+
+export interface RunningTask {
+  readonly assignment: TaskAssignment;
+  readonly containerId: string;
+}
+
+export interface Reading extends RunningTask {
+  /** Undefined: the engine gave no counters. */
+  readonly stats: ContainerStats | undefined;
+}
+
+export interface UsageSamplerModules {
+  readonly engine: Pick<Engine, "stats">;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly running: () => readonly RunningTask[];
+  readonly report: (report: UsageReport) => void;
+}
+
+export class UsageSampler {
+  readonly #modules: UsageSamplerModules;
+  readonly #failures: Counter;
+  readonly #calls = new AbortFanOut();
+  #readings: readonly Reading[] = [];
+
+  constructor(modules: UsageSamplerModules) {
+    this.#modules = modules;
+    this.#failures = modules.metrics.counter("skep_worker_stats_failures_total", "Failed readings of a task's usage.");
+  }
+
+  /** The readings of the last round. */
+  get readings(): readonly Reading[] {
+    return this.#readings;
+  }
+
+  /** Rejects with the signal's reason. */
+  async run(signal: AbortSignal): Promise<never> {
+    const { clock, running } = this.#modules;
+    signal.addEventListener("abort", () => this.#calls.end(signal.reason), { once: true });
+    try {
+      for (;;) {
+        const startMs = clock.monotonic();
+        const tasks = running().slice(0, usageTasksMax);
+        const periodMs = Math.max(usagePeriodMs, tasks.length * periodPerTaskMs);
+        await this.#round(tasks, periodMs, signal);
+        // A slow engine still gets half a period of rest.
+        await sleep(clock, Math.max(periodMs / 2, startMs + periodMs - clock.monotonic()), signal);
+      }
+    } finally {
+      this.#readings = [];
+    }
+  }
+
+  async #round(running: readonly RunningTask[], periodMs: number, signal: AbortSignal): Promise<void> {
+    const earlier = new Map(this.#readings.map(({ containerId, stats }) => [containerId, stats]));
+    const added = running.filter(({ containerId }) => !earlier.has(containerId));
+    for (const { containerId, stats } of await this.#readAll(added, signal)) earlier.set(containerId, stats);
+    if (added.length > 0) await sleep(this.#modules.clock, firstSpanMs, signal);
+    this.#readings = await this.#readAll(running, signal);
+    const tasks = this.#readings.flatMap(({ assignment, containerId, stats }) => {
+      const before = earlier.get(containerId);
+      return (before && stats && usageBetween(assignment.id, before, stats)) ?? [];
+    });
+    if (tasks.length > 0) this.#modules.report({ tasks, periodMs });
+  }
+
+  async #readAll(tasks: readonly RunningTask[], signal: AbortSignal): Promise<readonly Reading[]> {
+    const readings: Reading[] = [];
+    for (let at = 0; at < tasks.length; at += batchMax) {
+      readings.push(...(await Promise.all(tasks.slice(at, at + batchMax).map((task) => this.#read(task)))));
+      signal.throwIfAborted();
+    }
+    return readings;
+  }
+
+  async #read(task: RunningTask): Promise<Reading> {
+    const { engine, log } = this.#modules;
+    try {
+      return { ...task, stats: await this.#calls.lend((signal) => engine.stats(task.containerId, signal)) };
+    } catch (error) {
+      this.#failures.add();
+      log.debug("usage of a task was not read", { task: task.assignment.id, error: messageOf(error) });
+      return { ...task, stats: undefined };
+    }
+  }
+}

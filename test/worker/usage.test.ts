@@ -1,0 +1,85 @@
+// How a worker reads and samples the counters of its containers.
+
+import fc from "fast-check";
+import { expect, onTestFinished, test } from "vitest";
+import { silentLog, silentMetrics } from "../../src/base/index.js";
+import { statsOf } from "../../src/engine/docker/stats.js";
+import { TaskAssignment, TaskUsage, type UsageReport } from "../../src/gen/skep/v1/dispatcher.js";
+import { VirtualClock } from "../../src/sim/time.js";
+import { usageBetween } from "../../src/worker/usage/rates.js";
+import { UsageSampler } from "../../src/worker/usage/sampler.js";
+
+const read = "2026-01-01T00:00:00.123456789Z";
+const zero = { readMs: 0, cpuNanos: 0, memoryBytes: 0, rxBytes: 0, txBytes: 0 };
+
+function sampling(count: number, failing = "") {
+  const clock = new VirtualClock();
+  const seen = { clock, calls: 0, reports: [] as UsageReport[] };
+  const tasks = Array.from({ length: count }, (_, at) => ({
+    assignment: TaskAssignment.fromPartial({ id: `t${at}` }),
+    containerId: `c${at}`,
+  }));
+  const stats = async (id: string) => {
+    seen.calls += 1;
+    if (id === failing) throw new Error("the engine does not answer");
+    return { ...zero, readMs: clock.now(), rxBytes: clock.monotonic() };
+  };
+  const end = new AbortController();
+  const modules = { clock, log: silentLog, metrics: silentMetrics, engine: { stats }, running: () => tasks };
+  new UsageSampler({ ...modules, report: (report) => seen.reports.push(report) })
+    .run(end.signal)
+    .catch(() => undefined);
+  onTestFinished(() => end.abort());
+  return seen;
+}
+
+test.each([
+  [0, 0, 0],
+  [10, 10 + 60, 6],
+  [300, 300 + 300, 1],
+])("%i tasks cost %i calls and %i reports in the first minute", async (tasks, calls, reports) => {
+  const seen = sampling(tasks);
+  await seen.clock.advance(59_000);
+  expect([seen.calls, seen.reports.length]).toEqual([calls, reports]);
+});
+
+test("a failed reading leaves out only its own task", async () => {
+  const { clock, reports } = sampling(2, "c0");
+  await clock.advance(2_000);
+  expect(reports).toMatchObject([{ tasks: [{ taskId: "t1", rxBytesPerSecond: 1_000 }] }]);
+});
+
+test("a restarted container and a clock that went back give no rate", () => {
+  expect(usageBetween("t", { ...zero, cpuNanos: 9 }, { ...zero, readMs: 5 })).toBeUndefined();
+  expect(usageBetween("t", { ...zero, readMs: 5 }, zero)).toBeUndefined();
+});
+
+test.each([
+  ["v1", { total_inactive_file: 30, inactive_file: 10 }],
+  ["v2", { inactive_file: 30 }],
+])("cgroup %s: the inactive cache is left out, and all interfaces count", (_, stats) => {
+  const networks = { eth0: { rx_bytes: 1, tx_bytes: 2 }, eth1: { rx_bytes: 10, tx_bytes: 20 } };
+  expect(statsOf({ read, memory_stats: { usage: 100, stats }, networks })).toMatchObject({
+    memoryBytes: 70,
+    rxBytes: 11,
+    txBytes: 22,
+  });
+});
+
+test("a stopped container has no stats", () => {
+  expect(statsOf({ read: "0001-01-01T00:00:00Z" })).toBeUndefined();
+});
+
+test("any answer of an engine gives a sample that the leader can decode", () => {
+  const decodes = (value: unknown) => {
+    const stats = statsOf({
+      read,
+      cpu_stats: value,
+      memory_stats: { usage: value },
+      networks: { a: { rx_bytes: value } },
+    });
+    const usage = TaskUsage.fromPartial((stats && usageBetween("t", zero, stats)) ?? {});
+    expect(TaskUsage.decode(TaskUsage.encode(usage).finish())).toEqual({ ...usage, taskId: "t" });
+  };
+  fc.assert(fc.property(fc.oneof(fc.double(), fc.jsonValue()), decodes), { seed: 1 });
+});
