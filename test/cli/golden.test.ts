@@ -93,6 +93,7 @@ const linesOf = (flags: FlagTable): string[] =>
 
 /** Lines of the help for features that `skep` has and docker lacks. */
 const ours: Readonly<Record<string, readonly string[]>> = {
+  node: ["stats Show the resource usage of all nodes, or of the named nodes' tasks"],
   "node update": [
     "--allow list Allow tasks these kinds of host access (privileged, devices, gpus, security-opt, pid, ipc, all)",
     "--disallow list Withdraw kinds of host access, and stop the tasks that use them",
@@ -102,6 +103,7 @@ const ours: Readonly<Record<string, readonly string[]>> = {
     "explain Tell why a service is not as asked, and what would help",
     "history Show the kept revisions of a service's configuration",
     "plan Show what 'service update' with the same flags would do, without doing it",
+    "stats Show the resource usage of all services, or of the named services' tasks",
   ],
   "service create": [
     "--plan Show what would happen, without doing it",

@@ -62,7 +62,7 @@ interface TaskRow {
   readonly node: string;
 }
 
-function taskName(task: Task, services: ReadonlyMap<string, string>): string {
+export function taskName(task: Task, services: ReadonlyMap<string, string>): string {
   return `${services.get(task.ServiceID ?? "") ?? ""}.${task.Slot || task.NodeID || ""}`;
 }
 

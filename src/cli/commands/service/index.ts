@@ -12,10 +12,11 @@ import { ps } from "./ps.js";
 import { rm } from "./rm.js";
 import { rollback } from "./rollback.js";
 import { scale } from "./scale.js";
+import { stats } from "./stats.js";
 import { update } from "./update.js";
 
 export const service: Noun = {
   name: "service",
   about: "Manage Swarm services",
-  verbs: [create, exec, explain, history, inspect, logs, ls, plan, ps, rm, rollback, scale, update],
+  verbs: [create, exec, explain, history, inspect, logs, ls, plan, ps, rm, rollback, scale, stats, update],
 };

@@ -1,0 +1,34 @@
+// `skep node stats`
+import type { Node } from "../../../docker/index.js";
+import { type Client, segment } from "../../client.js";
+import { anyArguments, verb } from "../../command.js";
+import { listFormat } from "../../flags/shared.js";
+import { readUsage, renderStats, type StatsRow, taskRows } from "../stats.js";
+import { resolveNode } from "./self.js";
+
+export const stats = verb({
+  name: "stats",
+  use: "[OPTIONS] [NODE...]",
+  about: "Show the resource usage of all nodes, or of the named nodes' tasks",
+  args: anyArguments,
+  offers: { names: ["node"] },
+  flags: { format: listFormat },
+  async run({ flags, args, client, world }) {
+    const ids: string[] = [];
+    for (const name of args)
+      ids.push((await client.get<Node>(`/nodes/${segment(await resolveNode(name, client))}`)).ID);
+    if (ids.length > 0) world.stdout.write(renderStats(await taskRows(client, "node", ids), "Node", flags.format));
+    else world.stdout.write(renderStats(await nodeRows(client), "Tasks", flags.format));
+    return undefined;
+  },
+});
+
+async function nodeRows(client: Client): Promise<readonly StatsRow[]> {
+  const [nodes, { Nodes }] = await Promise.all([client.get<readonly Node[]>("/nodes"), readUsage(client)]);
+  return nodes.map(({ ID, Description }) => ({
+    id: ID,
+    name: Description.Hostname ?? ID,
+    usage: Nodes[ID],
+    memoryLimit: Description.Resources.MemoryBytes,
+  }));
+}

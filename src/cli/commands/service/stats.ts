@@ -1,0 +1,32 @@
+// `skep service stats`
+import type { Service } from "../../../docker/index.js";
+import { type Client, segment } from "../../client.js";
+import { anyArguments, verb } from "../../command.js";
+import { listFormat } from "../../flags/shared.js";
+import { readUsage, renderStats, type StatsRow, taskRows } from "../stats.js";
+
+export const stats = verb({
+  name: "stats",
+  use: "[OPTIONS] [SERVICE...]",
+  about: "Show the resource usage of all services, or of the named services' tasks",
+  args: anyArguments,
+  offers: { names: ["service"] },
+  flags: { format: listFormat },
+  async run({ flags, args, client, world }) {
+    const ids: string[] = [];
+    for (const name of args) ids.push((await client.get<Service>(`/services/${segment(name)}`)).ID);
+    if (ids.length > 0) world.stdout.write(renderStats(await taskRows(client, "service", ids), "Node", flags.format));
+    else world.stdout.write(renderStats(await serviceRows(client), "Tasks", flags.format));
+    return undefined;
+  },
+});
+
+async function serviceRows(client: Client): Promise<readonly StatsRow[]> {
+  const [services, { Services }] = await Promise.all([client.get<readonly Service[]>("/services"), readUsage(client)]);
+  return services.map(({ ID, Spec }) => ({
+    id: ID,
+    name: Spec.Name ?? ID,
+    usage: Services[ID],
+    memoryLimit: (Spec.TaskTemplate.Resources?.Limits?.MemoryBytes ?? 0) * (Services[ID]?.Tasks ?? 0),
+  }));
+}

@@ -1,0 +1,94 @@
+// The tables of `service stats` and `node stats`. They follow `docker stats`, but show the network as rates.
+import type { Node, Service, Task, Usage, UsageSample } from "../../docker/index.js";
+import { type Client, filtersParam, type Query } from "../client.js";
+import { needsNewerManagers } from "../errors.js";
+import { showBytes } from "../flags/quantities.js";
+import { type Columns, renderListing } from "../format.js";
+import { compareNatural, shortId } from "../words.js";
+import { taskName } from "./tasks.js";
+
+export interface StatsRow {
+  readonly id: string;
+  readonly name: string;
+  /** Only tasks have a node. */
+  readonly node?: string;
+  readonly usage: (UsageSample & { readonly Tasks?: number }) | undefined;
+  readonly memoryLimit: number | undefined;
+}
+
+const headers = {
+  ID: "ID",
+  Name: "NAME",
+  Node: "NODE",
+  Tasks: "TASKS",
+  CPUPerc: "CPU %",
+  MemUsage: "MEM USAGE / LIMIT",
+  MemPerc: "MEM %",
+  NetIO: "NET IN / OUT",
+  NanoCPUs: "NANO CPUS",
+  MemoryBytes: "MEMORY BYTES",
+  RxBytesPerSecond: "RX BYTES/S",
+  TxBytesPerSecond: "TX BYTES/S",
+};
+const unknown = "--";
+
+/** `detail` is the column after the name. */
+export function renderStats(rows: readonly StatsRow[], detail: "Node" | "Tasks", format: string | undefined): string {
+  const table = `{{.Name}}\t{{.${detail}}}\t{{.CPUPerc}}\t{{.MemUsage}}\t{{.MemPerc}}\t{{.NetIO}}`;
+  const sorted = rows.toSorted((a, b) => compareNatural(a.name, b.name));
+  const listing = { typeName: "*formatter.statsContext", headers, table, quiet: "{{.ID}}", columns };
+  return renderListing(listing, sorted, { format, quiet: false });
+}
+
+export function readUsage(client: Client, query: Query = {}): Promise<Usage> {
+  return client.getOwn<Usage>("/skep/v1/usage", { query }).catch(needsNewerManagers("stats"));
+}
+
+/** The running tasks of these services or nodes. */
+export async function taskRows(
+  client: Client,
+  kind: "service" | "node",
+  ids: readonly string[],
+): Promise<readonly StatsRow[]> {
+  const [usage, tasks, services, nodes] = await Promise.all([
+    readUsage(client, ids.length === 1 ? { [kind]: ids[0] } : {}),
+    client.get<readonly Task[]>("/tasks", { query: { filters: filtersParam({ [kind]: ids }) } }),
+    client.get<readonly Service[]>("/services"),
+    client.get<readonly Node[]>("/nodes"),
+  ]);
+  const serviceNames = new Map(services.map(({ ID, Spec }) => [ID, Spec.Name ?? ID]));
+  const nodeNames = new Map(nodes.map(({ ID, Description }) => [ID, Description.Hostname]));
+  return tasks
+    .filter(
+      ({ ID, Status, DesiredState }) => ID in usage.Tasks || (Status.State === "running" && DesiredState === "running"),
+    )
+    .map((task) => ({
+      id: task.ID,
+      name: taskName(task, serviceNames),
+      node: nodeNames.get(task.NodeID ?? "") ?? "",
+      usage: usage.Tasks[task.ID],
+      memoryLimit: task.Spec.Resources?.Limits?.MemoryBytes,
+    }));
+}
+
+function columns({ id, name, node = "", usage, memoryLimit }: StatsRow): Columns {
+  return {
+    ID: () => shortId(id),
+    Name: () => name,
+    Node: () => node,
+    Tasks: () => (usage ? (usage.Tasks ?? 1) : 0),
+    CPUPerc: () => (usage ? percent(usage.NanoCPUs / 1e9) : unknown),
+    MemUsage: () =>
+      `${usage ? showBytes(usage.MemoryBytes) : unknown} / ${memoryLimit ? showBytes(memoryLimit) : unknown}`,
+    MemPerc: () => (usage && memoryLimit ? percent(usage.MemoryBytes / memoryLimit) : unknown),
+    NetIO: () => (usage ? `${showBytes(usage.RxBytesPerSecond)}/s / ${showBytes(usage.TxBytesPerSecond)}/s` : unknown),
+    NanoCPUs: () => usage?.NanoCPUs ?? null,
+    MemoryBytes: () => usage?.MemoryBytes ?? null,
+    RxBytesPerSecond: () => usage?.RxBytesPerSecond ?? null,
+    TxBytesPerSecond: () => usage?.TxBytesPerSecond ?? null,
+  };
+}
+
+function percent(share: number): string {
+  return `${(100 * share).toFixed(2)}%`;
+}
