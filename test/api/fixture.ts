@@ -156,16 +156,19 @@ export const fastClock: Clock = {
   after: (delayMs, fn) => systemClock.after(delayMs / 30, fn),
 };
 
+type CaSettingsFor = ConstructorParameters<typeof Control>[1]["ca"]["settingsFor"];
+
 /** A store with a cluster, a manager that leads and a worker. */
-export async function swarmOfTwo(signal: AbortSignal) {
-  const log: ReplicatedLog = { propose: async (data, term) => store.apply({ term, data }) };
-  const store: Store = new Store({ freeze: true }, { clock: systemClock, log, metrics: silentMetrics });
-  const writer = store.lead(1);
+export async function swarmOfTwo(
+  signal: AbortSignal,
+  { store, writer, clock, random } = onRealTime(),
+  settingsFor: CaSettingsFor = async (config) => ({ config }),
+) {
   await writer.update((tx) => {
     tx.put(
       "cluster",
       Cluster.fromPartial({
-        id: newId(systemRandom),
+        id: newId(random),
         spec: initialClusterSpec(),
         rootCa: {
           certificate: testCertificate,
@@ -175,18 +178,18 @@ export async function swarmOfTwo(signal: AbortSignal) {
     );
     tx.put("node", managerRow());
     tx.put("node", aNode({ id: workerId, hostname: "h2" }));
-    for (const network of predefinedNetworks(() => newId(systemRandom))) tx.put("network", network);
-    tx.put("network", defaultIngress(newId(systemRandom)));
+    for (const network of predefinedNetworks(() => newId(random))) tx.put("network", network);
+    tx.put("network", defaultIngress(newId(random)));
   });
   const control = new Control(
     { signal },
     {
       store,
       writer,
-      clock: systemClock,
-      random: systemRandom,
+      clock,
+      random,
       ca: {
-        settingsFor: async (config) => ({ config }),
+        settingsFor,
         rotateTokens: () => undefined,
         settleUnlockKey: () => undefined,
         unlockKey: () => "",
@@ -197,6 +200,13 @@ export async function swarmOfTwo(signal: AbortSignal) {
     },
   );
   return { store, writer, control };
+}
+
+function onRealTime() {
+  const log: ReplicatedLog = { propose: async (data, term) => store.apply({ term, data }) };
+  const store: Store = new Store({ freeze: true }, { clock: systemClock, log, metrics: silentMetrics });
+  const writer = store.lead(1);
+  return { store, writer, clock: systemClock, random: systemRandom };
 }
 
 function managerRow(): NodeRow {

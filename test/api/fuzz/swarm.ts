@@ -1,0 +1,189 @@
+// The API, the store and the leader's loops in memory, on virtual time. No request leaves the process.
+
+import { engineHttp } from "../../../src/api/host/engine.js";
+import { Api, type ApiBody } from "../../../src/api/index.js";
+import { newId, SwarmError, silentLog } from "../../../src/base/index.js";
+import type { SystemStatus } from "../../../src/docker/index.js";
+import { EmbeddedEngine, handleEmbedded } from "../../../src/engine/index.js";
+import { Node } from "../../../src/gen/skep/v1/objects.js";
+import { settingsFor } from "../../../src/manager/ca/settings.js";
+import type { Control } from "../../../src/manager/control/index.js";
+import { taskAssignment } from "../../../src/manager/dispatcher/task-assignment.js";
+import { ExecBroker } from "../../../src/manager/exec/index.js";
+import { createInsight } from "../../../src/manager/insight/index.js";
+import { UsageCollector } from "../../../src/manager/usage/index.js";
+import { allowances } from "../../../src/model/index.js";
+import { simPki } from "../../../src/sim/cluster/pki.js";
+import { VirtualClock } from "../../../src/sim/index.js";
+import { newestLevel } from "../../../src/store/index.js";
+import { containerConfig } from "../../../src/worker/container/config.js";
+import { memoryStore } from "../../support/memory.js";
+import { type Orchestration, orchestration } from "../../support/orchestration.js";
+import { FakeNode, swarmOfTwo } from "../fixture.js";
+import type { Known } from "./examples.js";
+import type { Input } from "./inputs.js";
+
+export interface Reply {
+  /** 0: the engine gets the request. */
+  readonly status: number;
+  readonly text: string;
+  readonly isJson: boolean;
+  readonly hasWritten: boolean;
+}
+
+/** Longer than every bound of the API. */
+const hangsMs = 180_000;
+const tables = {
+  services: "service",
+  tasks: "task",
+  nodes: "node",
+  networks: "network",
+  secrets: "secret",
+  configs: "config",
+} as const;
+const nodeFacts = { nodeId: "n", clusterId: "c", hostname: "h", architecture: "x86_64", os: "linux" };
+
+export class FuzzedSwarm {
+  readonly #loops: Orchestration;
+  readonly #leading: AbortController;
+  readonly #node = new FakeNode();
+  readonly #active = this.#node.current;
+  readonly #control: Control;
+  readonly #api: Api;
+  readonly #errors: string[] = [];
+  readonly #checkedTasks = new Set<string>();
+  #lastExecId = "missing";
+
+  static async start(seed: number): Promise<FuzzedSwarm> {
+    const memory = memoryStore(new VirtualClock(), seed, { freeze: false });
+    const leading = new AbortController();
+    // The simulated certificates call no external CA, whatever its URL is.
+    const trial = { clock: memory.clock, pki: simPki() };
+    const { control } = await swarmOfTwo(leading.signal, memory, (asked) => settingsFor(memory.store, asked, trial));
+    await memory.writer.update((tx) => {
+      for (const node of [...tx.table("node").all()]) tx.put("node", ableNode(node));
+    });
+    const swarm = new FuzzedSwarm(orchestration(memory), control, leading);
+    await swarm.advance(100);
+    return swarm;
+  }
+
+  private constructor(loops: Orchestration, control: Control, leading: AbortController) {
+    [this.#loops, this.#control, this.#leading] = [loops, control, leading];
+    const { clock, random, metrics } = loops;
+    const execs = new ExecBroker({}, { ...loops, offer: () => true });
+    const usage = new UsageCollector({}, loops);
+    const engine = new EmbeddedEngine({}, { clock, random });
+    this.#api = new Api(
+      { version: "0" },
+      {
+        clock,
+        metrics,
+        node: Object.assign(this.#node, daemonParts, { execs: () => execs, usage: () => usage }),
+        engine: engineHttp({ kind: "handler", address: "embedded:", handle: (asked) => handleEmbedded(engine, asked) }),
+        log: { ...silentLog, error: (text, fields) => this.#errors.push(`${text}: ${String(fields?.["error"])}`) },
+        interfaces: () => [{ name: "eth0", addresses: ["10.0.0.1"] }],
+        status: async () => ({}) as SystemStatus,
+        newId: () => newId(random),
+        insight: createInsight(async () => undefined),
+      },
+    );
+  }
+
+  /** The errors that the API has logged, and the errors that ended a loop. */
+  get errors(): readonly string[] {
+    return [...this.#errors, ...this.#loops.failures.map((error) => error.stack ?? error.message)];
+  }
+
+  /** `kind`: the first segment of a path. */
+  known(kind: string): Known {
+    if (kind === "exec") return { id: this.#lastExecId, name: this.#lastExecId, version: 1 };
+    const { store, random } = this.#loops;
+    const row = random.pick([...store.table(tables[kind as keyof typeof tables] ?? "cluster").all()]);
+    if (row === undefined) return { id: "missing", name: "missing", version: 1 };
+    const name = "name" in row ? row.name : "spec" in row && row.spec?.annotations?.name;
+    return { id: row.id, name: name || row.id, version: row.meta?.version ?? 0 };
+  }
+
+  /** Throws if the answer never comes. */
+  async ask(input: Input): Promise<Reply> {
+    this.#node.current = input.state === undefined ? this.#active : { local: input.state, nodeAddr: "" };
+    this.#node.leading = input.state === undefined ? this.#control : undefined;
+    return this.#loops.clock.finish(this.#answer(input), hangsMs, "the answer");
+  }
+
+  /** Lets the loops work. Then an agent must be able to make a container of each task, or refuse it with a reason. */
+  async advance(ms: number): Promise<void> {
+    const { store, clock } = this.#loops;
+    await clock.advance(ms);
+    for (const task of store.table("task").all()) {
+      if (this.#checkedTasks.has(task.id)) continue;
+      if (task.nodeId !== "") this.#checkedTasks.add(task.id);
+      try {
+        containerConfig(taskAssignment(store, task), nodeFacts);
+      } catch (error) {
+        if (!(error instanceof SwarmError)) throw error;
+      }
+    }
+  }
+
+  async end(): Promise<void> {
+    this.#leading.abort(new Error("the seed is over"));
+    await this.#loops.end();
+  }
+
+  async #answer(input: Input): Promise<Reply> {
+    const { store, clock, random } = this.#loops;
+    const [version, atMs] = [store.version, clock.monotonic()];
+    const client = new AbortController();
+    const { method, path, query, headers } = input;
+    const request = {
+      method,
+      path,
+      query,
+      headers,
+      id: newId(random),
+      body: Buffer.from(input.body),
+      upload: nothing(),
+      closed: () => client.signal,
+    };
+    const answer = await this.#api.handle(request);
+    // While time passes, the loops write too.
+    const hasWritten = store.version !== version && clock.monotonic() === atMs;
+    if ("passOn" in answer) return { status: 0, text: "", isJson: false, hasWritten };
+    const isStream = answer.body.kind === "stream";
+    if (isStream) clock.after(10, () => client.abort(new Error("the client has gone")));
+    const text = await textOf(answer.body);
+    if (input.route.endsWith("/exec") && answer.status === 201)
+      this.#lastExecId = (JSON.parse(text) as { ID: string }).ID;
+    const isJson = !isStream && answer.headers["Content-Type"] === "application/json";
+    return { status: answer.status, text, isJson, hasWritten };
+  }
+}
+
+/** These parts are behind the API, in the daemon. Here they do no work. */
+const daemonParts = {
+  logs: () => ({ subscribe: nothing }),
+  attacher: () => ({
+    reserve: () => Promise.reject(new SwarmError("NotFound", "no such network")),
+    refresh: async () => undefined,
+  }),
+  backup: async () => nothing(),
+  restore: async () => "restored",
+  unlock: async () => undefined,
+  readIndex: async () => undefined,
+};
+
+async function* nothing(): AsyncGenerator<never> {}
+
+function ableNode(node: Node): Node {
+  const kinds: readonly string[] = allowances;
+  const description = { ...node.description, level: newestLevel, overlay: { dataPathAddr: "10.0.0.1" } };
+  return Node.fromPartial({ ...node, description, spec: { ...node.spec, allow: { kinds } } });
+}
+
+async function textOf(body: ApiBody): Promise<string> {
+  const pieces = body.kind === "bytes" ? [body.bytes] : body.kind === "pieces" ? [...body.pieces] : [];
+  if (body.kind === "stream") for await (const piece of body.stream) pieces.push(piece);
+  return Buffer.concat(pieces).toString();
+}
