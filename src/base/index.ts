@@ -21,6 +21,7 @@ export * from "./nearest.js";
 export * from "./quantities.js";
 export * from "./queue.js";
 export * from "./random.js";
+export * from "./registry-credentials.js";
 export * from "./split-command.js";
 export * from "./time-merge.js";
 export * from "./told-once.js";

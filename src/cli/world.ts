@@ -1,5 +1,7 @@
 // Everything outside of the CLI, as an interface. So a test can replace the terminal, the clock and the daemon.
 
+import type { AskCredentialHelper } from "../base/index.js";
+
 export interface Output {
   readonly isTerminal: boolean;
   /** The width of the terminal; 80 if there is none. */
@@ -70,6 +72,7 @@ export interface World {
   readonly stderr: Output;
   readonly terminal: Terminal;
   readonly transport: HttpTransport;
+  readonly askCredentialHelper: AskCredentialHelper;
   /** Milliseconds since 1970. */
   now(): number;
   /** Milliseconds of a clock that only goes forward. */

@@ -19,3 +19,19 @@ test("a login file that cannot be read is told, and nothing of it is shown; none
     err: "WARNING: Error loading config file: /c/config.json is no JSON; no login is sent\n",
   });
 });
+
+test("the registry's own credential helper comes before the general store", async () => {
+  const config = JSON.stringify({ credsStore: "general", credHelpers: { "r.example": "own" } });
+  const world = {
+    ...fakeWorld({
+      transport: () => Promise.reject(new Error("not asked")),
+      env: { DOCKER_CONFIG: "/c" },
+      files: { "/c/config.json": config },
+    }),
+    askCredentialHelper: async (helper: string) => ({ username: "<token>", secret: helper }),
+  };
+  const sent = async (image: string): Promise<unknown> =>
+    JSON.parse(Buffer.from(await registryAuth(image, world), "base64url").toString());
+  expect(await sent("r.example/a")).toEqual({ identitytoken: "own", serveraddress: "r.example" });
+  expect(await sent("a")).toEqual({ identitytoken: "general", serveraddress: "https://index.docker.io/v1/" });
+});

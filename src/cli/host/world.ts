@@ -1,6 +1,7 @@
 // The real world: the streams, clock and files of this process, and the sockets of daemons.
 import type { Interface } from "node:readline";
 import { addAbortSignal, Writable } from "node:stream";
+import { credentialHelpers, systemClock } from "../../base/host/index.js";
 import type { Input, Output, World } from "../world.js";
 import { openFile, writeSecretFile } from "./files.js";
 import { realTerminal } from "./terminal.js";
@@ -16,6 +17,7 @@ export function realWorld(loadDaemon: World["loadDaemon"]): World {
     stderr: realOutput(process.stderr),
     terminal: realTerminal,
     transport: httpTransport(),
+    askCredentialHelper: credentialHelpers(systemClock),
     now: () => Date.now(),
     monotonic: () => performance.now(),
     sleep,

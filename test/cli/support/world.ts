@@ -54,6 +54,7 @@ export function fakeWorld(options: FakeWorldOptions): FakeWorld {
     stderr: output("err"),
     terminal: { size: () => ({ rows: 24, columns: 80 }), onResize: () => {}, makeRaw: async () => () => {} },
     transport: options.transport,
+    askCredentialHelper: async () => undefined,
     now: () => startMs + clockMs,
     monotonic: () => clockMs,
     sleep: async (ms, signal) => {

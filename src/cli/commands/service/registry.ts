@@ -1,4 +1,5 @@
 // Asks the registry for an image's digest, which replaces the tag in the spec. Also finds the login for the registry.
+import { authConfigOf, encodeAuthConfig, messageOf, registryServer } from "../../../base/index.js";
 import type { AuthConfig, DistributionInspect, ServiceSpec } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import { CliError } from "../../errors.js";
@@ -73,20 +74,26 @@ function unpinnedWarning(image: string): string {
   );
 }
 
-const hubKey = "https://index.docker.io/v1/";
-
 /** The login that `docker login` stored for the image's registry; `{}` if there is none. */
 export async function registryAuth(image: string, world: World): Promise<string> {
   const [first = "", ...rest] = image.split("/");
-  const registry = rest.length > 0 && /[.:]|^localhost$/.test(first) && first !== "docker.io" ? first : hubKey;
+  const registry = registryServer(rest.length > 0 && /[.:]|^localhost$/.test(first) ? first : "docker.io");
   const folder = world.env["DOCKER_CONFIG"] || `${world.env["HOME"] ?? ""}/.docker`;
   const config = await readConfig(`${folder}/config.json`, world);
-  if (config.credHelpers?.[registry] !== undefined || (config.credsStore ?? "") !== "") {
-    world.stderr.write(`WARNING: credential helpers are not read by skep; no login is sent for ${registry}\n`);
+  const helper = config.credHelpers?.[registry] ?? config.credsStore;
+  return encodeAuthConfig(
+    helper ? await loginFrom(helper, registry, world) : loginOf(config.auths?.[registry], registry),
+  );
+}
+
+async function loginFrom(helper: string, registry: string, world: World): Promise<AuthConfig> {
+  try {
+    const credentials = await world.askCredentialHelper(helper, registry);
+    return credentials ? authConfigOf(credentials, registry) : {};
+  } catch (error) {
+    world.stderr.write(`WARNING: ${messageOf(error)}; no login is sent for ${registry}\n`);
+    return {};
   }
-  const login = Buffer.from(JSON.stringify(loginOf(config.auths?.[registry], registry)));
-  // Engines need the padding, which Node's base64url leaves out.
-  return login.toString("base64").replaceAll("+", "-").replaceAll("/", "_");
 }
 
 interface DockerConfig {

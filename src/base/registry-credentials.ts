@@ -1,0 +1,37 @@
+// Credentials for an image registry, in the forms of Docker's credential helpers and of the engine.
+
+export interface RegistryCredentials {
+  /** `<token>`: the secret is an identity token. */
+  readonly username: string;
+  readonly secret: string;
+}
+
+/**
+ * Runs `docker-credential-HELPER get`. Undefined: the helper has no login for the server. Rejects with a SwarmError
+ * that contains none of the helper's output.
+ */
+export type AskCredentialHelper = (
+  helper: string,
+  server: string,
+  signal?: AbortSignal,
+) => Promise<RegistryCredentials | undefined>;
+
+/** The name under which helpers, engines and `config.json` know a registry. */
+export function registryServer(domain: string): string {
+  return domain === "docker.io" || domain === "index.docker.io" ? "https://index.docker.io/v1/" : domain;
+}
+
+/** Docker's AuthConfig. */
+export function authConfigOf(
+  { username, secret }: RegistryCredentials,
+  serveraddress: string,
+): Readonly<Record<string, string>> {
+  return username === "<token>"
+    ? { identitytoken: secret, serveraddress }
+    : { username, password: secret, serveraddress };
+}
+
+/** The value of X-Registry-Auth. Engines need the padding, which Node's base64url leaves out. */
+export function encodeAuthConfig(config: object): string {
+  return Buffer.from(JSON.stringify(config)).toString("base64").replaceAll("+", "-").replaceAll("/", "_");
+}
