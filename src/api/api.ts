@@ -5,6 +5,7 @@ import { type ApiVersion, refuseUnsupported, splitVersion, VersionTooOld, versio
 import type { Control } from "../manager/control/index.js";
 import type { Answer, Call, Handler, Shared } from "./call.js";
 import { Query } from "./decode/query.js";
+import { distributionAuth } from "./engine-logins.js";
 import { enginePath } from "./engine-path.js";
 import { type EngineFacts, EngineProbe } from "./engine-probe.js";
 import { SwarmEvents } from "./events/log.js";
@@ -63,6 +64,11 @@ export class Api {
 
   enginePath(path: string): string {
     return enginePath(path, this.#shared.probe.facts.apiVersion);
+  }
+
+  /** The swarm's login for a request to the engine, if it needs a login. */
+  engineAuth(path: string): string | undefined {
+    return distributionAuth(path, this.#modules.node);
   }
 
   /** The headers of every answer except "page not found". */

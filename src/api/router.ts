@@ -74,7 +74,7 @@ function segmentsOf(path: string): readonly string[] {
   return path.slice(1).split("/");
 }
 
-function unescape(segment: string): string | undefined {
+export function unescape(segment: string): string | undefined {
   if (!segment.includes("%")) return segment;
   try {
     return decodeURIComponent(segment);

@@ -43,7 +43,8 @@ export async function backupOf(options: BackupOptions, modules: BackupModules): 
   if (!isCurrent) log.warn("a backup was made without a leader: it may miss the last writes");
   const { store } = manager;
   const ownersKey = options.key === undefined ? unlockKeyOf(store.cluster) : parseUnlockKey(options.key);
-  const enclosedKey = ownersKey === undefined && store.table("secret").size > 0 ? randomBytes(32) : undefined;
+  const hasSecrets = store.table("secret").size + store.table("login").size > 0;
+  const enclosedKey = ownersKey === undefined && hasSecrets ? randomBytes(32) : undefined;
   const key = ownersKey ?? enclosedKey;
   const sealer = key && sealerFor("backup", key);
   return makeBackup({ ...options, enclosedKey, nowMs: clock.now() }, { store, newDigest: sha256, sealer, nextTurn });

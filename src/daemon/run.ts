@@ -4,7 +4,7 @@
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
 import type { Server } from "node:http";
-import { openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
+import { credentialHelpers, openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
 import { type Log, messageOf } from "../base/index.js";
 import { type DockerEngine, type EmbeddedEngine, openEngine, parseEngineAddress } from "../engine/index.js";
 import { createPki, preloadPki } from "../manager/ca/host/index.js";
@@ -150,6 +150,7 @@ class Daemon {
           payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),
           pki: createPki(),
+          askCredentialHelper: credentialHelpers(systemClock),
           random: systemRandom,
           answer: (request, over) => api.answer({ ...request, closed: () => over.signal }),
         },

@@ -2,7 +2,16 @@
 
 import { join } from "node:path";
 import type { InitOptions, JoinOptions, RestoreOptions } from "../api/index.js";
-import { type Clock, type Disk, type Log, type Metrics, messageOf, type Random, SwarmError } from "../base/index.js";
+import {
+  type AskCredentialHelper,
+  type Clock,
+  type Disk,
+  type Log,
+  type Metrics,
+  messageOf,
+  type Random,
+  SwarmError,
+} from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { createCluster, type Pki, parseUnlockKey, recreateCluster } from "../manager/ca/index.js";
 import { readBackup, restoredSnapshot } from "../manager/index.js";
@@ -49,6 +58,7 @@ export interface MemberStarterModules {
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly pki: Pki;
+  readonly askCredentialHelper?: AskCredentialHelper;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

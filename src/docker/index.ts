@@ -25,6 +25,7 @@ export { type Json, JsonNumber, JsonObject, parseJson } from "./json/parse.js";
 export { Reader } from "./json/reader.js";
 export type { Nanoseconds } from "./json/write.js";
 export { timeText, toJson } from "./json/write.js";
+export type * from "./login.js";
 export type { Meta, TLSInfo, Version } from "./meta.js";
 export type * from "./mount.js";
 export * from "./network.js";

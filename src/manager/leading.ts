@@ -1,11 +1,11 @@
 // Puts together everything that runs only while this manager leads: the loops, the dispatcher, the CA and control.
 
-import { type Clock, type Log, type Metrics, type Random, Scope } from "../base/index.js";
+import { type AskCredentialHelper, type Clock, type Log, type Metrics, type Random, Scope } from "../base/index.js";
 import { Scheduler } from "../scheduler/index.js";
 import type { Store, Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
-import { Control, type ManagerStatuses, VersionReaper } from "./control/index.js";
+import { Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
 import { Dispatcher } from "./dispatcher/index.js";
 import { ExecBroker } from "./exec/index.js";
 import { LogBroker } from "./logs/index.js";
@@ -33,6 +33,7 @@ export interface LeadingModules {
   readonly log: Log;
   readonly metrics: Metrics;
   readonly pki: Pki;
+  readonly askCredentialHelper?: AskCredentialHelper;
   readonly self: KnownManager;
   readonly consensus: Consensus;
   readonly directory: Directory;
@@ -74,6 +75,7 @@ export class Leading {
       enforcer: new Enforcer({}, modulesOf("enforcer")),
       reaper: new Reaper({}, modulesOf("reaper")),
       versions: new VersionReaper({}, modulesOf("versions")),
+      logins: new LoginRefresher({}, { ...modulesOf("logins"), logins: this.control.logins }),
       roles: new RoleManager({}, modulesOf("roles")),
       ca: this.ca,
       rotator: new RootRotator({}, modulesOf("ca")),

@@ -1,6 +1,7 @@
 // The parts that always run on a manager: the Raft member and the store. While it leads, everything else runs too.
 
 import {
+  type AskCredentialHelper,
   type Clock,
   type Disk,
   InvariantError,
@@ -74,6 +75,7 @@ export interface ManagerModules {
   readonly disk: Disk;
   readonly sealer: Sealer;
   readonly pki: Pki;
+  readonly askCredentialHelper?: AskCredentialHelper;
   /** This manager's certificate while it is valid, for external CAs. */
   readonly ownCertificate?: () => KeyPair | undefined;
   readonly clock: Clock;

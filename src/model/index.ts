@@ -35,6 +35,7 @@ export { crashesEngine, validateHealthTest } from "./health.js";
 export { type Held, heldBy, heldByPredecessor, nodeName, type Predecessor, stopWaitOf } from "./held.js";
 export * from "./image.js";
 export { type LevelNeed, levelNeedOf } from "./level-needs.js";
+export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";

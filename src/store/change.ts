@@ -24,6 +24,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   secret: TableCode.SECRET,
   config: TableCode.CONFIG,
   attachment: TableCode.ATTACHMENT,
+  login: TableCode.LOGIN,
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));
 

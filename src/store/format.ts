@@ -35,6 +35,7 @@ export const additions = {
   secret: 2,
   config: 2,
   attachment: 2,
+  login: 2,
 } as const satisfies Levels;
 
 export type Addition = keyof typeof additions;

@@ -1,6 +1,7 @@
 // The tables of the store and their indexes. Every look-up by another key than the id uses one of these indexes, or
 // scans.
 
+import type { Login } from "../gen/skep/v1/login.js";
 import type {
   Address,
   Attachment,
@@ -30,6 +31,7 @@ export interface Rows {
   secret: Payload;
   config: Payload;
   attachment: Attachment;
+  login: Login;
 }
 
 export type TableName = keyof Rows;
@@ -52,6 +54,7 @@ export interface Indexes {
   secret: "name";
   config: "name";
   attachment: "node";
+  login: never;
 }
 
 /** One index of a table. */
@@ -103,6 +106,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   secret: { name: byField((secret) => nameKey(payloadName(secret))) },
   config: { name: byField((config) => nameKey(payloadName(config))) },
   attachment: { node: byField((attachment) => attachment.nodeId) },
+  login: {},
 };
 
 function byField<Row>(key: (row: Row) => string): IndexRule<Row> {

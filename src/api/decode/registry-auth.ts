@@ -6,7 +6,7 @@ import { decodeLooseBase64, encodeUrlBase64 } from "../../docker/index.js";
 const keys = ["username", "password", "auth", "email", "serveraddress", "identitytoken", "registrytoken"] as const;
 
 /** The longest credential accepted; tokens of registries have up to some kilobytes. */
-const valueLengthMax = 64 * 1024;
+export const valueLengthMax = 64 * 1024;
 
 /**
  * The credentials as base64url JSON with known keys only; "" if there are none. Secret: they go into

@@ -26,6 +26,8 @@ export interface Passage {
   readonly url: string;
   /** Replaces the message's body if that has been read already. */
   readonly body?: Uint8Array;
+  /** Replaces the message's X-Registry-Auth. */
+  readonly registryAuth: string | undefined;
 }
 
 /** Resolves when the answer was sent, or either side is gone. */
@@ -35,7 +37,7 @@ export function passThrough(message: IncomingMessage, response: ServerResponse, 
       createConnection: () => connectPatiently(passage.connection),
       method: message.method,
       path: passage.url,
-      headers: requestHeaders(message, passage.body),
+      headers: requestHeaders(message, passage),
     });
     outgoing.on("response", (incoming) => {
       response.writeHead(incoming.statusCode ?? 502, incoming.statusMessage, endToEnd(incoming.rawHeaders));
@@ -73,8 +75,9 @@ function endToEnd(rawHeaders: readonly string[]): string[] {
   return kept;
 }
 
-function requestHeaders(message: IncomingMessage, body: Uint8Array | undefined): string[] {
-  const headers = endToEnd(message.rawHeaders);
+function requestHeaders(message: IncomingMessage, { body, registryAuth }: Passage): string[] {
+  const given = endToEnd(message.rawHeaders);
+  const headers = registryAuth ? [...without(given, ["x-registry-auth"]), "X-Registry-Auth", registryAuth] : given;
   const isFramed =
     message.headers["content-length"] !== undefined || message.headers["transfer-encoding"] !== undefined;
   if (body === undefined) return isFramed ? headers : [...headers, "Content-Length", "0"];

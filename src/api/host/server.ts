@@ -194,6 +194,7 @@ class Front {
       connection,
       engine: nameOf(this.#engine),
       url: urlOf(path, target.query),
+      registryAuth: this.#api.engineAuth(target.path),
       ...(body && { body }),
     });
   }

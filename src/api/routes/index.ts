@@ -12,6 +12,7 @@ import { networkRoutes } from "./networks.js";
 import { nodeRoutes } from "./nodes.js";
 import { overviewRoutes } from "./overview.js";
 import { payloadRoutes } from "./payloads.js";
+import { registryRoutes } from "./registries.js";
 import { rotationRoutes } from "./rotations.js";
 import { serviceRoutes } from "./services.js";
 import { swarmRoutes } from "./swarm.js";
@@ -30,6 +31,7 @@ export const routes: readonly RouteSpec[] = [
   ...taskRoutes,
   ...logRoutes,
   ...execRoutes,
+  ...registryRoutes,
   ...containerRoutes,
   ...networkRoutes,
   ...attachRoutes,

@@ -7,6 +7,7 @@ import { laterNouns } from "./later.js";
 import { network } from "./network/index.js";
 import { node } from "./node/index.js";
 import { config, secret } from "./payload/index.js";
+import { registry } from "./registry/index.js";
 import { service } from "./service/index.js";
 import { stack } from "./stack/index.js";
 import { swarm } from "./swarm/index.js";
@@ -19,6 +20,7 @@ export const nouns: readonly Noun[] = [
   config,
   network,
   node,
+  registry,
   secret,
   service,
   stack,

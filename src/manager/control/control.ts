@@ -4,6 +4,7 @@ import { type Clock, newId, type Random } from "../../base/index.js";
 import type { Batch, Store, View, Writer } from "../../store/index.js";
 import { type CertificateAuthority, ClusterControl } from "./cluster.js";
 import { History } from "./history.js";
+import { Logins, type LoginsModules } from "./logins/logins.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
 import { Networks } from "./networks.js";
 import { Nodes } from "./nodes.js";
@@ -17,7 +18,7 @@ export interface ControlOptions {
   readonly signal: AbortSignal;
 }
 
-export interface ControlModules {
+export interface ControlModules extends Pick<LoginsModules, "askCredentialHelper"> {
   readonly store: Store;
   readonly writer: Writer;
   readonly clock: Clock;
@@ -29,6 +30,7 @@ export interface ControlModules {
 export class Control {
   readonly services: Services;
   readonly history: History;
+  readonly logins: Logins;
   readonly nodes: Nodes;
   readonly networks: Networks;
   readonly payloads: Payloads;
@@ -47,6 +49,7 @@ export class Control {
     this.managerStatuses = managerStatuses;
     this.services = new Services({}, { store, writes, random, clock: modules.clock });
     this.history = new History({}, { store, writes, clock: modules.clock });
+    this.logins = new Logins({}, { ...modules, writes });
     this.nodes = new Nodes({}, { store, writes, managerStatuses, clock: modules.clock });
     this.networks = new Networks({}, { writes, random, clock: modules.clock });
     this.payloads = new Payloads({}, { writes, random });

@@ -21,6 +21,8 @@ export { demotionRefusal } from "./demotion.js";
 export { findNetwork, findNode, findService, findTask } from "./find.js";
 export { historyOf, type KeptRevision } from "./history.js";
 export { defaultIngress } from "./ingress.js";
+export type { AskedLogin } from "./logins/logins.js";
+export { LoginRefresher } from "./logins/refresher.js";
 export type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
 export { type AskedNetwork, predefinedNetworks } from "./networks.js";
 export { VersionReaper } from "./payloads/reaper.js";

@@ -2,7 +2,8 @@
 
 import type { TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { shownSlot, stateOf } from "../../model/index.js";
+import type { TaskSpec } from "../../gen/skep/v1/specs.js";
+import { isWanted, loginAuthFor, shownSlot, stateOf } from "../../model/index.js";
 import { taskSpecOf, type View } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
 
@@ -33,7 +34,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     serviceLabels: spec.annotations?.labels ?? {},
     slot: shownSlot(task),
     desiredState: task.desiredState,
-    spec: spec.task,
+    spec: mayPull(task) ? withLogin(view, spec.task) : spec.task,
     endpoint: spec.endpoint,
     logDriver: spec.task?.logDriver ?? view.cluster?.spec?.taskDefaults?.logDriver,
     assignedGeneric: task.assignedGeneric,
@@ -41,6 +42,17 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     status: task.status,
     addresses: taskAddresses(view, task),
   };
+}
+
+function mayPull(task: Task): boolean {
+  return isWanted(task) && stateOf(task) < TaskState.RUNNING;
+}
+
+/** The swarm's present login replaces the login from the deploy, which may have expired. */
+function withLogin(view: View, spec: TaskSpec | undefined): TaskSpec | undefined {
+  if (spec?.container === undefined) return spec;
+  const registryAuth = loginAuthFor(view.table("login"), spec.container.image);
+  return registryAuth === undefined ? spec : { ...spec, container: { ...spec.container, registryAuth } };
 }
 
 /** The task's addresses in its overlay networks, in the order of the spec. */

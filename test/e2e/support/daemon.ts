@@ -26,6 +26,8 @@ const START_MS = 20_000;
 
 export class Daemon {
   readonly socketPath: string;
+  /** A test may set another release before the start. */
+  program = skepProgram;
   readonly dataFolder: string;
   readonly http: DockerHttp;
   readonly #options: DaemonOptions;
@@ -54,7 +56,7 @@ export class Daemon {
   async start(extra: readonly string[] = [], before: readonly string[] = []): Promise<number> {
     const { namespaces, folder, hostname, engineSocketPath } = this.#options;
     const command = [
-      ...[...before, ...skepProgram, "daemon", "--data-dir", this.dataFolder, "--host", `unix://${this.socketPath}`],
+      ...[...before, ...this.program, "daemon", "--data-dir", this.dataFolder, "--host", `unix://${this.socketPath}`],
       ...["--engine", `unix://${engineSocketPath}`, "--name", hostname, ...extra],
     ];
     const daemon = await namespaces.start(command, join(folder, "skep.log"));

@@ -42,7 +42,8 @@ function build(commit: string, into: string): void {
     if (isSameLock) symlinkSync(resolve("node_modules"), join(making, "node_modules"));
     else execFileSync("npm", ["ci", "--no-audit", "--no-fund"], { cwd: making, stdio: "pipe" });
     execFileSync(process.execPath, ["scripts/build.mjs"], { cwd: making, stdio: "pipe" });
-    renameSync(making, into);
+    // Another test file may have built it meanwhile.
+    if (!existsSync(into)) renameSync(making, into);
   } finally {
     rmSync(making, { recursive: true, force: true });
   }

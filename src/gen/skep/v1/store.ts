@@ -7,6 +7,7 @@
 /* eslint-disable */
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
+import { Login } from "./login.js";
 import {
   Address,
   Attachment,
@@ -36,6 +37,7 @@ export const Table = {
   SECRET: 12,
   CONFIG: 13,
   ATTACHMENT: 20,
+  LOGIN: 30,
 } as const;
 
 export type Table = typeof Table[keyof typeof Table];
@@ -53,6 +55,7 @@ export namespace Table {
   export type SECRET = typeof Table.SECRET;
   export type CONFIG = typeof Table.CONFIG;
   export type ATTACHMENT = typeof Table.ATTACHMENT;
+  export type LOGIN = typeof Table.LOGIN;
 }
 
 export function tableFromJSON(object: any): Table {
@@ -93,6 +96,9 @@ export function tableFromJSON(object: any): Table {
     case 20:
     case "TABLE_ATTACHMENT":
       return Table.ATTACHMENT;
+    case 30:
+    case "TABLE_LOGIN":
+      return Table.LOGIN;
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum Table");
   }
@@ -124,6 +130,8 @@ export function tableToJSON(object: Table): string {
       return "TABLE_CONFIG";
     case Table.ATTACHMENT:
       return "TABLE_ATTACHMENT";
+    case Table.LOGIN:
+      return "TABLE_LOGIN";
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum Table");
   }
@@ -165,6 +173,7 @@ export interface Row {
     | { readonly $case: "secret"; readonly value: Payload }
     | { readonly $case: "config"; readonly value: Payload }
     | { readonly $case: "attachment"; readonly value: Attachment }
+    | { readonly $case: "login"; readonly value: Login }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -498,6 +507,9 @@ export const Row = {
       case "attachment":
         Attachment.encode(message.row.value, writer.uint32(162).fork()).ldelim();
         break;
+      case "login":
+        Login.encode(message.row.value, writer.uint32(242).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -587,6 +599,13 @@ export const Row = {
 
           message.row = { $case: "attachment", value: Attachment.decode(reader, reader.uint32()) };
           continue;
+        case 30:
+          if (tag !== 242) {
+            break;
+          }
+
+          message.row = { $case: "login", value: Login.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -620,6 +639,8 @@ export const Row = {
         ? { $case: "config", value: Payload.fromJSON(object.config) }
         : isSet(object.attachment)
         ? { $case: "attachment", value: Attachment.fromJSON(object.attachment) }
+        : isSet(object.login)
+        ? { $case: "login", value: Login.fromJSON(object.login) }
         : undefined,
     };
   },
@@ -658,6 +679,9 @@ export const Row = {
     }
     if (message.row?.$case === "attachment") {
       obj.attachment = Attachment.toJSON(message.row.value);
+    }
+    if (message.row?.$case === "login") {
+      obj.login = Login.toJSON(message.row.value);
     }
     return obj;
   },
@@ -700,6 +724,9 @@ export const Row = {
     }
     if (object.row?.$case === "attachment" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "attachment", value: Attachment.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "login" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "login", value: Login.fromPartial(object.row.value) };
     }
     return message;
   },

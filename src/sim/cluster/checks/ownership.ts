@@ -84,6 +84,17 @@ const owners: Readonly<
     deletes: ["control", "versions"],
     fields: { spec: ["control"], number: ["control"] },
   },
+  login: {
+    creates: ["control"],
+    deletes: ["control"],
+    fields: {
+      helper: ["control"],
+      refreshMs: ["control"],
+      username: ["control", "logins"],
+      secret: ["control", "logins"],
+      failure: ["control", "logins"],
+    },
+  },
   config: {
     creates: ["control"],
     deletes: ["control", "versions"],

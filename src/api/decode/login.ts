@@ -1,0 +1,36 @@
+// Reads a login to a registry. No error quotes a value.
+
+import { SwarmError } from "../../base/index.js";
+import type { Reader } from "../../docker/index.js";
+import type { AskedLogin } from "../../manager/control/index.js";
+import { loginId, nanosecondsOf } from "../../model/index.js";
+import { valueLengthMax } from "./registry-auth.js";
+
+const refreshDefaultMs = 5 * 60_000;
+const refreshMinMs = 1_000;
+const refreshMaxMs = 24 * 60 * 60_000;
+
+export function decodeLogin(body: Reader): AskedLogin {
+  const id = loginId(body.text("Registry"));
+  const [username, secret, helper] = [body.text("Username"), body.text("Password"), body.text("Helper")];
+  if (helper !== "") {
+    if (username !== "" || secret !== "") throw invalid("a login with a Helper has no Username or Password");
+    return { id, username, secret, helper, refreshMs: refreshMsOf(body) };
+  }
+  if (body.has("Refresh")) throw invalid("Refresh needs a Helper");
+  if (username === "" || secret === "") throw invalid("a login needs Username and Password, or a Helper");
+  if (Math.max(username.length, secret.length) > valueLengthMax)
+    throw invalid(`Username and Password have at most ${valueLengthMax} characters`);
+  return { id, username, secret, helper, refreshMs: 0 };
+}
+
+function refreshMsOf(body: Reader): number {
+  const refresh = body.optionalDuration("Refresh");
+  const refreshMs = refresh === undefined ? refreshDefaultMs : Number(nanosecondsOf(refresh) / 1_000_000n);
+  if (refreshMs < refreshMinMs || refreshMs > refreshMaxMs) throw invalid("Refresh must be from 1s to 24h");
+  return refreshMs;
+}
+
+function invalid(text: string): SwarmError {
+  return new SwarmError("InvalidArgument", text);
+}

@@ -1,0 +1,42 @@
+// Gives the swarm's logins to this node's engine, which has the certificates and proxies for reaching a registry.
+
+import { authConfigOf, messageOf, SwarmError } from "../base/index.js";
+import { splitVersion } from "../docker/index.js";
+import type { AskedLogin } from "../manager/control/index.js";
+import { loginAuthFor, loginServer } from "../model/index.js";
+import { collect } from "./collect.js";
+import type { ApiModules, SwarmNode } from "./modules.js";
+import { unescape } from "./router.js";
+import { within } from "./within.js";
+
+const verifyMs = 10_000;
+
+/** Rejects unless the registry accepts the login. A wrong login would break the pulls of all its services. */
+export async function verifyLogin(login: AskedLogin, { engine, clock }: ApiModules): Promise<void> {
+  const json = JSON.stringify(authConfigOf(login, loginServer(login.id)));
+  const refusal = await within(clock, verifyMs, async (signal) => {
+    const { status, body } = await engine.fetch({ method: "POST", path: "/auth", query: "", json, signal });
+    const text = await collect({ kind: "stream", stream: body });
+    return status === 200
+      ? undefined
+      : ((JSON.parse(text) as { readonly message?: string }).message ?? `status ${status}`);
+  }).catch(messageOf);
+  if (refusal === undefined) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `login to ${login.id} failed, and nothing was stored: ${redacted(refusal, login)}`,
+  );
+}
+
+/** A registry may quote the request in its error. */
+function redacted(text: string, { username, secret }: AskedLogin): string {
+  return text.replaceAll(Buffer.from(`${username}:${secret}`).toString("base64"), "***").replaceAll(secret, "***");
+}
+
+/** X-Registry-Auth for a request that looks up an image's digest. So a client without a login can pin the digest. */
+export function distributionAuth(path: string, node: SwarmNode): string | undefined {
+  const image = /^\/distribution\/(.+)\/json$/.exec(splitVersion(path).rest)?.[1];
+  if (image === undefined) return undefined;
+  const control = node.localControl?.() ?? node.control();
+  return control && loginAuthFor(control.view.table("login"), unescape(image) ?? "");
+}

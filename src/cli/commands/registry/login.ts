@@ -1,0 +1,60 @@
+// `skep registry login` and `logout`. No flag takes the password, because other users can read a command line.
+import { TextError } from "../../../base/index.js";
+import { oneArgument, verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { text, toggle } from "../../flags/basic.js";
+import { duration } from "../../flags/quantities.js";
+import { readText } from "../../text-file.js";
+import type { Input } from "../../world.js";
+
+export const login = verb({
+  name: "login",
+  use: "[OPTIONS] REGISTRY[/PATH]",
+  about: "Log the swarm in to a registry, for all services",
+  args: oneArgument,
+  flags: {
+    helper: text("Get the credentials from docker-credential-<helper> on the leader"),
+    "no-verify": toggle("Store the login without asking the registry"),
+    "password-stdin": toggle("Take the password from stdin"),
+    refresh: duration("Time between two runs of the helper (default 5m)"),
+    username: text("Username", { short: "u" }),
+  },
+  async run({ flags, args: [Registry], client, world }) {
+    const { helper: Helper, username: Username, refresh: Refresh, "password-stdin": isPiped = false } = flags;
+    if (Boolean(Helper) === Boolean(Username)) throw new CliError("use either --username or --helper");
+    if (isPiped && !Username) throw new CliError("--password-stdin needs --username");
+    if (Refresh !== undefined && !Helper) throw new CliError("--refresh needs --helper");
+    const Password = Username && (await readPassword(world.stdin, isPiped));
+    const body = { Registry, Username, Password, Helper, Refresh, NoVerify: flags["no-verify"] };
+    await client.postOwn("/skep/v1/registries/login", { body }).catch(needsNewerManagers("registry login"));
+    world.stdout.write(body.NoVerify ? "Login Stored\n" : "Login Succeeded\n");
+    return undefined;
+  },
+});
+
+export const logout = verb({
+  name: "logout",
+  use: "REGISTRY[/PATH]",
+  about: "Remove the swarm's login to a registry",
+  args: oneArgument,
+  flags: {},
+  async run({ args: [Registry], client, world }) {
+    await client
+      .postOwn("/skep/v1/registries/logout", { body: { Registry } })
+      .catch(needsNewerManagers("registry logout"));
+    world.stdout.write(`Removing login credentials for ${Registry}\n`);
+    return undefined;
+  },
+});
+
+/** A piped password may have several lines, as a key in JSON has. Only the last line end is removed. */
+async function readPassword(stdin: Input, isPiped: boolean): Promise<string> {
+  if (stdin.isTerminal && !isPiped) return stdin.readSecret("Password: ");
+  if (!isPiped) throw new CliError("cannot ask for the password without a terminal: use --password-stdin");
+  const piped = await readText(stdin.bytes()).catch((error: unknown) => {
+    throw error instanceof TextError
+      ? new CliError("--password-stdin: the input is too long, or is no UTF-8 or UTF-16 text")
+      : error;
+  });
+  return piped.replace(/\r?\n$/, "");
+}

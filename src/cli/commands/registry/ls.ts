@@ -1,0 +1,42 @@
+// `skep registry ls`
+import type { RegistryLogin } from "../../../docker/index.js";
+import { noArguments, verb } from "../../command.js";
+import { needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { showDuration } from "../../flags/quantities.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { compareNatural, humanDuration, timeOf } from "../../words.js";
+
+export const ls = verb({
+  name: "ls",
+  aliases: ["list"],
+  use: "[OPTIONS]",
+  about: "List the swarm's logins",
+  args: noArguments,
+  flags: { format: listFormat, quiet: toggle("Only display registries", { short: "q" }) },
+  async run({ flags: { format, quiet = false }, client, world }) {
+    const all = await client
+      .getOwn<readonly RegistryLogin[]>("/skep/v1/registries")
+      .catch(needsNewerManagers("registry ls"));
+    const sorted = all.toSorted((a, b) => compareNatural(a.Registry, b.Registry));
+    world.stdout.write(renderListing(listing(world.now()), sorted, { format, quiet }));
+    return undefined;
+  },
+});
+
+function listing(nowMs: number): Listing<RegistryLogin> {
+  return {
+    typeName: "*registry.loginContext",
+    headers: { Registry: "REGISTRY", Helper: "HELPER", Refresh: "REFRESH", UpdatedAt: "UPDATED", Error: "ERROR" },
+    table: "{{.Registry}}\t{{.Helper}}\t{{.Refresh}}\t{{.UpdatedAt}}\t{{.Error}}",
+    quiet: "{{.Registry}}",
+    columns: (login) => ({
+      Registry: () => login.Registry,
+      Helper: () => login.Helper,
+      Refresh: () => (login.Helper === "" ? "" : showDuration(login.Refresh)),
+      UpdatedAt: () => `${humanDuration(nowMs - timeOf(login.UpdatedAt))} ago`,
+      Error: () => login.Error,
+    }),
+  };
+}

@@ -1,0 +1,58 @@
+// Stores and removes the swarm's logins to registries.
+
+import { type AskCredentialHelper, type RegistryCredentials, SwarmError } from "../../../base/index.js";
+import type { Login } from "../../../gen/skep/v1/login.js";
+import { loginServer } from "../../../model/index.js";
+import { requireWritable } from "../../../store/index.js";
+import type { Writes } from "../write.js";
+
+const loginsMax = 100;
+
+export type AskedLogin = Pick<Login, "id" | "username" | "secret" | "helper" | "refreshMs">;
+
+export interface LoginsModules {
+  readonly writes: Writes;
+  /** Absent: this manager cannot run programs. */
+  readonly askCredentialHelper?: AskCredentialHelper;
+}
+
+export class Logins {
+  readonly #modules: LoginsModules;
+
+  constructor(_options: Record<string, never>, modules: LoginsModules) {
+    this.#modules = modules;
+  }
+
+  /** The newest credentials: from the login's helper if it has a helper. */
+  async credentialsOf({ id, helper, username, secret }: AskedLogin, signal: AbortSignal): Promise<RegistryCredentials> {
+    if (helper === "") return { username, secret };
+    const credentials = await this.#modules.askCredentialHelper?.(helper, loginServer(id), signal);
+    if (credentials) return credentials;
+    throw new SwarmError("FailedPrecondition", `docker-credential-${helper} has no login for ${loginServer(id)}`);
+  }
+
+  /** Replaces a login with the same id. */
+  async put(requestId: string, login: AskedLogin): Promise<void> {
+    await this.#modules.writes.once(requestId, (tx) => {
+      requireWritable(tx, "login", "registry login");
+      const before = tx.table("login").get(login.id);
+      if (before === undefined && tx.table("login").size >= loginsMax) {
+        throw new SwarmError(
+          "FailedPrecondition",
+          `the swarm has ${loginsMax} logins already: log out of a registry first`,
+        );
+      }
+      tx.put("login", { ...login, meta: before?.meta, failure: "" });
+      return login.id;
+    });
+  }
+
+  async remove(requestId: string, id: string): Promise<void> {
+    await this.#modules.writes.once(requestId, (tx) => {
+      if (tx.table("login").get(id) === undefined)
+        throw new SwarmError("NotFound", `the swarm is not logged in to ${id}`);
+      tx.delete("login", id);
+      return id;
+    });
+  }
+}

@@ -1,0 +1,90 @@
+// Asks the credential helpers of the swarm's logins for new credentials. After a failure the last credentials stay.
+
+import { type Clock, type Gauge, type Log, type Metrics, messageOf, Wake } from "../../../base/index.js";
+import type { Login } from "../../../gen/skep/v1/login.js";
+import { deepEqual } from "../../../model/index.js";
+import { type ControlLoop, runControlLoop, type Store, type Writer } from "../../../store/index.js";
+import type { Logins } from "./logins.js";
+
+const retryMs = 30_000;
+const helpersAtOnce = 4;
+
+interface LoginRefresherModules {
+  readonly store: Store;
+  readonly writer: Writer;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly logins: Logins;
+}
+
+export class LoginRefresher implements ControlLoop {
+  readonly tables = ["login"] as const;
+  readonly bell = new Wake();
+  readonly #modules: LoginRefresherModules;
+  readonly #failing: Gauge;
+  /** A new leader knows no times, so it asks every helper at once. */
+  readonly #askedAtMs = new Map<string, number>();
+
+  constructor(_options: Record<string, never>, modules: LoginRefresherModules) {
+    this.#modules = modules;
+    this.#failing = modules.metrics.gauge("skep_logins_failing", "Registry logins whose last refresh failed.");
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal).finally(() => this.#failing.set(0));
+  }
+
+  /** `work` reads the whole table, which is small. */
+  rebuild(): Iterable<unknown> {
+    return [];
+  }
+
+  onChanges(): void {
+    this.bell.ring();
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#modules;
+    const table = store.table("login");
+    for (const id of this.#askedAtMs.keys()) if (!table.get(id)) this.#askedAtMs.delete(id);
+    const logins = [...table.all()]
+      .filter(({ helper }) => helper !== "")
+      .sort((a, b) => this.#dueMs(a) - this.#dueMs(b));
+    this.#failing.set(logins.filter(({ failure }) => failure !== "").length);
+    const [next] = logins;
+    if (next === undefined) return;
+    const nowMs = clock.monotonic();
+    const due = logins.filter((login) => this.#dueMs(login) <= nowMs).slice(0, helpersAtOnce);
+    if (due.length > 0) await Promise.all(due.map((login) => this.#refresh(login, signal)));
+    else await this.bell.waitAtMost(clock, this.#dueMs(next) - nowMs, signal);
+    this.bell.ring();
+  }
+
+  #dueMs({ id, refreshMs, failure }: Login): number {
+    const askedAtMs = this.#askedAtMs.get(id);
+    return askedAtMs === undefined ? 0 : askedAtMs + (failure === "" ? refreshMs : Math.min(refreshMs, retryMs));
+  }
+
+  async #refresh(login: Login, signal: AbortSignal): Promise<void> {
+    const { logins, clock } = this.#modules;
+    const refreshed = await logins.credentialsOf(login, signal).then(
+      (credentials) => ({ ...login, ...credentials, failure: "" }),
+      (error: unknown) => ({ ...login, failure: messageOf(error) }),
+    );
+    signal.throwIfAborted();
+    if (!deepEqual(refreshed, login)) await this.#store(login, refreshed);
+    this.#askedAtMs.set(login.id, clock.monotonic());
+  }
+
+  async #store({ id, meta, failure }: Login, refreshed: Login): Promise<void> {
+    const { writer, log } = this.#modules;
+    await writer.update((tx) => {
+      // A user may have logged in or out while the helper ran.
+      if (tx.table("login").get(id)?.meta?.version === meta?.version) tx.put("login", refreshed);
+    });
+    if (refreshed.failure === failure) return;
+    if (refreshed.failure === "") log.info("registry login refreshed again", { registry: id });
+    else log.warn("registry login not refreshed", { registry: id, reason: refreshed.failure });
+  }
+}
