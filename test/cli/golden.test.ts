@@ -100,6 +100,7 @@ const ours: Readonly<Record<string, readonly string[]>> = {
     "--drain-timeout duration Time a drain waits for replacements of start-first tasks to run (ns|us|ms|s|m|h) (default 10m)",
   ],
   service: [
+    "exec Execute a command in a running task of a service",
     "explain Tell why a service is not as asked, and what would help",
     "history Show the kept revisions of a service's configuration",
     "plan Show what 'service update' with the same flags would do, without doing it",
