@@ -2,6 +2,7 @@
 // overlay network instead.
 
 import { type Network, vxlanIdsOption } from "../docker/index.js";
+import { nodeLocalLabel } from "../model/index.js";
 import { askEngine } from "./ask-engine.js";
 import type { Call } from "./call.js";
 import { collect } from "./collect.js";
@@ -38,9 +39,9 @@ export function pruneEngine(call: Call, query: string): Promise<Asked<PruneRepor
   return ask(call, "POST", "/networks/prune", query, pruneMs);
 }
 
-/** The bridge of an overlay network, with its containers; undefined if this node takes no part in the network. */
-export async function bridgeOf(call: Call, networkId: string): Promise<Network | undefined> {
-  const filters = JSON.stringify({ label: { [`${overlayLabel}=${networkId}`]: true } });
+/** The engine's side of a swarm network, with its containers; undefined if this node takes no part in the network. */
+export async function bridgeOf(call: Call, networkId: string, label = overlayLabel): Promise<Network | undefined> {
+  const filters = JSON.stringify({ label: { [`${label}=${networkId}`]: true } });
   const bridges = await engineNetworks(call, `filters=${encodeURIComponent(filters)}`);
   const [first] = "found" in bridges ? bridges.found : [];
   const bridge = first && (await engineNetwork(call, first.Id));
@@ -65,6 +66,11 @@ export async function isTaskContainer(call: Call, idOrName: string): Promise<boo
 /** The id of the overlay network to which a bridge of the engine belongs. */
 export function overlayIdOf({ Labels: labels }: Network): string | undefined {
   return labels?.[overlayLabel] || undefined;
+}
+
+/** The id of the overlay or node-local network for which the worker made this network of the engine. */
+export function swarmIdOf(network: Network): string | undefined {
+  return overlayIdOf(network) ?? network.Labels?.[nodeLocalLabel];
 }
 
 /** The overlay network as far as its bridge shows it. A node without the managers' rows has nothing else. */

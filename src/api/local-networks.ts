@@ -6,7 +6,7 @@ import type { Network } from "../docker/index.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { Call, Shared } from "./call.js";
 import { collect } from "./collect.js";
-import { overlayIdOf } from "./engine-networks.js";
+import { swarmIdOf } from "./engine-networks.js";
 import type { ApiRequest } from "./http.js";
 import { within } from "./within.js";
 
@@ -55,8 +55,8 @@ export function byNetworkName(spec: ServiceSpec, { headers }: ApiRequest): Servi
  */
 export async function swarmNameOf(shared: Shared, id: string): Promise<string | undefined> {
   if (!/^[0-9a-f]{12,64}$/i.test(id)) return undefined;
-  const { name, overlayId } = await askedOfEngine(shared, id);
-  if (overlayId !== undefined) return overlayId;
+  const { name, swarmId } = await askedOfEngine(shared, id);
+  if (swarmId !== undefined) return swarmId;
   if (name === undefined || predefined.has(name)) return name;
   throw new SwarmError(
     "PermissionDenied",
@@ -66,7 +66,7 @@ export async function swarmNameOf(shared: Shared, id: string): Promise<string | 
 
 interface AtEngine {
   readonly name?: string;
-  readonly overlayId?: string | undefined;
+  readonly swarmId?: string | undefined;
 }
 
 async function askedOfEngine({ modules }: Shared, id: string): Promise<AtEngine> {
@@ -81,7 +81,7 @@ async function askedOfEngine({ modules }: Shared, id: string): Promise<AtEngine>
       const text = await collect({ kind: "stream", stream: body });
       if (status !== 200) return {};
       const network = JSON.parse(text) as Network;
-      return { name: network.Name, overlayId: overlayIdOf(network) };
+      return { name: network.Name, swarmId: swarmIdOf(network) };
     });
   } catch {
     return {};

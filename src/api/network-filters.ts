@@ -7,19 +7,20 @@ export const networkFilterKeys = ["dangling", "driver", "id", "label", "name", "
 export interface FilteredNetwork {
   readonly id: string;
   readonly name: string;
+  readonly driver: string;
   readonly labels: Readonly<Record<string, string>>;
   /** Whether a service or a container uses the network. */
   readonly isUsed: () => boolean;
 }
 
 /**
- * Whether the filters select an overlay network. Wrong values are refused by the engine, which gets the same filters.
+ * Whether the filters select a swarm network. Wrong values are refused by the engine, which gets the same filters.
  */
-export function isAskedFor({ id, name, labels, isUsed }: FilteredNetwork, filters: Filters): boolean {
+export function isAskedFor({ id, name, driver, labels, isUsed }: FilteredNetwork, filters: Filters): boolean {
   return (
     filters.some("name", (value) => isPartOf(value, name)) &&
     filters.some("id", (value) => isPartOf(value, id)) &&
-    filters.some("driver", (value) => value === "overlay") &&
+    filters.some("driver", (value) => value === driver) &&
     filters.some("scope", (value) => value === "swarm") &&
     filters.some("type", (value) => value === "custom") &&
     filters.labels("label", labels) &&

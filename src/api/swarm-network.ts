@@ -9,6 +9,7 @@ export function swarmNetwork({ shared }: Call, input: string): Network | undefin
   const table = (node.control() ?? node.localControl?.())?.view.table("network");
   const row = table?.get(input);
   if (row && row.removedAt === undefined) return row;
-  for (const each of table?.by("name", input.toLowerCase()) ?? []) if (each.name === input && each.spec) return each;
+  for (const each of table?.by("name", input.toLowerCase()) ?? [])
+    if (each.name === input && !each.predefined) return each;
   return undefined;
 }

@@ -32,7 +32,6 @@ const createRequest = table("network.CreateRequest", {
   Internal: flag("internal"),
   Attachable: flag("attachable"),
   Ingress: flag("ingress"),
-  /** Only the engine's own networks can have these two. */
   ConfigOnly: flag("configOnly"),
   ConfigFrom: struct("configFrom", configReference),
   Options: map("driverOptions"),
@@ -151,9 +150,13 @@ export const network = table("network.Inspect", {
   Internal: made("bool", ({ row }: ShownNetwork) => row.spec?.internal ?? false),
   Attachable: made("bool", ({ row }: ShownNetwork) => row.spec?.attachable ?? false),
   Ingress: made("bool", ({ row }: ShownNetwork) => row.spec?.ingress ?? false),
-  ConfigFrom: made("network.ConfigReference", () => encode(configReference, { network: "" }), {
-    table: configReference,
-  }),
+  ConfigFrom: made(
+    "network.ConfigReference",
+    ({ row }: ShownNetwork) => encode(configReference, { network: row.nodeLocal?.configFrom ?? "" }),
+    {
+      table: configReference,
+    },
+  ),
   ConfigOnly: made("bool", () => false as boolean),
   Containers: made("map", ({ containers }: ShownNetwork) => containers),
   Options: made("map", ({ row }: ShownNetwork) => mapOrNull(driverState(row))),
@@ -167,7 +170,13 @@ export const network = table("network.Inspect", {
   Status: made("any", ({ status }: ShownNetwork) => status),
 });
 export type Network = JsonOf<typeof network>;
-export const encodeNetwork = (shown: ShownNetwork): Network => encode(network, shown);
+export const encodeNetwork = (shown: ShownNetwork): Network => encode(network, withSpec(shown));
+
+/** Docker shows the spec of a node-local network in the same fields as the spec of an overlay network. */
+function withSpec<T extends { readonly row: NetworkRow }>(shown: T): T {
+  const { row } = shown;
+  return row.nodeLocal ? { ...shown, row: { ...row, spec: row.nodeLocal.spec } } : shown;
+}
 
 export const vxlanIdsOption = "com.docker.network.driver.overlay.vxlanid_list";
 
@@ -261,4 +270,5 @@ export const networkAttached = table("swarm.NetworkAttachment", {
   Addresses: made("[]string", ({ addresses }: AttachedNetwork) => (addresses.length > 0 ? addresses : undefined)),
 });
 export type NetworkAttachment = JsonOf<typeof networkAttached>;
-export const encodeAttached = (attached: AttachedNetwork): NetworkAttachment => encode(networkAttached, attached);
+export const encodeAttached = (attached: AttachedNetwork): NetworkAttachment =>
+  encode(networkAttached, withSpec(attached));

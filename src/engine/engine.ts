@@ -33,26 +33,38 @@ export interface CreateContainer {
   /** `80/tcp` → {}. */
   readonly ExposedPorts?: Readonly<Record<string, Record<string, never>>>;
   readonly HostConfig: HostConfig;
-  /** Networks in which the container has a given address, by the engine's id. `NetworkMode` is the first of them. */
+  /** The container's networks, by the engine's id or name. `NetworkMode` is the first of them. */
   readonly NetworkingConfig?: { readonly EndpointsConfig: Readonly<Record<string, EndpointConfig>> };
 }
 
 export interface EndpointConfig {
-  readonly IPAMConfig: { readonly IPv4Address: string; readonly IPv6Address?: string };
+  /** Absent: the engine chooses the address. */
+  readonly IPAMConfig?: { readonly IPv4Address: string; readonly IPv6Address?: string };
   /** `02:42` and the four bytes of the IP address. Older engines compute the same by themselves. */
-  readonly MacAddress: string;
+  readonly MacAddress?: string;
+  readonly Aliases?: readonly string[];
+  readonly DriverOpts?: Readonly<Record<string, string>>;
 }
 
-/** Body of `POST /networks/create`: a bridge on this host. */
+/** Body of `POST /networks/create`. */
 export interface CreateNetwork {
   readonly Name: string;
-  readonly Driver: "bridge";
+  readonly Driver: string;
+  /** Subnets and driver options come from this network of the engine instead. */
+  readonly ConfigFrom?: { readonly Network: string };
   readonly Internal: boolean;
   readonly EnableIPv6?: boolean;
   readonly Labels: Readonly<Record<string, string>>;
   readonly Options: Readonly<Record<string, string>>;
   readonly IPAM: {
-    readonly Config: readonly { readonly Subnet: string; readonly Gateway: string; readonly IPRange?: string }[];
+    readonly Driver?: string;
+    readonly Options?: Readonly<Record<string, string>>;
+    readonly Config: readonly {
+      readonly Subnet: string;
+      readonly Gateway: string;
+      readonly IPRange?: string;
+      readonly AuxiliaryAddresses?: Readonly<Record<string, string>>;
+    }[];
   };
 }
 

@@ -34,7 +34,7 @@ export {
 export { crashesEngine, validateHealthTest } from "./health.js";
 export { type Held, heldBy, heldByPredecessor, nodeName, type Predecessor, stopWaitOf } from "./held.js";
 export * from "./image.js";
-export { type LevelNeed, levelNeedOf } from "./level-needs.js";
+export { type LevelNeed, levelNeedOf, nodeLocalNeed } from "./level-needs.js";
 export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
@@ -62,6 +62,7 @@ export {
   encryptionMissing,
   isEncrypted,
   networkLack,
+  nodeLocalLabel,
   overlayMissing,
   overlayMtuOf,
 } from "./underlay.js";
@@ -72,7 +73,7 @@ export { splitSecurityOption } from "./validation/host-access.js";
 export {
   ingressVxlanId,
   mtuAsked,
-  type NetworkWish,
+  type NetworkRequest,
   validateIpv6,
   validateNetwork,
   vxlanIdAsked,

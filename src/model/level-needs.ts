@@ -27,3 +27,6 @@ const needs: readonly (LevelNeed & { readonly isAsked: (spec: ServiceSpec) => bo
 export function levelNeedOf(spec: ServiceSpec): LevelNeed | undefined {
   return needs.findLast(({ isAsked }) => isAsked(spec));
 }
+
+/** A spec names only the id of such a network, so the scheduler adds this need. */
+export const nodeLocalNeed: LevelNeed = { level: 2, part: "a node-local network" };

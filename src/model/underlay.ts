@@ -60,3 +60,6 @@ export function networkLack(node: Node, { spec, allocation }: Network): string {
   if (missing !== "" || carriesOverlay(node, needed)) return missing;
   return `it carries packets of ${overlayMtuOf(node)} bytes between nodes, the network has ${needed}`;
 }
+
+/** Marks the network that an engine made for a node-local network of the swarm. Its value is the swarm's id. */
+export const nodeLocalLabel = "skep.node-local-network";

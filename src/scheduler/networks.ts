@@ -15,5 +15,6 @@ export function needsIn(view: View, spec: ServiceSpec, networkIds: readonly stri
   );
   const drivers = networks.flatMap((network) => (network?.spec ? [] : [network?.driver ?? ""]));
   const encryption = networks.some((network) => isEncrypted(network?.spec));
-  return needsOf(spec, drivers, Math.max(0, ...overlay), encryption);
+  const nodeLocal = networks.some((network) => network?.nodeLocal);
+  return needsOf(spec, drivers, { overlayMtu: Math.max(0, ...overlay), encryption, nodeLocal });
 }

@@ -31,6 +31,7 @@ export const additions = {
   "network.spec": 2,
   "network.allocation": 2,
   "network.removedAt": 2,
+  "network.nodeLocal": 2,
   address: 2,
   secret: 2,
   config: 2,

@@ -116,7 +116,7 @@ export class TaskContainer {
   async #connectMissing(found: Container, config: CreateContainer, signal: AbortSignal): Promise<void> {
     const joined = new Set(found.endpoints.map(({ ip }) => ip));
     for (const [networkId, endpoint] of Object.entries(config.NetworkingConfig?.EndpointsConfig ?? {})) {
-      if (joined.has(endpoint.IPAMConfig.IPv4Address)) continue;
+      if (endpoint.IPAMConfig && joined.has(endpoint.IPAMConfig.IPv4Address)) continue;
       await this.#modules.engine.connect(found.id, networkId, endpoint, signal);
     }
   }

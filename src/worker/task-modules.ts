@@ -1,6 +1,6 @@
 import type { Clock, Log, Random } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
-import type { TaskAddress } from "../gen/skep/v1/dispatcher.js";
+import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { TaskStatus } from "../gen/skep/v1/objects.js";
 import type { NodeFacts } from "./container/facts.js";
 import type { CountConnections } from "./drain/drain.js";
@@ -12,8 +12,8 @@ import type { Semaphore } from "./semaphore.js";
 export interface TaskModules {
   readonly engine: Engine;
   readonly images: Images;
-  /** How a task joins its overlay networks. Resolves once they are ready. */
-  readonly joining: (addresses: readonly TaskAddress[], signal: AbortSignal) => Promise<Joining>;
+  /** How a task joins its overlay networks. Resolves once all its networks are ready. */
+  readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;
   /** Undefined: tasks do not wait for their connections. */
   readonly connections: CountConnections | undefined;
   /** Creates and starts. Their bound suits the engine. */

@@ -294,7 +294,7 @@ export class TaskRun {
 
   async #prepare(): Promise<void> {
     const waits = this.#waits.signal;
-    const joining = await this.#modules.joining(this.#assignment.addresses, waits);
+    const joining = await this.#modules.joining(this.#assignment, waits);
     const config = containerConfig(this.#assignment, this.#modules.node(), joining);
     const onProgress = (progress: PullProgress): void => this.#progress(config.Image, progress);
     await this.#modules.images.ensure(this.#assignment, this.#order, onProgress, waits);
@@ -304,7 +304,7 @@ export class TaskRun {
 
   async #start(signal: AbortSignal): Promise<void> {
     // After a reboot the kernel has none of the networks' entries yet.
-    await this.#modules.joining(this.#assignment.addresses, this.#waits.signal);
+    await this.#modules.joining(this.#assignment, this.#waits.signal);
     if (this.#payloads) await this.#payloads.beforeStart(this.#waits.signal);
     await this.#container.start(this.#waits.signal, this.#calls.signal);
     this.#isInterrupted = false;

@@ -135,6 +135,10 @@ export class Tasks {
     );
   }
 
+  get assignments(): readonly TaskAssignment[] {
+    return [...this.#runs.values()].map(({ assignment }) => assignment);
+  }
+
   /** Loads what the node remembers. Call it before anything else. */
   recall({ bootId, tasks }: LocalContent): void {
     const isRebooted = Boolean(bootId) && this.#options.bootId !== "" && bootId !== this.#options.bootId;

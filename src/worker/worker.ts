@@ -16,6 +16,7 @@ import { Attachments } from "./network/attach/attachments.js";
 import type { DataPath, Kernel } from "./network/kernel.js";
 import type { NameHost } from "./network/names.js";
 import { Networks } from "./network/networks.js";
+import { NodeLocalNetworks } from "./network/node-local.js";
 import { probePaths, type SendProbes } from "./network/path-probe.js";
 import { type Listen, PortListeners } from "./network/port-listeners.js";
 import { Warnings } from "./network/warnings.js";
@@ -77,6 +78,7 @@ export class Worker {
   readonly #engineWatch: EngineWatch;
   readonly #tasks: Tasks;
   readonly #networks: Networks;
+  readonly #nodeLocal: NodeLocalNetworks;
   readonly #warnings: Warnings;
   readonly #listeners: PortListeners;
   readonly #attachments: Attachments;
@@ -97,7 +99,10 @@ export class Worker {
         ...modules,
         engineWatch: this.#engineWatch,
         reporter: this.#reporter,
-        joining: (addresses, signal) => this.#networks.joining(addresses, signal),
+        joining: async (task, signal) => {
+          if (task.nodeLocalNetworks.length > 0) await this.#nodeLocal.ensure(task.nodeLocalNetworks, signal);
+          return this.#networks.joining(task.addresses, signal);
+        },
       },
     );
     const dataPath = modules.dataPath ?? (() => ({ address: options.advertiseAddr, towards: "" }));
@@ -109,6 +114,7 @@ export class Worker {
       dataPath,
       rowsChanged: () => this.#listeners.rowsChanged(),
     });
+    this.#nodeLocal = new NodeLocalNetworks({ ...modules, tasks: () => this.#tasks.assignments });
     this.#warnings = new Warnings({ ...modules, changed: () => this.factsChanged() });
     this.#listeners = new PortListeners(this.#watching);
     this.#attachments = new Attachments(options, {
@@ -175,6 +181,7 @@ export class Worker {
     await Promise.all([
       this.#engineWatch.run(signal),
       this.#networks.run(signal),
+      this.#nodeLocal.run(signal),
       this.#attachments.run(signal),
       this.#listeners.run(signal),
       probePaths({ ...this.#watching, local: () => this.#networks.ability.dataPathAddr }, signal),
@@ -200,6 +207,7 @@ export class Worker {
   /** Removes every container and network of this node. Call it after `leaving`, when the node is no member any more. */
   async removeAll(signal: AbortSignal): Promise<void> {
     await this.#tasks.removeAll(signal);
+    await this.#nodeLocal.prune(signal);
     await this.#networks.removeAll(signal);
   }
 

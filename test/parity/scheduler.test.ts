@@ -202,7 +202,7 @@ describe("R-501 the filters in order, with Docker's words", () => {
   ];
   test.each(rows)("$title", ({ node = {}, asks = {}, networks = [], mtu = 0, one, two }) => {
     const why = (...ids: readonly string[]) => {
-      const needs = needsOf(aServiceSpec(asks), networks, mtu);
+      const needs = needsOf(aServiceSpec(asks), networks, { overlayMtu: mtu });
       return explain(
         countRefusals(nodeSet(...ids.map((id) => aNode({ id, ...node }))).all(), { serviceId: "s", needs }),
       );

@@ -23,6 +23,10 @@ export async function reserveAddress(
   const network = "found" in local ? overlayIdOf(local.found) : input;
   if (network === undefined) return undefined;
   const known = swarmNetwork(call, network);
+  if (known?.nodeLocal) {
+    const why = `a node has a ${known.driver} network only while it runs a task of that network`;
+    throw new SwarmError("PermissionDenied", `Could not attach to network ${known.name}: ${why}`);
+  }
   if (known?.spec && !known.spec.attachable) throw notAttachable(known.name);
   const attacher = node.attacher?.();
   if (!attacher) {

@@ -68,7 +68,7 @@ function networkEvent(
 }
 
 function isShown(network: Network | undefined): boolean {
-  return network?.spec !== undefined && network.removedAt === undefined;
+  return network?.predefined === false && network.removedAt === undefined;
 }
 
 function nameOf(row: Node | Service): string {

@@ -3,6 +3,7 @@
 
 import { SwarmError } from "../../base/index.js";
 import { decodeNetwork, isBelow, type Network, toJson } from "../../docker/index.js";
+import { nodeLocalLabel } from "../../model/index.js";
 import { type Answer, type Call, type Handler, here, passOn, type RouteSpec } from "../call.js";
 import { collect } from "../collect.js";
 import { readBody } from "../decode/body.js";
@@ -16,6 +17,7 @@ import {
   overlayLabel,
   type PruneReport,
   pruneEngine,
+  swarmIdOf,
 } from "../engine-networks.js";
 import { Filters, readFilters } from "../filters.js";
 import { type ApiResponse, jsonText } from "../http.js";
@@ -43,8 +45,9 @@ async function list(call: Call): Promise<Answer> {
     throw error;
   });
   if ("refusal" in engines) return engines.refusal;
-  const own = engines.found.filter((network) => overlayIdOf(network) === undefined);
   const swarms = (await listAtLeader(call)) ?? (await overlaysHere(call, filters));
+  const listed = new Set(swarms.map(({ Id: id }) => id));
+  const own = engines.found.filter((network) => !overlayIdOf(network) && !listed.has(swarmIdOf(network) ?? ""));
   return jsonText(toJson([...swarms, ...own]));
 }
 
@@ -68,7 +71,9 @@ async function overlaysHere(call: Call, filters: Filters): Promise<readonly Netw
   if ("refusal" in bridges) return [];
   return bridges.found
     .map(asOverlay)
-    .filter(({ Id: id, Name: name }) => isAskedFor({ id, name, labels: {}, isUsed: () => true }, filters));
+    .filter(({ Id: id, Name: name }) =>
+      isAskedFor({ id, name, driver: "overlay", labels: {}, isUsed: () => true }, filters),
+    );
 }
 
 async function inspect(call: Call): Promise<Answer> {
@@ -93,7 +98,8 @@ async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Prom
   const answer = await atLeader(call, swarmNetworks.inspect, { id, query });
   if (answer.status !== 200) return answer;
   const network = JSON.parse(await collect(answer.body)) as Network;
-  const bridge = network.Driver === "overlay" ? await bridgeOf(call, network.Id).catch(() => undefined) : undefined;
+  const label = network.Driver === "overlay" ? overlayLabel : nodeLocalLabel;
+  const bridge = await bridgeOf(call, network.Id, label).catch(() => undefined);
   const containers = bridge && { ...bridge.Containers, ...network.Containers };
   return {
     ...jsonText(toJson(containers ? { ...network, Containers: containers } : network)),
@@ -115,7 +121,7 @@ async function create(call: Call): Promise<Answer> {
   // Only this call has that status in Docker.
   if (!isManager(call)) throw new SwarmError("PermissionDenied", notInSwarm);
   const taken = await engineNetwork(call, name).catch(() => undefined);
-  if (taken && "found" in taken && taken.found.Name === name && overlayIdOf(taken.found) === undefined) {
+  if (taken && "found" in taken && taken.found.Name === name && swarmIdOf(taken.found) === undefined) {
     throw nameTaken(name);
   }
   const answer = await atLeader(call, swarmNetworks.create, { path: "/create" });
@@ -142,7 +148,7 @@ async function whose(call: Call): Promise<Whose> {
   const asked = await engineNetwork(call, input).catch(() => undefined);
   const found = asked && "found" in asked ? asked.found : undefined;
   const overlayId = found && overlayIdOf(found);
-  if (found && !overlayId && found.Name === known?.name) throw ambiguous(call);
+  if (found && !swarmIdOf(found) && found.Name === known?.name) throw ambiguous(call);
   if (known) return { id: known.id };
   if (found) return overlayId ? { id: overlayId, bridge: found } : { id: undefined };
   const isUnknown = asked !== undefined && "refusal" in asked && asked.refusal.status === 404;

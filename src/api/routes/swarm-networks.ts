@@ -3,7 +3,8 @@
 import { SwarmError } from "../../base/index.js";
 import { decodeNetwork, encodeNetwork, toJson } from "../../docker/index.js";
 import type { Network } from "../../gen/skep/v1/objects.js";
-import { type AskedNetwork, findNetwork, type View } from "../../manager/control/index.js";
+import { findNetwork, type View } from "../../manager/control/index.js";
+import type { NetworkRequest } from "../../model/index.js";
 import { atLeader, type Handler, type LeaderCall, type RouteSpec } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { isBefore } from "../decode/until.js";
@@ -46,13 +47,14 @@ function list({ control: { view }, query }: LeaderCall): ApiResponse {
   return jsonText(toJson(rows.map((row) => encodeNetwork({ row, containers: null }))));
 }
 
-/** Docker leaves out networks that exist on each node by itself. */
-function isListed({ spec, removedAt }: Network): boolean {
-  return spec !== undefined && removedAt === undefined;
+/** Docker leaves out the networks that every engine has. */
+function isListed({ predefined, removedAt }: Network): boolean {
+  return !predefined && removedAt === undefined;
 }
 
 /** Whether services or tasks have addresses in the network, or will get some. */
-function isUsed(view: View, { id, spec }: Network): boolean {
+function isUsed(view: View, { id, spec, nodeLocal }: Network): boolean {
+  if (nodeLocal) return [...view.table("task").all()].some(({ networkIds }) => networkIds.includes(id));
   if (spec?.ingress) return true;
   for (const { owner, endedAt } of view.table("address").by("network", id)) {
     if (owner?.$case !== "nodeId" && endedAt === undefined) return true;
@@ -72,16 +74,10 @@ async function create({ control, request }: LeaderCall): Promise<ApiResponse> {
   return jsonText(toJson({ Id: id, Warning: "" }), 201);
 }
 
-function askedNetwork(request: LeaderCall["request"]): AskedNetwork {
+function askedNetwork(request: LeaderCall["request"]): NetworkRequest {
   const { name, driver, labels, spec, isWithoutIpv4, configFrom } = decodeNetwork(readBody(request, "CreateRequest"));
   if (isWithoutIpv4) throw new SwarmError("InvalidArgument", "IPv4 cannot be disabled in a Swarm scoped network");
-  if (configFrom !== "") {
-    throw new SwarmError(
-      "Unimplemented",
-      "overlay networks from a configuration are not built yet: leave out --config-from",
-    );
-  }
-  return { name, driver: driver || "overlay", labels, spec };
+  return { name, driver: driver || "overlay", labels, spec, configFrom };
 }
 
 async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse> {

@@ -32,7 +32,7 @@ import { items, object, parseJson, text } from "./json.js";
 import { jsonValues } from "./json-stream.js";
 import { Liveness } from "./liveness.js";
 import { framedLines, rawLines } from "./logs.js";
-import { joiningOf, networkOf, removedNetworkOf } from "./network.js";
+import { configOnlyOf, joiningOf, networkOf, removedNetworkOf } from "./network.js";
 import { outageFrom } from "./outage.js";
 import { followPull } from "./pull.js";
 import { lookupName, pullParts } from "./reference.js";
@@ -179,11 +179,22 @@ export class DockerEngine implements Engine {
     yield* tty ? rawLines(chunks, options.details) : framedLines(chunks, options.details);
   }
 
-  createNetwork(config: CreateNetwork, signal: AbortSignal): Promise<string> {
+  async createNetwork({ ConfigFrom, ...config }: CreateNetwork, signal: AbortSignal): Promise<string> {
+    const copied = ConfigFrom && (await this.#networkConfig(ConfigFrom.Network, signal));
     // Without this option older engines allow the same name twice.
-    const body = { ...config, CheckDuplicate: true };
+    const body = { ...config, ...copied, CheckDuplicate: true };
     const what = `create network ${config.Name}`;
     return this.#create("/networks/create", { what, signal, body, boundMs: bounds.workMs });
+  }
+
+  /** The engine refuses labels together with `ConfigFrom`, so this client copies the configuration. */
+  async #networkConfig(name: string, signal: AbortSignal): Promise<object> {
+    const request = { what: `inspect network ${name}`, signal, quick: true };
+    const answer = await absentIsUndefined(this.#send("GET", path`/networks/${name}`, request));
+    const config = answer && configOnlyOf(parseJson(answer.body));
+    if (config) return config;
+    const remedy = "create it on this node with network create --config-only";
+    throw new SwarmError("FailedPrecondition", `configuration network "${name}" does not exist: ${remedy}`);
   }
 
   async removeNetwork(id: string, signal: AbortSignal): Promise<void> {

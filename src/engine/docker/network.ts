@@ -13,6 +13,12 @@ export function networkOf(value: unknown): EngineNetwork {
   return { id: text(json["Id"]), name: text(json["Name"]), labels: textMap(json["Labels"]) };
 }
 
+/** The fields that a configuration network passes on; undefined: it is an ordinary network. */
+export function configOnlyOf(value: unknown): object | undefined {
+  const { ConfigOnly, EnableIPv6, IPAM, Options } = object(value);
+  return ConfigOnly === true ? { EnableIPv6, IPAM, Options } : undefined;
+}
+
 /** One event of `GET /events`: the id of the removed network. */
 export function removedNetworkOf(value: unknown): string {
   return text(object(object(value)["Actor"])["ID"]);

@@ -142,10 +142,9 @@ export function portsOf({ phase }: Machine): readonly PublishedPort[] {
 }
 
 export function endpointsOf({ config, phase }: Machine): readonly ContainerEndpoint[] {
-  return Object.values(config.NetworkingConfig?.EndpointsConfig ?? {}).map(({ IPAMConfig, MacAddress }) => ({
-    ip: IPAMConfig.IPv4Address,
-    mac: phase.kind === "running" ? MacAddress : "",
-  }));
+  return Object.values(config.NetworkingConfig?.EndpointsConfig ?? {}).flatMap(({ IPAMConfig, MacAddress = "" }) =>
+    IPAMConfig ? [{ ip: IPAMConfig.IPv4Address, mac: phase.kind === "running" ? MacAddress : "" }] : [],
+  );
 }
 
 /** The same container, with a place in one more network. */

@@ -90,8 +90,8 @@ export class Allocator implements ControlLoop {
     this.#pools.clear();
     this.#meshId = undefined;
     this.#noteMesh();
-    for (const { id, spec } of store.table("network").all()) {
-      if (spec) this.#queue.add("network", id);
+    for (const { id, predefined } of store.table("network").all()) {
+      if (!predefined) this.#queue.add("network", id);
       yield;
     }
     for (const service of store.table("service").all()) {
@@ -208,7 +208,7 @@ export class Allocator implements ControlLoop {
     if (row === undefined) this.#pools.forget(id);
     if (row?.allocation && !previous?.allocation) this.#wake(id);
     if (previous === undefined) this.#wake("");
-    if (row?.spec && (!row.allocation || row.removedAt)) this.#queue.add("network", id);
+    if (row?.removedAt || (row?.spec && !row.allocation)) this.#queue.add("network", id);
     else if (row === undefined) this.#enqueueUnallocated();
   }
 

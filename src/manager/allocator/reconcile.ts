@@ -51,9 +51,8 @@ export function reconcile(context: ReconcileContext, { kind, id }: Item): readon
 function reconcileNetwork({ tx, subnetErrors, ipam }: ReconcileContext, id: string): readonly string[] {
   const network = tx.table("network").get(id);
   subnetErrors.delete(id);
-  if (network?.spec === undefined) return [];
-  if (network.removedAt) return clear(tx, ipam, id);
-  if (network.allocation) return [];
+  if (network?.removedAt) return clear(tx, ipam, id);
+  if (network?.spec === undefined || network.allocation) return [];
   // The ingress network waits for its first port. By then the nodes have reported their routes and packet sizes.
   if (network.spec.ingress && network.spec.ipam.length === 0 && !isMeshUsed(tx)) return [];
   const others = [...tx.table("network").all()].filter((other) => other.id !== id && other.spec);

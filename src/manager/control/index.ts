@@ -24,7 +24,7 @@ export { defaultIngress } from "./ingress.js";
 export type { AskedLogin } from "./logins/logins.js";
 export { LoginRefresher } from "./logins/refresher.js";
 export type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
-export { type AskedNetwork, predefinedNetworks } from "./networks.js";
+export { predefinedNetworks } from "./networks.js";
 export { VersionReaper } from "./payloads/reaper.js";
 export type { Rotated } from "./payloads/rotations.js";
 export { usersOf } from "./payloads/users.js";

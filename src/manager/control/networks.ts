@@ -1,14 +1,14 @@
 // Creates and removes the swarm's networks, and finds the networks that a service names.
 
 import { type Clock, newId, type Random, rpcError, SwarmError, wallTime } from "../../base/index.js";
-import { Network, NodeState, TaskState } from "../../gen/skep/v1/objects.js";
+import { Network, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { NetworkAttachmentConfig, NetworkSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   addressesWithin,
   defaultSubnetSize,
   ipv4Config,
   isWanted,
-  type NetworkWish,
+  type NetworkRequest,
   nodeName,
   parseSubnet,
   type Subnet,
@@ -25,18 +25,12 @@ import {
 import { nameKey, requireWritable, specOf, type Transaction, type View } from "../../store/index.js";
 import { findNetwork } from "./find.js";
 import { refuseIngressRemoval, refuseSecondIngress } from "./ingress.js";
-import { refuseUnbuiltNetwork } from "./unbuilt.js";
 import type { Writes } from "./write.js";
 
 /** The most networks. Each one is a bridge and two devices on every node that takes part. */
 const networksMax = 10_000;
 /** The networks that every Docker Engine has. */
 const predefinedNames: ReadonlySet<string> = new Set(["bridge", "host", "none", "default"]);
-
-/** The request of `docker network create`. */
-export interface AskedNetwork extends NetworkWish {
-  readonly driver: string;
-}
 
 export class Networks {
   readonly #writes: Writes;
@@ -53,12 +47,11 @@ export class Networks {
   }
 
   /** Returns the new network's id. The allocator then gives it a subnet and everything else it needs. */
-  async create(requestId: string, asked: AskedNetwork): Promise<string> {
-    const wish = { ...asked, spec: withoutEmptyIpam(asked.spec) };
-    refuseUnbuiltNetwork(wish.driver, wish.spec);
-    validateNetwork(wish);
+  async create(requestId: string, asked: NetworkRequest): Promise<string> {
+    const request = { ...asked, spec: withoutEmptyIpam(asked.spec) };
+    validateNetwork(request);
     const id = newId(this.#random);
-    return this.#writes.once(requestId, (tx) => createNetwork(tx, id, wish));
+    return this.#writes.once(requestId, (tx) => createNetwork(tx, id, request));
   }
 
   /** From now on nobody sees or joins the network. Its row is deleted once its last container is gone. */
@@ -72,24 +65,43 @@ export class Networks {
   }
 }
 
-function createNetwork(tx: Transaction, id: string, { name, driver, labels, spec }: AskedNetwork): string {
-  requireWritable(tx, "network.spec", "an overlay network");
+function createNetwork(
+  tx: Transaction,
+  id: string,
+  { name, driver, labels, spec, configFrom = "" }: NetworkRequest,
+): string {
+  requireWritable(tx, "network.spec", driver === "overlay" ? "an overlay network" : "a node-local network");
   if (spec.ingress) refuseSecondIngress(tx);
   refuseName(tx, name);
-  const others = [...tx.table("network").all()].filter((network) => network.spec && !network.removedAt);
+  const others = [...tx.table("network").all()].filter((network) => !network.predefined && !network.removedAt);
   if (others.length >= networksMax) {
     throw rpcError(
       "FailedPrecondition",
       `the swarm has ${others.length} networks, at most ${networksMax} are possible`,
     );
   }
+  if (driver === "overlay") refuseConflicts(tx, id, spec, others);
+  else refuseUnknownDriver(tx, driver);
+  const kind = driver === "overlay" ? { spec } : { nodeLocal: { spec, configFrom } };
+  tx.put("network", Network.fromPartial({ id, name, driver, labels: { ...labels }, ...kind }));
+  return id;
+}
+
+function refuseUnknownDriver(view: View, driver: string): void {
+  const plugins = [...view.table("node").all()].flatMap(({ description }) => description?.engine?.plugins ?? []);
+  if (plugins.some(({ type, name }) => type === "Network" && [driver, `${driver}:latest`].includes(name))) return;
+  throw new SwarmError(
+    "InvalidArgument",
+    `plugin "${driver.slice(0, 100)}" not found: no node has this network driver`,
+  );
+}
+
+function refuseConflicts(tx: View, id: string, spec: NetworkSpec, others: readonly Network[]): void {
   refuseVxlanId(spec, others);
   validateIpv6(spec, tx.cluster?.subnetSize || defaultSubnetSize);
   refuseSubnet6(subnet6Of(id, spec), others);
   const subnet = parseSubnet(ipv4Config(spec)?.subnet ?? "");
   if (subnet) refuseSubnet(tx, subnet, others);
-  tx.put("network", Network.fromPartial({ id, name, driver, labels: { ...labels }, spec }));
-  return id;
 }
 
 /** Docker's daemon compares the exact name first, then its store refuses one that differs only in case. */
@@ -158,13 +170,21 @@ function userOf(view: View, networkId: string): string | undefined {
     if (specOf(view, service).task?.networks.some(({ target }) => target === networkId))
       return `service ${service.name}`;
   }
-  for (const { owner } of view.table("address").by("network", networkId)) {
-    const task = owner?.$case === "taskId" ? view.table("task").get(owner.value) : undefined;
-    if (task === undefined || !isWanted(task) || stateOf(task) > TaskState.RUNNING) continue;
+  for (const task of tasksIn(view, networkId)) {
+    if (!isWanted(task) || stateOf(task) > TaskState.RUNNING) continue;
     const service = view.table("service").get(task.serviceId);
     return `task ${service ? taskName(service.name, task) : task.id}`;
   }
   return undefined;
+}
+
+function tasksIn(view: View, networkId: string): readonly Task[] {
+  const tasks = view.table("task");
+  if (view.table("network").get(networkId)?.nodeLocal) {
+    return [...tasks.all()].filter(({ networkIds }) => networkIds.includes(networkId));
+  }
+  const addresses = [...view.table("address").by("network", networkId)];
+  return addresses.flatMap(({ owner }) => (owner?.$case === "taskId" && tasks.get(owner.value)) || []);
 }
 
 /** A container on a node that is down does not count, because nobody could stop it. */

@@ -41,6 +41,9 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     networks: networkNames(view, task),
     status: task.status,
     addresses: taskAddresses(view, task),
+    nodeLocalNetworks: task.networkIds
+      .flatMap((id) => view.table("network").get(id) ?? [])
+      .filter(({ nodeLocal }) => nodeLocal),
   };
 }
 

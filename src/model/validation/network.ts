@@ -1,11 +1,11 @@
-// Checks the spec of an overlay network, with Docker's texts. Whether it fits beside other networks is checked in the
+// Checks the spec of a swarm network, with Docker's texts. Whether it fits beside other networks is checked in the
 // store.
 
 import { rpcError, SwarmError } from "../../base/index.js";
 import type { IpamConfig, NetworkSpec } from "../../gen/skep/v1/specs.js";
 import { validateName } from "../names.js";
 import { isInSubnet, parseIpv4, parseSubnet, type Subnet, subnetLast, subnetsOverlap, subnetText } from "../subnet.js";
-import { ipv6Config, isIpv6Config } from "../subnet6.js";
+import { ipv6Config, isIpv6Config, parseSubnet6 } from "../subnet6.js";
 import { ipv6MtuMin, ipv6Problem } from "./network-ipv6.js";
 
 /** A label on the networks that every swarm has. */
@@ -32,13 +32,17 @@ const reserved = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"].m
   (text) => parseSubnet(text) as Subnet,
 );
 
-export interface NetworkWish {
+/** The request of `docker network create`. */
+export interface NetworkRequest {
   readonly name: string;
+  readonly driver: string;
+  /** The network of each engine that holds the subnets and driver options. */
+  readonly configFrom?: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly spec: NetworkSpec;
 }
 
-export function validateNetwork({ name, labels, spec }: NetworkWish): void {
+export function validateNetwork({ name, driver, labels, spec, configFrom = "" }: NetworkRequest): void {
   validateName(name);
   if (predefinedLabel in labels) {
     throw rpcError(
@@ -50,6 +54,37 @@ export function validateNetwork({ name, labels, spec }: NetworkWish): void {
   refuseLongTexts("Labels", labels);
   refuseLongTexts("Options", spec.driverOptions);
   refuseLongTexts("IPAM.Options", spec.ipamOptions);
+  if (driver === "overlay") validateOverlay(spec, configFrom);
+  else validateNodeLocal(driver, spec, configFrom);
+}
+
+/** Each engine checks the driver's options when it makes the network. */
+function validateNodeLocal(driver: string, spec: NetworkSpec, configFrom: string): void {
+  if (driver === "host" || driver === "null") {
+    throw new SwarmError("PermissionDenied", `only one instance of "${driver}" network is allowed`);
+  }
+  if (spec.ingress) throw invalid("Driver: the ingress network needs the driver overlay");
+  refuseLongTexts("Driver, IPAM and ConfigFrom", {
+    "": JSON.stringify([driver, spec.ipamDriver, spec.ipam, configFrom]),
+  });
+  if (configFrom !== "" && (spec.ipam.length > 0 || Object.keys(spec.driverOptions).length > 0)) {
+    throw invalid(`ConfigFrom: set subnets and driver options in network ${shown(configFrom)} on each node`);
+  }
+  for (const { subnet } of spec.ipam) {
+    if (!parseSubnet(subnet) && !parseSubnet6(subnet))
+      throw wrong(`invalid subnet ${shown(subnet)}: invalid CIDR block notation`);
+  }
+}
+
+function validateOverlay(spec: NetworkSpec, configFrom: string): void {
+  if (configFrom !== "")
+    throw invalid("ConfigFrom: an overlay network is the same on all nodes, so use --subnet and --opt");
+  if (spec.ipamDriver !== "" && spec.ipamDriver !== "default") {
+    throw invalid("IPAM.Driver: the managers allocate the addresses of an overlay network, so use the driver default");
+  }
+  if (new Set(spec.ipam.map(isIpv6Config)).size < spec.ipam.length) {
+    throw invalid("IPAM.Config: an overlay network has one subnet for each IP version, so use one larger subnet");
+  }
   vxlanIdAsked(spec);
   mtuAsked(spec);
   for (const config of spec.ipam) if (!isIpv6Config(config)) validateIpam(config);

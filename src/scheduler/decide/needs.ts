@@ -17,6 +17,7 @@ import {
   type LevelNeed,
   levelNeedOf,
   matcherOf,
+  nodeLocalNeed,
   parseConstraints,
   spreadOf,
 } from "../../model/index.js";
@@ -67,8 +68,7 @@ export interface Plugin {
 export function needsOf(
   spec: ServiceSpec,
   networkDrivers: readonly string[] = [],
-  overlayMtu = 0,
-  encryption = false,
+  { overlayMtu = 0, encryption = false, nodeLocal = false } = {},
 ): Needs {
   const reserved = spec.task?.resources?.reservations;
   const placement = spec.task?.placement;
@@ -84,7 +84,7 @@ export function needsOf(
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
     engine: engineNeedOf(spec.task?.container),
-    agent: levelNeedOf(spec),
+    agent: levelNeedOf(spec) ?? (nodeLocal ? nodeLocalNeed : undefined),
     allowances: allowancesOf(spec),
     overlayMtu,
     encryption,

@@ -67,7 +67,7 @@ function containersOn(host: SimHost): readonly SimContainer[] {
 function placesOf({ NetworkingConfig }: CreateContainer, bridges: ReadonlyMap<string, number>): SimContainer["places"] {
   return Object.entries(NetworkingConfig?.EndpointsConfig ?? {}).map(([id, { IPAMConfig }]) => ({
     vni: bridges.get(id) ?? 0,
-    ip: IPAMConfig.IPv4Address,
+    ip: IPAMConfig?.IPv4Address ?? "",
   }));
 }
 

@@ -26,7 +26,7 @@ export function containerConfig(task: TaskAssignment, node: NodeFacts, joining: 
   if (!asked || asked.image === "") throw new SwarmError("InvalidArgument", "dockerexec: image required");
   const spec = expandContainer(asked, templateFacts(task, node));
   const ports = task.endpoint?.ports ?? [];
-  const { places } = joining;
+  const networks = { ...endpoints(joining.places), ...nodeLocalEndpoints(task) };
   const grace = graceSecondsOf(task);
   return {
     Image: spec.image,
@@ -43,7 +43,7 @@ export function containerConfig(task: TaskAssignment, node: NodeFacts, joining: 
     ...(spec.healthcheck && { Healthcheck: healthcheckOf(spec.healthcheck) }),
     ...optional("ExposedPorts", exposedPorts(ports)),
     HostConfig: hostConfig(task, spec, joining),
-    ...(places.length > 0 && { NetworkingConfig: { EndpointsConfig: endpoints(places) } }),
+    ...(Object.keys(networks).length > 0 && { NetworkingConfig: { EndpointsConfig: networks } }),
   };
 }
 
@@ -80,6 +80,18 @@ function endpoints(places: readonly Place[]): Readonly<Record<string, EndpointCo
       bridge,
       { IPAMConfig: { IPv4Address: ip, ...(ip6 && { IPv6Address: ip6 }) }, MacAddress: macOf(ip) },
     ]),
+  );
+}
+
+/** A task with overlay networks gets no aliases here. The engine would answer them in place of the virtual address. */
+function nodeLocalEndpoints({ nodeLocalNetworks, spec }: TaskAssignment): Readonly<Record<string, EndpointConfig>> {
+  const attachments = new Map(spec?.networks.map((each) => [each.target, each]));
+  const hasOverlay = attachments.size > nodeLocalNetworks.length;
+  return Object.fromEntries(
+    nodeLocalNetworks.map(({ id, name }) => {
+      const { aliases = [], driverOptions = {} } = attachments.get(id) ?? {};
+      return [name, { Aliases: hasOverlay ? [] : aliases, DriverOpts: driverOptions }];
+    }),
   );
 }
 

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { Address, TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, NetworkSpec } from "../../../src/gen/skep/v1/specs.js";
 import { findNetwork } from "../../../src/manager/control/index.js";
+import { needsIn } from "../../../src/scheduler/networks.js";
 import { aNode, aServiceSpec, aTask } from "../../support/memory.js";
 import { type Controlled, controlled, plain } from "./support.js";
 
@@ -55,15 +56,18 @@ describe("R-1101 create", () => {
       { labels: { a: "b".repeat(70_000) } },
       "Labels: 70001 characters are too many, at most 65536",
     ],
-    ["another driver", { driver: "macvlan" }, "swarm networks with driver macvlan are not built yet"],
+    ["a mistyped driver", { driver: "macvan" }, 'plugin "macvan" not found'],
+    ["a second host network", { driver: "host" }, 'only one instance of "host" network'],
+    ["a node-local ingress network", { driver: "bridge", spec: { ingress: true } }, "needs the driver overlay"],
+    ["a mistyped node-local subnet", { driver: "bridge", ...withSubnet("10.1.0/24") }, "invalid CIDR"],
     ["a second ingress network", { spec: { ingress: true } }, "is already present"],
     [
       "packets too small for IPv6",
       { spec: { ipv6: true, driverOptions: { "com.docker.network.driver.mtu": "1000" } } },
       "from 1280",
     ],
-    ["another IPAM driver", { spec: { ipamDriver: "x" } }, "IPAM drivers as x are not built yet"],
-    ["two subnets", { spec: { ipam: [{ subnet: "10.1.0.0/24" }, { subnet: "10.2.0.0/24" }] } }, "several subnets"],
+    ["another IPAM driver", { spec: { ipamDriver: "x" } }, "use the driver default"],
+    ["two subnets", { spec: { ipam: [{ subnet: "10.1.0.0/24" }, { subnet: "10.2.0.0/24" }] } }, "one larger subnet"],
     ["no subnet", withSubnet("foobar"), "invalid network config:\ninvalid subnet foobar: invalid CIDR block notation"],
     ["only a gateway", withSubnet("", { gateway: "10.1.0.1" }), "invalid subnet : invalid CIDR block notation"],
     ["an IPv6 subnet", withSubnet("fd00::/64"), "IPv6 has not been enabled for this network"],
@@ -210,4 +214,17 @@ describe("services", () => {
     await expect(update({ ...plain, rollback: true })).rejects.toThrow(text);
     await expect(c.control.history.rollBackTo(c.request(), service, 1, undefined)).rejects.toThrow(text);
   });
+});
+
+test("a node-local network needs its driver and a new agent, and stays while a service names it", async () => {
+  const description = { engine: { plugins: [{ type: "Network", name: "macvlan" }] } };
+  await c.writer.update((tx) => tx.put("node", aNode({ id: "lan-node", node: { description } })));
+  const id = await create({ name: "lan", driver: "macvlan" });
+  expect(needsIn(c.store, joins(id), [id])).toMatchObject({
+    plugins: [{ type: "Network", name: "macvlan" }],
+    agent: { level: 2 },
+    overlayMtu: 0,
+  });
+  await c.control.services.create(c.request(), joins("lan"));
+  await expect(remove("lan")).rejects.toThrow("in use by service api");
 });

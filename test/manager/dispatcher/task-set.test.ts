@@ -192,6 +192,7 @@ describe("an assignment", () => {
       slot: 2,
       desiredState: running,
       networks: ["host"],
+      nodeLocalNetworks: [],
       addresses: [],
       logDriver,
       spec: store.table("revision").get("s2.4")?.spec?.task,

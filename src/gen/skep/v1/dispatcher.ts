@@ -13,6 +13,7 @@ import { LogSubscriptions } from "./logs.js";
 import {
   AttachmentRefusal,
   AttachmentSpec,
+  Network,
   Node,
   NodeDescription,
   TaskState,
@@ -381,6 +382,8 @@ export interface TaskAssignment {
     | undefined;
   /** The task's address in each of its overlay networks, in the order of the spec. */
   readonly addresses: readonly TaskAddress[];
+  /** The networks that the node's engine must make for the task. */
+  readonly nodeLocalNetworks: readonly Network[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2468,6 +2471,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     networks: [],
     status: undefined,
     addresses: [],
+    nodeLocalNetworks: [],
   };
 }
 
@@ -2514,6 +2518,9 @@ export const TaskAssignment = {
     }
     for (const v of message.addresses) {
       TaskAddress.encode(v!, writer.uint32(114).fork()).ldelim();
+    }
+    for (const v of message.nodeLocalNetworks) {
+      Network.encode(v!, writer.uint32(170).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2627,6 +2634,13 @@ export const TaskAssignment = {
 
           message.addresses.push(TaskAddress.decode(reader, reader.uint32()));
           continue;
+        case 21:
+          if (tag !== 170) {
+            break;
+          }
+
+          message.nodeLocalNetworks.push(Network.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2660,6 +2674,9 @@ export const TaskAssignment = {
       status: isSet(object.status) ? TaskStatus.fromJSON(object.status) : undefined,
       addresses: globalThis.Array.isArray(object?.addresses)
         ? object.addresses.map((e: any) => TaskAddress.fromJSON(e))
+        : [],
+      nodeLocalNetworks: globalThis.Array.isArray(object?.nodeLocalNetworks)
+        ? object.nodeLocalNetworks.map((e: any) => Network.fromJSON(e))
         : [],
     };
   },
@@ -2714,6 +2731,9 @@ export const TaskAssignment = {
     if (message.addresses?.length) {
       obj.addresses = message.addresses.map((e) => TaskAddress.toJSON(e));
     }
+    if (message.nodeLocalNetworks?.length) {
+      obj.nodeLocalNetworks = message.nodeLocalNetworks.map((e) => Network.toJSON(e));
+    }
     return obj;
   },
 
@@ -2751,6 +2771,7 @@ export const TaskAssignment = {
       ? TaskStatus.fromPartial(object.status)
       : undefined;
     message.addresses = object.addresses?.map((e) => TaskAddress.fromPartial(e)) || [];
+    message.nodeLocalNetworks = object.nodeLocalNetworks?.map((e) => Network.fromPartial(e)) || [];
     return message;
   },
 };

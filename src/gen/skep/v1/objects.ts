@@ -587,7 +587,7 @@ export interface Network {
   readonly labels: { [key: string]: string };
   /** One of Docker's node-local networks that services may name: host, bridge, none. */
   readonly predefined: boolean;
-  /** The requested overlay network. Absent: a predefined network. */
+  /** The requested overlay network. Absent: a predefined or node-local network. */
   readonly spec?:
     | NetworkSpec
     | undefined;
@@ -596,13 +596,26 @@ export interface Network {
     | NetworkAllocation
     | undefined;
   /** When a user removed it. From then on nobody sees it, and it is deleted when the last container in it has ended. */
-  readonly removedAt?: Timestamp | undefined;
+  readonly removedAt?:
+    | Timestamp
+    | undefined;
+  /** Present: the engine of each node makes this network by itself, with a driver such as macvlan. */
+  readonly nodeLocal?: NodeLocalNetwork | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface Network_LabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface NodeLocalNetwork {
+  readonly spec:
+    | NetworkSpec
+    | undefined;
+  /** The network of each engine that holds the subnets and driver options. Empty: the spec holds them. */
+  readonly configFrom: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3674,6 +3687,7 @@ function createBaseNetwork(): Network {
     spec: undefined,
     allocation: undefined,
     removedAt: undefined,
+    nodeLocal: undefined,
   };
 }
 
@@ -3705,6 +3719,9 @@ export const Network = {
     }
     if (message.removedAt !== undefined) {
       Timestamp.encode(message.removedAt, writer.uint32(74).fork()).ldelim();
+    }
+    if (message.nodeLocal !== undefined) {
+      NodeLocalNetwork.encode(message.nodeLocal, writer.uint32(82).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -3783,6 +3800,13 @@ export const Network = {
 
           message.removedAt = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.nodeLocal = NodeLocalNetwork.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3808,6 +3832,7 @@ export const Network = {
       spec: isSet(object.spec) ? NetworkSpec.fromJSON(object.spec) : undefined,
       allocation: isSet(object.allocation) ? NetworkAllocation.fromJSON(object.allocation) : undefined,
       removedAt: isSet(object.removedAt) ? fromJsonTimestamp(object.removedAt) : undefined,
+      nodeLocal: isSet(object.nodeLocal) ? NodeLocalNetwork.fromJSON(object.nodeLocal) : undefined,
     };
   },
 
@@ -3846,6 +3871,9 @@ export const Network = {
     if (message.removedAt !== undefined) {
       obj.removedAt = fromTimestamp(message.removedAt).toISOString();
     }
+    if (message.nodeLocal !== undefined) {
+      obj.nodeLocal = NodeLocalNetwork.toJSON(message.nodeLocal);
+    }
     return obj;
   },
 
@@ -3874,6 +3902,9 @@ export const Network = {
       : undefined;
     message.removedAt = (object.removedAt !== undefined && object.removedAt !== null)
       ? Timestamp.fromPartial(object.removedAt)
+      : undefined;
+    message.nodeLocal = (object.nodeLocal !== undefined && object.nodeLocal !== null)
+      ? NodeLocalNetwork.fromPartial(object.nodeLocal)
       : undefined;
     return message;
   },
@@ -3951,6 +3982,84 @@ export const Network_LabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseNodeLocalNetwork(): NodeLocalNetwork {
+  return { spec: undefined, configFrom: "" };
+}
+
+export const NodeLocalNetwork = {
+  encode(message: NodeLocalNetwork, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.spec !== undefined) {
+      NetworkSpec.encode(message.spec, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.configFrom !== "") {
+      writer.uint32(18).string(message.configFrom);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): NodeLocalNetwork {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNodeLocalNetwork() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.spec = NetworkSpec.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.configFrom = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): NodeLocalNetwork {
+    return {
+      spec: isSet(object.spec) ? NetworkSpec.fromJSON(object.spec) : undefined,
+      configFrom: isSet(object.configFrom) ? globalThis.String(object.configFrom) : "",
+    };
+  },
+
+  toJSON(message: NodeLocalNetwork): unknown {
+    const obj: any = {};
+    if (message.spec !== undefined) {
+      obj.spec = NetworkSpec.toJSON(message.spec);
+    }
+    if (message.configFrom !== "") {
+      obj.configFrom = message.configFrom;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<NodeLocalNetwork>, I>>(base?: I): NodeLocalNetwork {
+    return NodeLocalNetwork.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<NodeLocalNetwork>, I>>(object: I): NodeLocalNetwork {
+    const message = createBaseNodeLocalNetwork() as any;
+    copyUnknown(object, message);
+    message.spec = (object.spec !== undefined && object.spec !== null)
+      ? NetworkSpec.fromPartial(object.spec)
+      : undefined;
+    message.configFrom = object.configFrom ?? "";
     return message;
   },
 };

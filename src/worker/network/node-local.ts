@@ -1,0 +1,108 @@
+// Swarm networks with a driver of the engine, such as macvlan. The engine has such a network while a task needs it.
+
+import { type Clock, type Log, messageOf, sleep, Wake } from "../../base/index.js";
+import type { CreateNetwork, Engine, EngineNetwork } from "../../engine/index.js";
+import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { type Network, TaskState } from "../../gen/skep/v1/objects.js";
+import { NetworkSpec } from "../../gen/skep/v1/specs.js";
+import { nodeLocalLabel } from "../../model/index.js";
+import { Semaphore } from "../semaphore.js";
+
+/** Time between two searches for unused networks. */
+const pruneMs = 5_000;
+
+export interface NodeLocalModules {
+  readonly engine: Engine;
+  readonly tasks: () => readonly TaskAssignment[];
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export class NodeLocalNetworks {
+  readonly #modules: NodeLocalModules;
+  /** Older engines make a network twice when two requests overlap. */
+  readonly #mutex = new Semaphore(() => 1);
+  readonly #wake = new Wake();
+  #mayHaveAny = false;
+
+  constructor(modules: NodeLocalModules) {
+    this.#modules = modules;
+  }
+
+  /** Creates the missing networks. Unused networks go first, because a new network may need their name or device. */
+  ensure(networks: readonly Network[], signal: AbortSignal): Promise<void> {
+    const create = async (): Promise<void> => {
+      const present = new Set((await this.#removeUnused(signal)).map(swarmIdOf));
+      this.#mayHaveAny = true;
+      this.#wake.ring();
+      for (const network of networks) {
+        if (!present.has(network.id)) await this.#modules.engine.createNetwork(networkConfig(network), signal);
+      }
+    };
+    return this.#mutex.run(0, create, signal);
+  }
+
+  /** Removes unused networks until the signal is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { tasks, clock } = this.#modules;
+    this.#mayHaveAny ||= tasks().some(({ nodeLocalNetworks }) => nodeLocalNetworks.length > 0);
+    for (;;) {
+      while (!this.#mayHaveAny) await this.#wake.wait(signal);
+      await sleep(clock, pruneMs, signal);
+      await this.prune(signal);
+    }
+  }
+
+  /** Never rejects, because the next search tries again. */
+  async prune(signal: AbortSignal): Promise<void> {
+    if (!this.#mayHaveAny) return;
+    await this.#mutex
+      .run(0, () => this.#removeUnused(signal), signal)
+      .catch((error: unknown) => this.#logFailure(error));
+  }
+
+  /** Returns the networks that tasks need. The engine refuses to remove a network with a running container. */
+  async #removeUnused(signal: AbortSignal): Promise<readonly EngineNetwork[]> {
+    const { engine, tasks } = this.#modules;
+    const all = await engine.networks({ [nodeLocalLabel]: "" }, signal);
+    this.#mayHaveAny = all.length > 0;
+    const wanted = tasks().filter(({ desiredState }) => desiredState <= TaskState.COMPLETE);
+    const needed = new Set(wanted.flatMap(({ nodeLocalNetworks }) => nodeLocalNetworks.map(({ id }) => id)));
+    for (const network of all) {
+      if (needed.has(swarmIdOf(network))) continue;
+      await engine.removeNetwork(network.id, signal).catch((error: unknown) => this.#logFailure(error));
+    }
+    return all.filter((network) => needed.has(swarmIdOf(network)));
+  }
+
+  #logFailure(error: unknown): void {
+    this.#modules.log.debug("an unused node-local network stays for now", { error: messageOf(error) });
+  }
+}
+
+function swarmIdOf({ labels }: EngineNetwork): string {
+  return labels[nodeLocalLabel] ?? "";
+}
+
+function networkConfig({ id, name, driver, labels, nodeLocal }: Network): CreateNetwork {
+  const spec = nodeLocal?.spec ?? NetworkSpec.fromPartial({});
+  return {
+    Name: name,
+    Driver: driver,
+    ...(nodeLocal?.configFrom && { ConfigFrom: { Network: nodeLocal.configFrom } }),
+    Internal: spec.internal,
+    EnableIPv6: spec.ipv6,
+    Labels: { ...labels, [nodeLocalLabel]: id },
+    Options: spec.driverOptions,
+    IPAM: {
+      Driver: spec.ipamDriver || "default",
+      Options: spec.ipamOptions,
+      Config: spec.ipam.map(({ subnet, gateway, ipRange, auxiliaryAddresses }) => ({
+        Subnet: subnet,
+        Gateway: gateway,
+        IPRange: ipRange,
+        AuxiliaryAddresses: auxiliaryAddresses,
+      })),
+    },
+  };
+}
