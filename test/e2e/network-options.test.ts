@@ -1,6 +1,6 @@
 // The options of overlay networks on real hosts: plain containers, IPv6, encryption, DNS, and a node's warnings.
 
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { which } from "./support/detect.js";
@@ -151,6 +151,66 @@ onRealHosts("options of overlay networks", () => {
     await docker(worker, `exec box ping -c1 -W5 ${manager.address}`);
     await expect(docker(worker, `exec ${inner} ping -c1 -W1 ${manager.address}`)).rejects.toThrow();
     await expect(docker(worker, `network disconnect closed ${inner}`)).rejects.toThrow("--network-rm");
+  });
+
+  test("a stack joins attachable, fixed, external and host networks", async () => {
+    const deploy = { placement: { constraints: ["node.role==worker"] } };
+    const base = { image: "web:1", stop_grace_period: "0s", deploy };
+    const services = {
+      api: { ...base, hostname: "shop", networks: { back: { aliases: ["orders"] }, proxy: null } },
+      agent: { ...base, entrypoint: ["sleep", "600"], healthcheck: { disable: true }, networks: ["host"] },
+    };
+    const ipam = { driver: "default", config: [{ subnet: "172.29.20.0/29" }] };
+    const networks = {
+      back: { driver: "overlay", attachable: true, driver_opts: { "com.docker.network.driver.mtu": 1300 }, ipam },
+      proxy: { external: true, name: "app" },
+      host: { external: true, name: "host" },
+    };
+    const file = join(manager.folder, "stack.json");
+    writeFileSync(file, JSON.stringify({ version: "3.8", services, networks }));
+    await docker(manager, `stack deploy --resolve-image never -c ${file} shop`);
+    expect(await addressOf(worker, await taskOn(worker, "shop_api"), "shop_back")).toMatch(/^172\.29\.20\./);
+    expect(await docker(worker, `exec ${await taskOn(worker, "shop_agent")} ip addr`)).toContain(worker.address);
+    await soon(async () => expect(await page(worker, "box", "api")).toBe("web 1 on shop"));
+    const run = "run --rm --network shop_back web:1 timeout 20 wget -qO- http://orders/";
+    expect(await docker(manager, run)).toBe("web 1 on shop");
+    await soon(() => docker(manager, "stack rm shop"));
+    await soon(async () => expect(await docker(worker, "network ls")).not.toContain("shop_back"));
+  });
+
+  test("a service joins the bridge of its engine", async () => {
+    await docker(manager, `${service} ${onWorker} --name plain --network bridge web:1`);
+    expect(await addressOf(worker, await taskOn(worker, "plain"), "bridge")).toMatch(/^\d+\./);
+  });
+
+  test("tasks join a macvlan network with the configuration of their node, beside other networks", async () => {
+    const config = "network create --config-only -o parent=eth0 --subnet 10.31.0.0/24 --ip-range";
+    await docker(manager, `${config} 10.31.0.16/28 lan-config`);
+    await docker(manager, "network create -d macvlan --scope swarm --config-from lan-config lan");
+    await docker(manager, "network create -d bridge --scope swarm --subnet 10.32.0.0/24 side");
+    await docker(manager, `${service} ${onManager} --name near --network lan --network name=side,alias=me web:1`);
+    await docker(
+      manager,
+      `${service} ${onWorker} --name far --hostname far-host --network lan --network app -p 8081:80 web:1`,
+    );
+    await soon(async () => expect(await docker(manager, "service ps --no-trunc far")).toContain("--config-only"));
+    await docker(worker, `${config} 10.31.0.32/28 lan-config`);
+    const [near, far] = [await taskOn(manager, "near"), await taskOn(worker, "far")];
+    expect(await addressOf(worker, far, "lan")).toMatch(/^10\.31\.0\.3\d$/);
+    await soon(async () =>
+      expect(await page(manager, near, await addressOf(worker, far, "lan"))).toContain("far-host"),
+    );
+    await soon(() => shell(manager, "timeout 5 busybox wget -qO- http://127.0.0.1:8081/"));
+    expect(await page(worker, far, "site")).toBe("web 1 on front");
+    expect(await lookUp(manager, near, "me")).toEqual(["10.32.0.2"]);
+    expect(await docker(manager, "network ls -f driver=macvlan --format {{.Name}}/{{.Scope}}")).toBe("lan/swarm");
+    expect(await docker(manager, "network inspect lan")).toMatch(/"lan-config"[\s\S]*"near\.1\./);
+    await docker(worker, "run --rm --network lan web:1 true");
+    await expect(docker(manager, "network rm lan")).rejects.toThrow("in use by service");
+    await docker(manager, "service rm near far");
+    await soon(() => docker(manager, "network rm lan side"));
+    for (const host of hosts.all)
+      await soon(async () => expect(await docker(host, "network ls")).not.toMatch(/macvlan|side/));
   });
 
   test("a published port answers over IPv6 on a node without a task", async () => {
