@@ -69,11 +69,12 @@ describe("R-501 the filters in order, with Docker's words", () => {
       "platform",
       "host port",
       "max replicas",
-      // Docker does not have the next two.
+      // Docker does not have the next filters.
       "engine",
       "version",
       "allowance",
       "network",
+      "encryption",
     ]);
   });
 
