@@ -4,6 +4,7 @@
  * machine. Start at clock.ts.
  */
 export * from "./backoff.js";
+export { childController } from "./child-controller.js";
 export * from "./clock.js";
 export * from "./component.js";
 export * from "./decode-text.js";

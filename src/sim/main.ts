@@ -28,6 +28,7 @@ async function main(args: readonly string[]): Promise<void> {
   return clusterMain({ ...seeds, ...ofCluster }, program);
 }
 
+terminal.allowManyListeners();
 if (isMainThread) await main(terminal.args());
 else if (terminal.args()[0] === "cluster") clusterThread();
 else raftThread();

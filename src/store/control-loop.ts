@@ -1,7 +1,7 @@
 // The frame of every loop on the leader. It reads all rows once, follows what is committed, and works when the bell
 // rings.
 
-import { type Clock, SwarmError, sleep, Wake } from "../base/index.js";
+import { type Clock, childController, SwarmError, sleep, Wake } from "../base/index.js";
 import { UnknownOutcome } from "./log.js";
 import type { TableName } from "./schema.js";
 import type { Store } from "./store.js";
@@ -41,12 +41,11 @@ export async function runControlLoop(
   loop: ControlLoop,
   signal: AbortSignal,
 ): Promise<void> {
-  const own = new AbortController();
-  const both = AbortSignal.any([signal, own.signal]);
-  const batches = store.watch({ tables: loop.tables }, both);
+  const own = childController(signal);
+  const batches = store.watch({ tables: loop.tables }, own.signal);
   const rebuild = new Rebuild(store, loop);
   try {
-    await Promise.race([read(batches, loop, rebuild), act(clock, loop, rebuild, both), rebuild.run(both)]);
+    await Promise.race([read(batches, loop, rebuild), act(clock, loop, rebuild, own.signal), rebuild.run(own.signal)]);
   } finally {
     own.abort(new Error("the loop ended"));
   }

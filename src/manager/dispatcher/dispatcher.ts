@@ -3,6 +3,7 @@
 
 import {
   type Clock,
+  childController,
   type Gauge,
   type Log,
   type Metrics,
@@ -120,8 +121,7 @@ export class Dispatcher {
    */
   async run(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#modules;
-    const own = new AbortController();
-    const both = AbortSignal.any([signal, own.signal]);
+    const own = childController(signal);
     const loop = {
       tables: ["node", "task", "cluster", "network", "service", "address", "attachment"] satisfies TableName[],
       bell: this.#bell,
@@ -130,7 +130,11 @@ export class Dispatcher {
       work: (until: AbortSignal) => this.#work(until),
     };
     try {
-      await Promise.race([runControlLoop(store, clock, loop, both), this.#pulse(both), this.#lookForOrphans(both)]);
+      await Promise.race([
+        runControlLoop(store, clock, loop, own.signal),
+        this.#pulse(own.signal),
+        this.#lookForOrphans(own.signal),
+      ]);
     } finally {
       own.abort(new Error("the dispatcher ended"));
       this.#sessions.close();

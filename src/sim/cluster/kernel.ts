@@ -71,6 +71,11 @@ export class SimKernel {
   }
 
   /** As in `tables`, without the cost of a copy. */
+  get networks(): ReadonlyMap<number, Pick<NetworkTable, "far">> {
+    return this.#ports;
+  }
+
+  /** As in `tables`, without the cost of a copy. */
   get balancerRules(): Tables["balancer"]["rules"] {
     return this.#balancer.rules;
   }

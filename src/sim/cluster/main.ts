@@ -23,8 +23,6 @@ export interface ClusterSeeds {
 
 /** The number of seeds that a thread runs before it reports: few, so that `--seconds` is kept. */
 const batchSeeds = 5;
-/** After this many seeds a new thread replaces the old one, which then uses a few hundred megabytes. */
-const threadSeeds = 200;
 /** A long run reports its progress after this many seeds. */
 const progressSeeds = 1_000;
 /** The most failures that are made smaller, because one bug often fails many seeds. */
@@ -58,7 +56,7 @@ export async function clusterMain(asked: ClusterSeeds, program: URL): Promise<vo
     }
   };
   const tasks = batches(asked, startMs + asked.seconds * 1000);
-  const threads = { program, args: ["cluster"], count: asked.jobs, tasksMax: threadSeeds / batchSeeds };
+  const threads = { program, args: ["cluster"], count: asked.jobs };
   if (asked.isStackShown) for (const batch of { [Symbol.iterator]: () => tasks }) await tell(await runBatch(batch));
   else await inThreads<ClusterBatch, readonly SeedResult[]>(threads, tasks, tell);
   terminal.say(`cluster seeds ${asked.first}..${asked.first + totals.seeds - 1}: ${summary()}`);

@@ -2,6 +2,9 @@
 
 import { isMainThread, parentPort, Worker } from "node:worker_threads";
 
+/** Most objects of a simulation die young. */
+const resourceLimits = { maxYoungGenerationSizeMb: 192 };
+
 /** Whether this is the main thread. */
 export { isMainThread };
 
@@ -17,30 +20,18 @@ export interface Threads {
   /** The arguments for the thread. */
   readonly args: readonly string[];
   readonly count: number;
-  /**
-   * After this many tasks a new thread replaces the old one. A thread keeps everything in memory that a simulated
-   * process waited for in vain.
-   */
-  readonly tasksMax?: number;
 }
 
 /** Gives the tasks to threads that run `program`; resolves once all are done. An error in a thread ends everything. */
 export async function inThreads<Task, Result>(
-  { program, args, count, tasksMax = Number.POSITIVE_INFINITY }: Threads,
+  { program, args, count }: Threads,
   tasks: Iterator<Task>,
   onResult: (result: Result) => Promise<void> | void,
 ): Promise<void> {
   const one = async (): Promise<void> => {
-    const begin = (): Worker => new Worker(program, { argv: [...args] });
-    let thread = begin();
-    let taken = 0;
+    const thread = new Worker(program, { argv: [...args], resourceLimits });
     try {
       for (let next = tasks.next(); next.done !== true; next = tasks.next()) {
-        if (taken === tasksMax) {
-          await thread.terminate();
-          [thread, taken] = [begin(), 0];
-        }
-        taken += 1;
         await onResult(await ask<Task, Result>(thread, next.value));
       }
     } finally {

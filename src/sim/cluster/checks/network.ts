@@ -65,7 +65,7 @@ export class NetworkCheck {
     if (own.length === 0 && this.#seen.get(kernel) === kernel.changes) return [];
     this.#seen.set(kernel, kernel.changes);
     const wrong: string[] = [];
-    const { networks } = kernel.tables;
+    const { networks } = kernel;
     for (const vni of networks.keys()) {
       if (!this.#nodes.get(vni)?.has(nodeId)) wrong.push(`${name} holds network ${vni}, and never had a part in it`);
     }
