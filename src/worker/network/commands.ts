@@ -3,7 +3,7 @@
 
 import { macOf } from "./address.js";
 import { addUplink, balancerBatches, removeUplink } from "./balancer/commands.js";
-import { type Batch, lines, nft } from "./batch.js";
+import { type Batch, lines, nft, parallel } from "./batch.js";
 import { without } from "./collections.js";
 import { addGuard, fenceText, peersText, portsText, removeGuard } from "./firewall.js";
 import { bridgeName, type Change, portName } from "./kernel.js";
@@ -27,8 +27,7 @@ export function batchesOf(changes: readonly Change[]): readonly Batch[] {
       case "set endpoint": {
         const [mac, port] = [macOf(change.ip), portName(change.vni)];
         const via = change.isEncrypted ? ` via ${tunnelName}` : "";
-        bridge.push(`fdb replace ${mac} dev ${port} dst ${change.host}${via} self permanent`);
-        bridge.push(`fdb replace ${mac} dev ${port} master static`);
+        bridge.push(`fdb replace ${mac} dev ${port} dst ${change.host}${via} self master static`);
         neighbours.push(`neigh replace ${change.ip} lladdr ${mac} dev ${port} nud permanent`);
         break;
       }
@@ -48,8 +47,8 @@ export function batchesOf(changes: readonly Change[]): readonly Batch[] {
   return [
     ...rules,
     ...lines("ip", ports),
-    ...lines("bridge", bridge),
-    ...lines("ip", neighbours),
+    ...lines("bridge", bridge).map(parallel),
+    ...lines("ip", neighbours).map(parallel),
     ...balancerBatches(changes),
   ];
 }

@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
 import type { Guard, NetworkTable, Tables } from "../../../src/worker/index.js";
 import { macOf } from "../../../src/worker/network/address.js";
+import { stagesOf } from "../../../src/worker/network/batch.js";
 import { batchesOf } from "../../../src/worker/network/commands.js";
 import { changesBetween } from "../../../src/worker/network/difference.js";
 import { acceptRules, guardChains } from "../../../src/worker/network/firewall.js";
@@ -165,13 +166,18 @@ describe("command lines", () => {
         "link set skx4097 type bridge_slave learning off",
         "",
       ].join("\n"),
-      [
-        "fdb replace 02:42:0a:00:01:0c dev skx4097 dst 10.30.0.2 self permanent",
-        "fdb replace 02:42:0a:00:01:0c dev skx4097 master static",
-        "",
-      ].join("\n"),
+      "fdb replace 02:42:0a:00:01:0c dev skx4097 dst 10.30.0.2 self master static\n",
       "neigh replace 10.0.1.12 lladdr 02:42:0a:00:01:0c dev skx4097 nud permanent\n",
     ]);
+  });
+
+  test("a working balancer waits for the way to its backends, and a new balancer does not", () => {
+    const to = { fronts: new Map([["tcp/80", ["10.0.1.12:80"]]]), lost: new Set<string>() };
+    const endpoint = { kind: "set endpoint", vni: 4097, ip: "10.0.1.12", host: "10.30.0.2" } as const;
+    const programs = (from: typeof to | undefined) =>
+      stagesOf(batchesOf([endpoint, { kind: "balance", from, to }])).map((all) => all.map(({ command }) => command[0]));
+    expect(programs({ ...to, fronts: new Map() })).toEqual([["bridge", "ip"], ["nsenter"]]);
+    expect(programs(undefined)).toEqual([["bridge", "ip", "nsenter"]]);
   });
 
   test("nothing to do is no command", () => expect(batchesOf([])).toEqual([]));

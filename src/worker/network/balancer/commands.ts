@@ -1,7 +1,7 @@
 // The command lines that make the balancer's namespace and change its tables.
 
 import { macOf } from "../address.js";
-import { type Batch, inBalancer, lines, nft, optional, sysctl } from "../batch.js";
+import { type Batch, inBalancer, lines, nft, optional, parallel, sysctl } from "../batch.js";
 import { bridgeName, type Change } from "../kernel.js";
 import { noTableText } from "../nft.js";
 import {
@@ -69,14 +69,13 @@ interface Steps {
 
 /** Skips the changes that are not the balancer's. */
 export function balancerBatches(changes: readonly Change[]): readonly Batch[] {
-  const steps = changes.map(stepsOf);
+  const steps = changes.map(stepsOf).filter((each) => each !== undefined);
   const all = (step: keyof Steps): readonly string[] => steps.flatMap((each) => each[step] ?? []);
   // The rules of the legs get a transaction of their own. A leg that fails must not hold up the fronts.
-  const texts = changes.flatMap((change) => (change.kind === "balance" ? balanceText(change.from, change.to) : []));
   const legRules = all("rules").join("");
   const isGone = changes.some(({ kind }) => kind === "remove uplink");
   return [
-    ...texts.map((text) => inBalancer(nft(text))),
+    ...changes.filter((change) => change.kind === "balance").map(balanceBatch),
     // A leg may have gone with its namespace. A bridge entry may have moved to the VXLAN port.
     ...lines("ip", all("oldLinks")).map(optional),
     ...lines("ip", all("newLinks")),
@@ -87,8 +86,14 @@ export function balancerBatches(changes: readonly Change[]): readonly Batch[] {
   ];
 }
 
-function stepsOf(change: Change): Steps {
-  if (!("vni" in change)) return {};
+/** A working balancer gets a backend only after the way to it exists. A balancer without rules need not wait. */
+function balanceBatch({ from, to }: Extract<Change, { readonly kind: "balance" }>): Batch {
+  const batch = inBalancer(nft(balanceText(from, to)));
+  return from ? batch : parallel(batch);
+}
+
+function stepsOf(change: Change): Steps | undefined {
+  if (!("vni" in change)) return undefined;
   const [leg, port] = [legName(change.vni), legPortName(change.vni)];
   switch (change.kind) {
     case "add leg": {
@@ -122,6 +127,6 @@ function stepsOf(change: Change): Steps {
         inside: ["replace", "del"].map((verb) => `route ${verb} local ${change.ip} dev ${leg} proto static`),
       };
     default:
-      return {};
+      return undefined;
   }
 }

@@ -4,7 +4,7 @@ import { SwarmError } from "../../../base/index.js";
 import type { OverlayAbility } from "../../../gen/skep/v1/objects.js";
 import { abilityOf, type HostNetwork, unable } from "../ability.js";
 import { balanceText, legText } from "../balancer/rules.js";
-import { type Batch, inBalancer, optional } from "../batch.js";
+import { type Batch, inBalancer, optional, stagesOf } from "../batch.js";
 import { batchesOf } from "../commands.js";
 import { fenceText, guardText } from "../firewall.js";
 import type { Change, DataPath, Kernel, Tables } from "../kernel.js";
@@ -21,7 +21,7 @@ const probeLink = "skprobe";
 const probeVni = 16_777_215;
 
 export class HostKernel implements Kernel {
-  /** Programs run one after the other: two that change the same table would disturb each other. */
+  /** Calls run one after the other: two that change the same table would disturb each other. */
   #last: Promise<unknown> = Promise.resolve();
   #isClaimed = false;
   readonly #wireguard = new WireGuard();
@@ -50,10 +50,8 @@ export class HostKernel implements Kernel {
   run(changes: readonly Change[]): Promise<void> {
     return this.#alone(async () => {
       const failures: string[] = [];
-      for (const batch of this.#wireguard.around(batchesOf(changes), changes)) {
-        if (batch.unless && (await execute(batch.unless)).code === 0) continue;
-        const { code, stderr } = await execute(batch);
-        if (code !== 0 && !batch.mayFail) failures.push(`${batch.command[0]}: ${firstLine(stderr)}`);
+      for (const stage of stagesOf(this.#wireguard.around(batchesOf(changes), changes))) {
+        failures.push(...(await Promise.all(stage.map(failuresOf))).flat());
       }
       await endStaleFlows(changes);
       if (failures.length > 0) throw new SwarmError("Unknown", failures.join("; "));
@@ -76,6 +74,12 @@ export class HostKernel implements Kernel {
     this.#last = next;
     return next;
   }
+}
+
+async function failuresOf(batch: Batch): Promise<readonly string[]> {
+  if (batch.unless && (await execute(batch.unless)).code === 0) return [];
+  const { code, stderr } = await execute(batch);
+  return code === 0 || batch.mayFail ? [] : [`${batch.command[0]}: ${firstLine(stderr)}`];
 }
 
 /** Each trial throws one sentence that says what is missing. */
