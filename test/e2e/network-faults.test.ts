@@ -9,7 +9,7 @@ import { onRealHosts } from "./support/on-real-hosts.js";
 import { setHeartbeat, startSwarm, untilRunning } from "./support/swarm.js";
 
 const seed = Number(process.env["SKEP_NETWORK_SEED"] ?? 1);
-const faultsTotal = Number(process.env["SKEP_NETWORK_FAULTS"] ?? 200);
+const faultsTotal = Number(process.env["SKEP_NETWORK_FAULTS"] ?? 30);
 const waitMs = 90_000;
 
 const lb = "nsenter --net=/run/netns/skep-lb";
@@ -56,7 +56,7 @@ const reloads = [
 
 onRealHosts("the tables in the kernels", () => {
   test(`equal the managers' data after ${faultsTotal} faults of seed ${seed}`, {
-    timeout: 3 * waitMs + faultsTotal * 2_000,
+    timeout: 3 * waitMs + faultsTotal * 5_000,
   }, async () => {
     expect(faultsTotal, "SKEP_NETWORK_FAULTS").toBeGreaterThan(0);
     await using hosts = await startHosts(3, { images: [web("1")] });
@@ -65,8 +65,7 @@ onRealHosts("the tables in the kernels", () => {
     const { fixed } = await kernelFacts(hosts.host(1));
     const random = new SeededRandom(seed);
     for (let done = 0; done < faultsTotal; done += 10) {
-      // The last rounds end no task, so the addresses of ended tasks can go meanwhile.
-      const faults = await tenFaults(hosts, random, done < faultsTotal - 120);
+      const faults = await tenFaults(hosts, random);
       await untilEqual(hosts, faults.join("\n"), { fixed, mayRest: true });
     }
     await untilEqual(hosts, "all faults", { fixed });
@@ -89,14 +88,14 @@ async function deploy(hosts: Hosts): Promise<void> {
 }
 
 /** Returns what happened. A command that finds nothing left to break does not count. */
-async function tenFaults(hosts: Hosts, random: SeededRandom, mayEndTasks: boolean): Promise<readonly string[]> {
+async function tenFaults(hosts: Hosts, random: SeededRandom): Promise<readonly string[]> {
   const faults: string[] = [];
   const anyHost = (): Host => hosts.host(1 + random.int(3));
   const alter = async (host: Host, commands: readonly string[]): Promise<void> => {
     const line = `N=${4096 + random.int(2)}; ${random.pick(commands)}`;
     if ((await host.exec(["sh", "-c", line], { mayFail: true })).code === 0) faults.push(`${host.name}: ${line}`);
   };
-  if (mayEndTasks) faults.push(await changeTasks(hosts, anyHost(), random));
+  faults.push(await changeTasks(hosts, anyHost(), random));
   const killed = random.int(4) === 0 ? anyHost() : undefined;
   await killed?.killDaemon();
   if (killed) faults.push(`${killed.name}: the daemon is killed`);

@@ -2,6 +2,7 @@
 // survives. The tests share one cluster and build on one another.
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { namePort, uplinkAddress } from "../../src/worker/network/uplink.js";
 import { eventually, type Host, type Hosts, nodeWeb, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { inContainer, inside, lockUp, type Place, placeOf, untilClean } from "./support/overlay.js";
@@ -43,7 +44,6 @@ onRealHosts("virtual addresses and the routing mesh", () => {
   test("a service's name leads to its virtual address", async () => {
     const web = await taskOn(h2, "web");
     expect((await inContainer(web, ["nslookup", "web"])).stdout).toContain(`Address: ${await vipOf("web")}\n`);
-    expect((await inContainer(web, ["node", "/traffic.mjs", "ask", "tcp://web:80"])).stdout).toMatch(/^web@/);
   });
 
   test("a plain container reaches a dynamic port of a service in an internal network", async () => {
@@ -87,8 +87,11 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     const routes = (verb: string) => sh(h3, `ip route ${verb} 10.0.1.0/24 via ${h1.address}`);
     await routes("add");
     expect(await leaks(h3, `tcp://${ip}:80`, `tcp://${await vipOf("web")}:80`)).toEqual([]);
-    const names = [h1.address, "10.0.1.1"].flatMap((each) => [`tcp://${each}:53`, `udp://${each}:5300`]);
+    const names = [h1.address, "10.0.1.1"].flatMap((each) => [`dns://${each}:53/web`, `dns://${each}:5300/web`]);
+    expect(await ask(await taskOn(h1, "web"), "dns://10.0.1.1:53/web")).toEqual([await vipOf("web")]);
     expect(await ask(h3, ...names)).toEqual(names.map(() => refused));
+    // The host itself reaches the server's socket, but it is in no network.
+    expect(await ask(h1, `dns://${uplinkAddress}:${namePort}/web`)).toEqual(["EREFUSED"]);
     await routes("del");
     await sh(h1, "iptables -D FORWARD -j ACCEPT; iptables -P INPUT DROP");
   });
@@ -150,8 +153,12 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     await sh(h2, "nft flush ruleset");
     await lockUp(h2);
     await until("the port answers", () => bothAnswer(h3, `tcp://${h2.address}:8080`));
-    await bothAnswer(await taskOn(h2, "web"), `tcp://${await vipOf("web")}:80`);
-    await sh(h2, "iptables -t nat -A POSTROUTING -o eth0 -j MASQUERADE; iptables -P FORWARD ACCEPT");
+    const [web, solo] = [await taskOn(h2, "web"), await taskOn(h2, "solo")];
+    await answersByName(web);
+    expect(await leaks(solo, `tcp://${web.ip}:80`), "networks stay apart without the engine's rules").toEqual([]);
+    // Containers need the engine's own rules to reach other hosts. The engine writes these rules only at its start.
+    await h2.engine.stop();
+    await h2.startEngine();
   });
 
   test("connections to a lost host are reset, and the host serves again after its reboot", async () => {
@@ -169,6 +176,7 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     await h3.startDaemon();
     await untilAnswers(h1, `tcp://${h2.address}:8082`, "one@h3");
     await until("all answer", allAnswer);
+    await answersByName(await taskOn(h3, "one"));
   });
 
   test("a port closes with its service, and a node that leaves keeps nothing", async () => {
@@ -192,6 +200,11 @@ async function allAnswer(): Promise<void> {
     const ports = [host, h3].map(({ address }) => `tcp://${address}:8080`);
     await bothAnswer(await taskOn(host, "web"), `tcp://${vip}:80`, `udp://${vip}:90`, ...ports);
   }
+  await answersByName(await taskOn(h2, "web"));
+}
+
+async function answersByName(from: Place): Promise<void> {
+  expect((await inContainer(from, ["node", "/traffic.mjs", "ask", "tcp://web:80"])).stdout).toMatch(/^web@/);
 }
 
 /** Asks each target twice. The two tasks of `web` must share the answers equally. */

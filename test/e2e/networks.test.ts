@@ -89,7 +89,9 @@ onRealHosts("overlay networks", () => {
 
   test("by name, also after a task has moved; other names are none of ours", async () => {
     const create = ["service", "create", "-d", "--network", "web", "--endpoint-mode", "dnsrr"];
-    await docker(...create, "--name", "site", "--constraint", "node.hostname==h1", "busybox", "sleep", "86400");
+    const onFirstHost = places.find(({ host }) => host.number === 1)?.ip;
+    const pingAtStart = ["busybox", "sh", "-c", `busybox ping -c 1 ${onFirstHost}; sleep 86400`];
+    await docker(...create, "--name=site", "--stop-grace-period=3s", "--constraint=node.hostname==h1", ...pingAtStart);
     const clients = places.map((place) => () => finds(place, "site"));
     for (const ask of clients) await eventually(ask, { what: "the service answers by its name", withinMs: waitMs });
     const tasks = (await inContainer(places[0], ["nslookup", "tasks.web"])).stdout;
@@ -102,6 +104,12 @@ onRealHosts("overlay networks", () => {
     });
     for (const ask of clients) await eventually(ask, { what: "it answers there", withinMs: waitMs });
     expect((await inContainer(places[0], ["nslookup", "nowhere.example"])).code).not.toBe(0);
+  });
+
+  test("the moved task's first packet came back from another host within 0.2 s", async () => {
+    const [moved] = await placesOf("site", 1);
+    const { stdout } = await hosts.host(2).docker(["logs", moved?.id ?? ""], { to: "engine" });
+    expect(Number(/time=([\d.]+) ms/.exec(stdout)?.[1]), stdout).toBeLessThan(200);
     await docker("service", "rm", "site");
   });
 
@@ -219,6 +227,23 @@ onRealHosts("overlay networks", () => {
     await join(leaving, hosts.host(1), "worker");
     const again = (await placesOf("db", 3)).find(({ host }) => host === leaving);
     await eventually(() => reaches(one, again?.ip ?? ""), { what: "it is back", withinMs: waitMs });
+  });
+
+  test("a node without nft says so, and runs only tasks without overlay networks", async () => {
+    const [manager, host] = [hosts.host(1), hosts.host(3)];
+    await host.killDaemon("SIGTERM");
+    await host.exec(["sh", "-ec", "mkdir /run/few; ln -s $(which sh true ip bridge iptables nsenter) /run/few"]);
+    await host.startDaemon({ before: ["env", "PATH=/run/few"] });
+    const untilSays = (line: string, text: string) =>
+      expect
+        .poll(async () => (await manager.skep(line.split(" "))).stdout, { timeout: waitMs, interval: 500 })
+        .toContain(text);
+    await untilSays("node inspect --pretty h3", "nft (nftables) 1.0 or newer does not work here: not installed");
+    for (const flags of ["--name=waits --network=db", "--name=runs"]) {
+      await docker(...`service create -d --constraint=node.hostname==h3 ${flags} busybox sleep 86400`.split(" "));
+    }
+    await untilSays("service ps --no-trunc waits", "no overlay networks on 1 node");
+    await placesOf("runs", 1);
   });
 });
 

@@ -1,9 +1,11 @@
 // A server that answers each message with its name, and the clients for it. A target looks like tcp://10.0.1.2:80.
 //   serve          is called $NAME, and listens on TCP 80 and 81, and on UDP 90
 //   ask TARGET…    opens a new flow to each target, and prints the answer, the error code, or "silence"
+//                  a target like dns://10.0.1.1:53/web prints the addresses of the name
 //   hold TARGET    sends over one flow for at most five minutes, and prints each answer that differs from the last
 
 import { createSocket } from "node:dgram";
+import { Resolver } from "node:dns/promises";
 import { connect, createServer } from "node:net";
 
 const [mode, ...words] = process.argv.slice(2);
@@ -30,10 +32,18 @@ function open(target, onAnswer) {
   return send;
 }
 
+function lookUp(target) {
+  const { host, pathname } = new URL(target);
+  const resolver = new Resolver();
+  resolver.setServers([host]);
+  return resolver.resolve4(pathname.slice(1)).catch(({ code }) => code);
+}
+
 async function ask(targets) {
   const answerOf = (target) =>
     new Promise((resolve) => {
-      open(target, resolve);
+      if (target.startsWith("dns:")) void lookUp(target).then(resolve);
+      else open(target, resolve);
       setTimeout(resolve, Number(process.env.SILENCE_MS ?? 10_000), "silence");
     });
   console.log((await Promise.all(targets.map(answerOf))).join("\n"));

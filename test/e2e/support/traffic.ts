@@ -26,7 +26,7 @@ export async function ask(from: Client, ...targets: readonly string[]): Promise<
 /** The answers that come within a second, for targets that should not answer. */
 export async function leaks(from: Client, ...targets: readonly string[]): Promise<readonly string[]> {
   const { stdout } = await hostOf(from).exec(commandOf(from, "ask", targets), { env: { SILENCE_MS: "1000" } });
-  return stdout.split("\n").filter((line) => line.includes("@"));
+  return stdout.split("\n").filter((line) => !/^(silence|E[A-Z]+|)$/.test(line));
 }
 
 export interface HeldFlow extends AsyncDisposable {
