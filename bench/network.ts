@@ -1,0 +1,39 @@
+// Measures overlay networks: traffic on each path, names, programming the kernel, and the managers' messages.
+//   npm run bench -- network [--only traffic,kernel,feed] [--rounds 5]
+// Needs root, and iperf3, wrk and dnsperf for the traffic. Exits 1 when a target is missed. Meant for a quiet machine.
+
+import { parseArgs } from "node:util";
+import { which } from "../test/e2e/support/detect.js";
+import { realHosts } from "../test/e2e/support/index.js";
+import { measureFeed } from "./support/network/feed.js";
+import { type Figure, figureRow, isMissed } from "./support/network/figure.js";
+import { measureKernel } from "./support/network/kernel.js";
+import { measureTraffic } from "./support/network/traffic.js";
+import { align } from "./support/report.js";
+
+const parts = new Map([
+  ["traffic", measureTraffic],
+  ["kernel", measureKernel],
+  ["feed", measureFeed],
+]);
+const all = [...parts.keys()].join(",");
+const { values: flags } = parseArgs({
+  options: { only: { type: "string", default: all }, rounds: { type: "string", default: "5" } },
+});
+const chosen = flags.only.split(",").map((name) => parts.get(name) ?? fail(`--only takes ${all}, not '${name}'`));
+if (!/^[1-9]\d*$/.test(flags.rounds)) fail(`--rounds takes a whole number above 0, not '${flags.rounds}'`);
+const found = realHosts();
+if (!found.ok) fail(`no real hosts: ${found.why}`);
+const missing = ["iperf3", "wrk", "dnsperf"].filter((program) => which(program) === undefined);
+if (chosen.includes(measureTraffic) && missing.length > 0) fail(`install ${missing.join(" ")} to measure the traffic`);
+
+for (const measure of chosen) {
+  const figures: readonly Figure[] = await measure(Number(flags.rounds));
+  console.log(`${align(figures.map(figureRow))}\n`);
+  if (figures.some(isMissed)) process.exitCode = 1;
+}
+
+function fail(message: string): never {
+  console.error(message);
+  process.exit(2);
+}

@@ -1,0 +1,20 @@
+// One result of the network benchmark, with its target.
+
+export interface Figure {
+  readonly what: string;
+  readonly value: number;
+  readonly unit: string;
+  readonly atLeast?: number | undefined;
+  readonly atMost?: number | undefined;
+}
+
+export function isMissed({ value, atLeast = 0, atMost = Number.POSITIVE_INFINITY }: Figure): boolean {
+  return !(value >= atLeast && value <= atMost);
+}
+
+export function figureRow(figure: Figure): readonly string[] {
+  const { what, value, unit, atLeast, atMost } = figure;
+  const target = (atLeast && `≥ ${atLeast}`) ?? (atMost && `≤ ${atMost}`);
+  const verdict = target ? `${target} ${isMissed(figure) ? "MISSED" : "met"}` : "";
+  return [what, `${value.toFixed(value < 20 ? 2 : 0)} ${unit}`, verdict];
+}

@@ -1,0 +1,20 @@
+// The time that a node needs to program its kernel. Each round runs kernel-process.ts in empty namespaces.
+
+import { run } from "../../../test/e2e/support/index.js";
+import { median } from "../cluster.js";
+import type { Figure } from "./figure.js";
+
+const setUp = "mount -t tmpfs tmpfs /run; ip link add skn4097 up type bridge";
+const program = [process.execPath, "scripts/run.mjs", "bench/support/network/kernel-process.ts"];
+
+export async function measureKernel(rounds: number): Promise<readonly Figure[]> {
+  const all: (readonly Figure[])[] = [];
+  for (let round = 0; round < rounds; round += 1) {
+    const { stdout } = await run(["unshare", "--net", "--mount", "sh", "-ec", `${setUp}; exec "$@"`, "sh", ...program]);
+    all.push(JSON.parse(stdout) as readonly Figure[]);
+  }
+  return (all[0] ?? []).map((figure, at) => ({
+    ...figure,
+    value: median(all.flatMap((each) => each[at]?.value ?? [])),
+  }));
+}

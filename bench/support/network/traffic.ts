@@ -1,0 +1,140 @@
+// Traffic from h1 to h2 on each path. The same servers and clients run in the hosts' and the containers' networks, and
+// the paths take turns.
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { eventually, type Host, startHosts } from "../../../test/e2e/support/index.js";
+import { setHeartbeat, startSwarm } from "../../../test/e2e/support/swarm.js";
+import { median } from "../cluster.js";
+import type { Figure } from "./figure.js";
+
+const webServer = 'require("node:http").createServer((_, answer) => answer.end("ok")).listen(80)';
+
+interface Path {
+  /** The words that put a client of h1 into its network. */
+  readonly enter: readonly string[];
+  readonly ip: string;
+  /** Added to the servers' ports. */
+  readonly offset: number;
+}
+
+const loads = [
+  { unit: "Gbit/s", measure: gigabits },
+  { unit: "requests/s", measure: requests },
+] as const;
+
+/** A path, the path to compare it with, and the lowest ratio for each load. */
+const ratios = [
+  ["overlay", "host to host", [0.7, 0.7]],
+  ["virtual address", "overlay", [0.9, 0.6]],
+  ["mesh, task on the asked node", "plain published port", [0.75, 0.75]],
+  ["mesh, task on another node", "plain published port", []],
+] as const;
+
+export async function measureTraffic(rounds: number): Promise<readonly Figure[]> {
+  await using hosts = await startHosts(3);
+  const [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
+  await startSwarm(hosts);
+  await setHeartbeat(h1, "4s");
+  await skep(h1, "network create -d overlay --subnet 10.0.1.0/24 net");
+  const ports = [80, 81].flatMap((port) => [
+    `-p ${8000 + port}:${port}`,
+    `-p mode=host,published=${9000 + port},target=${port}`,
+  ]);
+  const client = await create(h1, "client", h1, []);
+  const server = await create(h1, "server", h2, ports);
+  for (const enter of [[], server.enter]) {
+    await h2.start([...enter, process.execPath, "-e", webServer], join(h2.folder, "web.log"));
+    await h2.start([...enter, "iperf3", "-s", "-p", "81"], join(h2.folder, "iperf.log"));
+  }
+  const vip = /"(10\.0\.1\.\d+)\/24"/.exec(await skep(h1, "service inspect server"))?.[1] ?? "";
+  const paths = new Map<string, Path>([
+    ["host to host", { enter: [], ip: h2.address, offset: 0 }],
+    ["overlay", { enter: client.enter, ip: server.ip, offset: 0 }],
+    ["virtual address", { enter: client.enter, ip: vip, offset: 0 }],
+    ["plain published port", { enter: [], ip: h2.address, offset: 9000 }],
+    ["mesh, task on the asked node", { enter: [], ip: h2.address, offset: 8000 }],
+    ["mesh, task on another node", { enter: [], ip: h3.address, offset: 8000 }],
+  ]);
+  for (const [name, path] of paths) await eventually(() => requests(h1, path), { what: name, withinMs: 30_000 });
+  return [
+    ...(await compare(h1, paths, rounds)),
+    { what: "DNS", value: await queries(h1, client.enter, rounds), unit: "queries/s", atLeast: 20_000 },
+    {
+      what: "a moved task answers after its start",
+      value: await moveMs(h1, h3, client.enter),
+      unit: "ms",
+      atMost: 200,
+    },
+  ];
+}
+
+async function compare(from: Host, paths: ReadonlyMap<string, Path>, rounds: number): Promise<readonly Figure[]> {
+  const figures: Figure[] = [];
+  for (const [at, { unit, measure }] of loads.entries()) {
+    const values = new Map([...paths.keys()].map((name) => [name, [] as number[]]));
+    for (let round = 0; round < rounds; round += 1) {
+      for (const [name, path] of paths) values.get(name)?.push(await measure(from, path));
+    }
+    const of = (name: string): number => median(values.get(name) ?? []);
+    for (const what of paths.keys()) figures.push({ what, value: of(what), unit });
+    for (const [path, base, least] of ratios) {
+      figures.push({ what: `  ${path} / ${base}`, value: of(path) / of(base), unit: "×", atLeast: least[at] });
+    }
+  }
+  return figures;
+}
+
+async function gigabits(from: Host, { enter, ip, offset }: Path): Promise<number> {
+  const { stdout } = await from.exec([...enter, "iperf3", "-c", ip, "-p", String(offset + 81), "-t", "1", "-f", "m"]);
+  return Number(/([\d.]+) Mbits\/sec +receiver/.exec(stdout)?.[1]) / 1000;
+}
+
+async function requests(from: Host, { enter, ip, offset }: Path): Promise<number> {
+  const { stdout } = await from.exec([...enter, "wrk", "-t1", "-c16", "-d1s", `http://${ip}:${offset + 80}/`]);
+  if (stdout.includes("errors")) throw new Error(stdout);
+  return Number(/Requests\/sec: +([\d.]+)/.exec(stdout)?.[1]);
+}
+
+/** Asks Skep's name server directly. The engine's forwarder in front of it is slower. */
+async function queries(from: Host, enter: readonly string[], rounds: number): Promise<number> {
+  const names = join(from.folder, "names");
+  writeFileSync(names, "server A\ntasks.server A\n");
+  const rates: number[] = [];
+  for (let round = 0; round < rounds; round += 1) {
+    const { stdout } = await from.exec([...enter, "dnsperf", "-s", "10.0.1.1", "-d", names, "-l", "2"]);
+    if (!/NOERROR \d+ \(100/.test(stdout)) throw new Error(stdout);
+    rates.push(Number(/Queries per second: +([\d.]+)/.exec(stdout)?.[1]));
+  }
+  return median(rates);
+}
+
+/** The task moves to a host that is new to the network. The time includes finding the task and starting ping. */
+async function moveMs(manager: Host, to: Host, enter: readonly string[]): Promise<number> {
+  const move = `--constraint-rm node.hostname==h2 --constraint-add node.hostname==${to.name}`;
+  await skep(manager, `service update -d --update-order start-first ${move} server`);
+  const { ip, startedMs } = await taskOn(to, "server");
+  await manager.exec([...enter, "busybox", "ping", "-c", "1", ip]);
+  return Date.now() - startedMs;
+}
+
+async function create(manager: Host, name: string, on: Host, more: readonly string[]) {
+  const flags = [`--name ${name} --network net --stop-grace-period 1s --constraint node.hostname==${on.name}`, ...more];
+  await skep(manager, `service create -d --no-resolve-image ${flags.join(" ")} busybox sleep 3600`);
+  return await taskOn(on, name);
+}
+
+async function taskOn(host: Host, service: string) {
+  const find = async () => (await host.containers([`com.docker.swarm.service.name=${service}`]))[0];
+  const { value } = await eventually(find, { what: `${service} runs`, withinMs: 60_000, everyMs: 5 });
+  const { State, NetworkSettings } = (await host.engine.http.ok("GET", `/containers/${value.id}/json`)).json as {
+    readonly State: { readonly Pid: number; readonly StartedAt: string };
+    readonly NetworkSettings: { readonly Networks: Readonly<Record<string, { readonly IPAddress: string }>> };
+  };
+  const ip = Object.values(NetworkSettings.Networks)[0]?.IPAddress ?? "";
+  return { enter: ["nsenter", `--target=${State.Pid}`, "--net"], ip, startedMs: Date.parse(State.StartedAt) };
+}
+
+async function skep(host: Host, line: string): Promise<string> {
+  return (await host.skep(line.split(" "))).stdout;
+}
