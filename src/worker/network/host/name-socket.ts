@@ -13,7 +13,8 @@ const connectionsMax = 1_000;
 
 /** Serves until the signal is aborted; rejects when it cannot start or go on. */
 export const serveNames: NameSocket = async ({ address, port }, answer, signal) => {
-  const udp = createSocket({ type: "udp4", signal });
+  // All addresses are numeric, so an answer need not pass Node's resolver.
+  const udp = createSocket({ type: "udp4", signal, lookup: (ip, _, found) => found(null, ip, 4) });
   const tcp = createServer({ noDelay: true }, (socket) => {
     const from = socket.remoteAddress ?? "";
     socket.setTimeout(idleMs, () => socket.destroy());
@@ -24,6 +25,8 @@ export const serveNames: NameSocket = async ({ address, port }, answer, signal) 
   });
   tcp.maxConnections = connectionsMax;
   udp.on("message", (message, { address: from, port: fromPort }) => {
+    // Port 0 is a legal source, but sending to it throws.
+    if (fromPort === 0) return;
     void answer(message, from, false).then((reply) => {
       // The container may be gone, and the socket may be closed by now.
       if (reply && !signal.aborted) udp.send(reply, fromPort, from, () => undefined);
