@@ -220,6 +220,7 @@ export class Networks {
     for (const network of this.#held.values()) this.#forget(network);
     this.#modules.rowsChanged?.();
     this.#isConfirmed = true;
+    this.#tables.forget();
     this.#doubt();
     if (this.#ability.missing !== "") return;
     for (let tries = 1; !(await this.#bring(signal)) && tries < removalTries; tries += 1) {

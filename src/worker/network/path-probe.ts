@@ -30,7 +30,7 @@ export type SendProbes = (targets: readonly ProbeTarget[]) => Promise<readonly A
 export interface PathProbeModules {
   readonly sendProbes?: SendProbes;
   readonly networks: () => Iterable<KnownNetwork>;
-  /** This host's data-path address. */
+  /** This host's data-path address; empty: this node takes no part in overlay networks. */
   readonly local: () => string;
   readonly warnings: Pick<Warnings, "set">;
   readonly clock: Clock;
@@ -56,7 +56,7 @@ export async function probePaths(modules: PathProbeModules, signal: AbortSignal)
   const dueMsOf = ([key]: readonly [string, Path]): number => results.get(key)?.dueMs ?? 0;
   for (;;) {
     await sleep(clock, roundMs, signal);
-    const paths = pathsOf(networks(), local());
+    const paths = pathsOf(local() === "" ? [] : networks(), local());
     for (const key of results.keys()) if (!paths.has(key)) results.delete(key);
     const waiting = [...paths].filter((entry) => dueMsOf(entry) <= clock.monotonic());
     const due = waiting.sort((a, b) => dueMsOf(a) - dueMsOf(b)).slice(0, pathsMax);
