@@ -1,5 +1,5 @@
-// The loop that rejects tasks whose node no longer meets their constraints or reservations, or no longer allows
-// their host access.
+// The loop that rejects tasks whose node no longer meets their constraints or reservations, or no longer offers
+// their host access or overlay networks.
 
 import { type Clock, Wake, type WallTime, wallTime } from "../../../base/index.js";
 import { type Node, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
@@ -86,7 +86,8 @@ function enforce(tx: Transaction, nodeId: string, now: WallTime): number {
   if (node === undefined) return 1;
   const placed = [...tx.table("task").by("node", nodeId)].flatMap((task) => {
     if (task.serviceId === "") return [];
-    return [{ task, made: taskSpecOf(tx, task), current: askedNow(tx, task) }];
+    const isInOverlay = [...tx.table("address").by("owner", task.id)].length > 0;
+    return [{ task, made: taskSpecOf(tx, task), current: askedNow(tx, task), isInOverlay }];
   });
   for (const each of rejections(node, placed).slice(0, rejectionsMax)) tx.setStatus(each.task.id, rejected(each, now));
   return 1 + placed.length;

@@ -21,6 +21,7 @@ export interface Placed {
    * Absent when the service is gone, or an update has not reached the task yet. Then the spec it was made from counts.
    */
   readonly current: ServiceSpec | undefined;
+  readonly isInOverlay?: boolean;
 }
 
 export interface Rejection {
@@ -29,18 +30,26 @@ export interface Rejection {
 }
 
 /**
- * The tasks that must leave. A withdrawn allowance ends tasks on every node. Constraints and reservations count only on
- * active nodes: the orchestrator empties a drained node, and a paused node keeps its tasks.
+ * The tasks that must leave. A lost allowance or network ends tasks on every node. Constraints and reservations count
+ * only on active nodes: the orchestrator empties a drained node, and a paused node keeps its tasks.
  */
 export function rejections(node: Node, placed: readonly Placed[]): readonly Rejection[] {
-  const lacking = ({ made }: Placed) => notAllowed(node, allowancesOf(made));
   const forbidden = placed
-    .filter((each) => isJudged(each.task) && lacking(each).length > 0)
-    .map((each) => ({ task: each.task, reason: `assigned node no longer allows ${lacking(each).join(", ")}` }));
+    .map((each) => ({ task: each.task, reason: lossOf(node, each) }))
+    .filter((each) => isJudged(each.task) && each.reason !== "");
   if ((node.spec?.availability ?? NodeAvailability.ACTIVE) !== NodeAvailability.ACTIVE) return forbidden;
-  const allowed = placed.filter((each) => lacking(each).length === 0);
+  const allowed = placed.filter((each) => lossOf(node, each) === "");
   const reason = "assigned node no longer meets constraints";
   return [...forbidden, ...violations(node, allowed).map((task) => ({ task, reason }))];
+}
+
+/** Names the allowance or ability that the task needs and its node has lost; empty: there is none. */
+function lossOf(node: Node, { made, isInOverlay }: Placed): string {
+  const lacking = notAllowed(node, allowancesOf(made));
+  if (lacking.length > 0) return `assigned node no longer allows ${lacking.join(", ")}`;
+  // The task would count as running, but no other node could reach it.
+  const missing = isInOverlay && node.description?.overlay?.missing;
+  return missing ? `assigned node no longer takes part in overlay networks: ${missing}` : "";
 }
 
 /** The tasks that break constraints or reservations. If resources do not suffice, the newest tasks go. */
