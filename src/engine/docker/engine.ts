@@ -22,6 +22,7 @@ import type {
 } from "../engine.js";
 import type { ExecConfig, ExecProcess } from "../exec.js";
 import { attachedOf, candidatesIn } from "./attached.js";
+import { withCreatingBinds } from "./binds.js";
 import { containerOf, eventNames, eventOf, summaryOf } from "./container.js";
 import { refuseIgnored } from "./create.js";
 import { pullFailure, unreachable } from "./errors.js";
@@ -92,7 +93,7 @@ export class DockerEngine implements Engine {
   async create(name: string, config: CreateContainer, signal: AbortSignal): Promise<string> {
     const version = await this.#agree(signal);
     refuseIgnored(config, version);
-    const joining = joiningOf(config, version);
+    const joining = joiningOf(withCreatingBinds(config, version), version);
     const request = { what: `create ${name}`, signal, query: { name }, body: joining.config, boundMs: bounds.workMs };
     const id = await this.#create("/containers/create", request);
     for (const [networkId, endpoint] of joining.later) await this.connect(id, networkId, endpoint, signal);

@@ -1,0 +1,25 @@
+// Lets older engines create the missing source of a bind mount. They do that only for the short form in `Binds`.
+
+import type { CreateContainer, EngineMount } from "../engine.js";
+import { compareVersions } from "./version.js";
+
+export function withCreatingBinds(config: CreateContainer, apiVersion: string): CreateContainer {
+  const { Mounts = [], Binds = [] } = config.HostConfig;
+  if (compareVersions(apiVersion, "1.42") >= 0 || !Mounts.some(needsShortForm)) return config;
+  const HostConfig = {
+    ...config.HostConfig,
+    Mounts: Mounts.filter((mount) => !needsShortForm(mount)),
+    Binds: [...Binds, ...Mounts.filter(needsShortForm).map(shortForm)],
+  };
+  return { ...config, HostConfig };
+}
+
+/** The short form cannot hold a colon in a path, or the option NonRecursive. */
+function needsShortForm({ Source, Target, BindOptions = {} }: EngineMount): boolean {
+  return BindOptions["CreateMountpoint"] === true && !BindOptions["NonRecursive"] && /^\/[^:]*$/.test(Source + Target);
+}
+
+function shortForm({ Source, Target, ReadOnly, BindOptions }: EngineMount): string {
+  const propagation = BindOptions?.["Propagation"];
+  return `${Source}:${Target}:${ReadOnly ? "ro" : "rw"}${typeof propagation === "string" ? `,${propagation}` : ""}`;
+}
