@@ -17,7 +17,8 @@ export function parseSyntax(text: string, file: string): Parsed {
   const { error } = parsed;
   if (error === undefined) return parsed;
   const line = parsed.lineAt(startOf(error, parsed));
-  return repaired(text, file, parsed) ?? refuse({ file, line, key: "" }, `invalid YAML: ${explain(error)}`);
+  const reason = pastingFault(text.split("\n")[line - 1] ?? "") ?? explain(error);
+  return repaired(text, file, parsed) ?? refuse({ file, line, key: "" }, `invalid YAML: ${reason}`);
 }
 
 /** The parser misses a closing quote far below the opening quote. */
@@ -89,4 +90,11 @@ const hints: Partial<Record<YAMLError["code"], string>> = {
 /** Cuts off the text that the parser quotes, because it may be secret. */
 function explain({ code, message }: YAMLError): string {
   return `${message.replace(/: .*/s, "")}. ${hints[code] ?? ""}`.trim();
+}
+
+function pastingFault(line: string): string | undefined {
+  if (line.startsWith("```")) return "``` belongs to Markdown. Delete the line.";
+  return /^ *\u00a0|[:-]\u00a0/.test(line)
+    ? "the line has a no-break space. Type it again with plain spaces."
+    : undefined;
 }
