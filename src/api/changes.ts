@@ -25,6 +25,7 @@ const nouns: Readonly<Record<string, string>> = {
   secrets: "secret",
   configs: "config",
   networks: "network",
+  stacks: "volumes of a stack",
   swarm: "swarm",
 };
 const verbs: Readonly<Record<string, string>> = {

@@ -13,7 +13,7 @@ import type {
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { ClusterSpec, NodeAvailability } from "../gen/skep/v1/specs.js";
 import type { Control, ServiceWish, View } from "../manager/control/index.js";
-import type { Execs, LogPart, LogSelector, NetworkAttacher, Quorum } from "../model/index.js";
+import type { Execs, LogPart, LogSelector, NetworkAttacher, NodeVolumes, Quorum } from "../model/index.js";
 import type { ApiRequest, ApiResponse } from "./http.js";
 
 export interface ApiOptions {
@@ -82,6 +82,8 @@ export interface SwarmNode {
   state(): SwarmNodeState;
   /** Control, while this node leads. */
   control(): Control | undefined;
+  /** The volumes of all nodes, while this node leads. */
+  volumes?(): NodeVolumes | undefined;
   /** Logs of services and tasks, while this node leads. */
   logs?(): Logs | undefined;
   /** Commands in the containers of tasks, while this node leads. */

@@ -15,7 +15,7 @@ import {
 import { type Clock, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
-import type { Execs, NetworkAttacher, Quorum } from "../model/index.js";
+import type { Execs, NetworkAttacher, NodeVolumes, Quorum } from "../model/index.js";
 import { hostOf } from "./address.js";
 import { backupOf } from "./backup.js";
 import { NodeLockedError } from "./keys/index.js";
@@ -103,6 +103,10 @@ export class LocalNode implements SwarmNode {
 
   control(): Control | undefined {
     return this.member?.control();
+  }
+
+  volumes(): NodeVolumes | undefined {
+    return this.member?.manager?.leading?.dispatcher.volumes;
   }
 
   execs(): Execs | undefined {

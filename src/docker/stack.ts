@@ -3,3 +3,11 @@
 export const stackLabel = "com.docker.stack.namespace";
 /** The image of a service as its Compose file names it. */
 export const stackImageLabel = "com.docker.stack.image";
+
+/** One node in the answer of `/skep/v1/stacks/{name}/volumes/prune`. */
+export interface NodeVolumesReport {
+  readonly NodeID: string;
+  readonly Hostname: string;
+  readonly VolumesDeleted: readonly string[];
+  readonly Errors: readonly string[];
+}

@@ -312,6 +312,10 @@ export interface Engine {
   logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<LogLine>;
   /** Starts a process in a container. The signal closes its streams. Absent: the engine has no processes. */
   exec?(config: ExecConfig, signal: AbortSignal): Promise<ExecProcess>;
+  /** The names of the volumes that have all these labels ("" = any value). */
+  volumes(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly string[]>;
+  /** A missing volume is no error. FailedPrecondition while a container uses the volume. */
+  removeVolume(name: string, signal: AbortSignal): Promise<void>;
   /** Makes a network of this host and returns its id. AlreadyExists when the name is taken. */
   createNetwork(config: CreateNetwork, signal: AbortSignal): Promise<string>;
   /** A missing network is no error; a network with running containers is refused. */

@@ -81,3 +81,4 @@ export {
 export { ipv6MtuMin } from "./validation/network-ipv6.js";
 export { validatePayload } from "./validation/payload.js";
 export { validateService } from "./validation/service.js";
+export type { NodeVolumes, PrunedNode } from "./volumes.js";

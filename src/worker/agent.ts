@@ -10,6 +10,8 @@ import {
   RefusalKind,
   type SessionState,
   type UsageReport,
+  type VolumePrune,
+  type VolumesPruned,
 } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import type { AttachExec } from "./exec.js";
@@ -46,6 +48,7 @@ export interface AgentModules {
   readonly logs: LogReadings;
   /** Runs a command that the leader offers. It may outlive the session. */
   readonly exec: (execId: string, attach: AttachExec) => void;
+  readonly pruneVolumes: (request: VolumePrune, answer: (pruned: VolumesPruned) => void) => void;
   /** Another manager leads; empty: none is known. */
   readonly leaderIs: (addr: string) => void;
   /** The node was removed from the cluster. */
@@ -175,6 +178,8 @@ export class Agent {
       assigned,
       acknowledged: (number) => reporter.acknowledge(number),
       stateChanged,
+      pruneAsked: (request) =>
+        this.#modules.pruneVolumes(request, (value) => session.say({ $case: "volumesPruned", value })),
       execOffered: (execId) => {
         if (connection.attach) this.#modules.exec(execId, connection.attach);
       },

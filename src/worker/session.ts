@@ -11,6 +11,7 @@ import {
   type NetworkPart,
   type Refusal,
   type SessionState,
+  type VolumePrune,
   type Welcome,
 } from "../gen/skep/v1/dispatcher.js";
 import type { LogBatch, LogSubscriptions } from "../gen/skep/v1/logs.js";
@@ -55,6 +56,7 @@ export interface SessionEvents {
   readonly assigned: (assignments: Assignments) => void;
   readonly acknowledged: (reportNumber: number) => void;
   readonly stateChanged: (state: SessionState) => void;
+  readonly pruneAsked: (request: VolumePrune) => void;
   readonly execOffered: (execId: string) => void;
   readonly logsWanted: (wanted: LogSubscriptions) => void;
 }
@@ -148,6 +150,8 @@ export class AgentSession {
         return this.#events.acknowledged(message.value.number);
       case "state":
         return this.#learn(message.value);
+      case "pruneVolumes":
+        return this.#events.pruneAsked(message.value);
       case "exec":
         return this.#events.execOffered(message.value.execId);
       case "logs":

@@ -27,6 +27,7 @@ import type { LocalState } from "./state.js";
 import { Tasks } from "./tasks.js";
 import { exposeUsage } from "./usage/metrics.js";
 import { UsageSampler } from "./usage/sampler.js";
+import { pruneVolumes } from "./volumes.js";
 
 export interface WorkerOptions {
   readonly nodeId: string;
@@ -126,6 +127,9 @@ export class Worker {
     this.#agent = new Agent(options, {
       ...modules,
       logs: this.#logs,
+      pruneVolumes: (request, answer) => {
+        if (this.#life) void pruneVolumes(request, modules, this.#life).then(answer);
+      },
       exec: (execId, attach) => {
         if (this.#life) void new ExecRun(execId, modules).run(attach, this.#life);
       },

@@ -1,5 +1,6 @@
 // `skep stack` against whole clusters in memory.
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { SwarmError } from "../../src/base/index.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { commandLineOf } from "./support/cluster.js";
 
@@ -233,4 +234,28 @@ test("ls, services, ps, logs and rm see only their stack", async () => {
   expect(cluster.running("shop2_a")).toHaveLength(1);
   expect(await skep("stack ps shop")).toMatchObject(failure("nothing found in stack: shop"));
   expect(await deploy(shop)).toMatchObject(success);
+});
+
+describe("rm --volumes", () => {
+  test("waits a while for a volume in use, and names a volume that stays in use", async () => {
+    const { cluster, skep } = await start();
+    const inUse = new SwarmError("FailedPrecondition", "remove shop_data: volume is in use");
+    for (const { engine } of cluster.hosts) vi.spyOn(engine, "volumes").mockResolvedValue(["shop_data"]);
+    vi.spyOn(cluster.host("w1").engine, "removeVolume").mockRejectedValueOnce(inUse);
+    vi.spyOn(cluster.host("w2").engine, "removeVolume").mockRejectedValue(inUse);
+    expect(await skep("stack rm --volumes shop")).toEqual({
+      ...failure("Failed to remove volumes on w2: remove shop_data: volume is in use"),
+      out: "Removing volume shop_data on w1\n",
+    });
+  });
+
+  test("names a node that is down, and a node whose engine is silent", async () => {
+    const { cluster, skep, deploy } = await start();
+    await deploy(fileOf("a: {image: a, deploy: {placement: {constraints: [node.hostname==w1]}}}"));
+    cluster.host("w1").powerOff();
+    cluster.host("w2").freezeEngine();
+    const { exit, err } = await skep("stack rm --volumes shop");
+    expect(exit).toBe(1);
+    expect(err).toMatch(/on w1: the node is not connected\n.* on w2: .*answer/);
+  });
 });

@@ -15,6 +15,7 @@ import { payloadRoutes } from "./payloads.js";
 import { registryRoutes } from "./registries.js";
 import { rotationRoutes } from "./rotations.js";
 import { serviceRoutes } from "./services.js";
+import { stackRoutes } from "./stacks.js";
 import { swarmRoutes } from "./swarm.js";
 import { swarmNetworkRoutes } from "./swarm-networks.js";
 import { systemRoutes } from "./system.js";
@@ -37,6 +38,7 @@ export const routes: readonly RouteSpec[] = [
   ...attachRoutes,
   ...swarmNetworkRoutes,
   ...volumeRoutes,
+  ...stackRoutes,
   ...insightRoutes,
   ...overviewRoutes,
   ...usageRoutes,

@@ -180,6 +180,17 @@ export class DockerEngine implements Engine {
     yield* tty ? rawLines(chunks, options.details) : framedLines(chunks, options.details);
   }
 
+  async volumes(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly string[]> {
+    const query = { filters: JSON.stringify({ label: labelFilter(labels) }) };
+    const answer = await this.#send("GET", "/volumes", { what: "list volumes", signal, query, boundMs: bounds.workMs });
+    return items(object(parseJson(answer.body))["Volumes"]).map((volume) => text(object(volume)["Name"]));
+  }
+
+  async removeVolume(name: string, signal: AbortSignal): Promise<void> {
+    const request = { what: `remove volume ${name}`, signal, boundMs: bounds.workMs };
+    await absentIsUndefined(this.#send("DELETE", path`/volumes/${name}`, request));
+  }
+
   async createNetwork({ ConfigFrom, ...config }: CreateNetwork, signal: AbortSignal): Promise<string> {
     const copied = ConfigFrom && (await this.#networkConfig(ConfigFrom.Network, signal));
     // Without this option older engines allow the same name twice.

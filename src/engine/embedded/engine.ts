@@ -181,6 +181,16 @@ export class EmbeddedEngine implements Engine {
     yield* linesOf(this.#yard.get(id).log, options, life, signal);
   }
 
+  /** Its containers have no files, so it has no volumes. */
+  async volumes(_labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly string[]> {
+    await this.#power.enter(signal);
+    return [];
+  }
+
+  async removeVolume(_name: string, signal: AbortSignal): Promise<void> {
+    await this.#power.enter(signal);
+  }
+
   async createNetwork(config: CreateNetwork, signal: AbortSignal): Promise<string> {
     await this.#power.enter(signal);
     const id = this.#hexId();

@@ -27,6 +27,7 @@ import { heartbeatPeriodMs, SessionStates } from "./session-state.js";
 import { Sessions } from "./sessions.js";
 import { StatusReports } from "./status-reports.js";
 import { isAssigned, versionOf } from "./task-assignment.js";
+import { VolumePrunes } from "./volume-prunes.js";
 
 /** The longest wait between two judgements, and so the precision with which a stall of this process is noticed. */
 const pulseMs = 250;
@@ -56,6 +57,7 @@ export interface DispatcherModules {
 }
 
 export class Dispatcher {
+  readonly volumes: VolumePrunes;
   readonly #modules: DispatcherModules;
   readonly #bell = new Wake();
   readonly #liveness = new Liveness();
@@ -86,8 +88,13 @@ export class Dispatcher {
       ask: (nodeId, round) => this.#sessions.of(nodeId)?.askNetworks(round),
       release: ({ id, nodeId }) => this.#sessions.of(nodeId)?.touch(id),
     });
+    this.volumes = new VolumePrunes({
+      ...modules,
+      ask: (nodeId, value) => this.#sessions.of(nodeId)?.request({ $case: "pruneVolumes", value }) ?? false,
+    });
     this.#sessions = new Sessions({
       ...modules,
+      volumes: this.volumes,
       feeds: this.#feeds,
       detach: this.#detach,
       liveness: this.#liveness,
@@ -113,7 +120,7 @@ export class Dispatcher {
 
   /** Asks the node to open a stream for a command. False: the node has no session that listens. */
   offerExec(nodeId: string, execId: string): boolean {
-    return this.#sessions.of(nodeId)?.offerExec(execId) ?? false;
+    return this.#sessions.of(nodeId)?.request({ $case: "exec", value: { execId } }) ?? false;
   }
 
   /**
@@ -139,6 +146,7 @@ export class Dispatcher {
       own.abort(new Error("the dispatcher ended"));
       this.#sessions.close();
       this.#detach.close();
+      this.volumes.close();
     }
   }
 

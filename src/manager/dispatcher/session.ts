@@ -22,8 +22,8 @@ import { TaskSet, touchedMax } from "./task-set.js";
 
 /** The most reports that an agent may have under way. A correct agent waits for each one before it sends the next. */
 const reportsMax = 16;
-/** The most offers of commands that wait for an agent that does not read. */
-const execOffersMax = 100;
+/** The most requests of users that wait for an agent that does not read. */
+const requestsMax = 100;
 
 export type ManagerSays = NonNullable<ManagerMessage["message"]>;
 
@@ -52,7 +52,7 @@ export class Session implements Speaker {
   readonly #tasks: TaskSet;
   readonly #networks: NetworkSet;
   readonly #bell = new Wake();
-  readonly #execOffers: string[] = [];
+  readonly #requests: ManagerSays[] = [];
   #end: End | undefined;
   #beat = { heard: 0, answered: 0, toldMs: 0 };
   #reports = { heard: 0, stored: 0, acknowledged: 0, waiting: 0 };
@@ -188,10 +188,10 @@ export class Session implements Speaker {
     this.#bell.ring();
   }
 
-  /** False: the agent will not get the offer. */
-  offerExec(execId: string): boolean {
-    if (this.isOver || this.#execOffers.length >= execOffersMax) return false;
-    this.#execOffers.push(execId);
+  /** False: the agent will not get the request. */
+  request(message: ManagerSays): boolean {
+    if (this.isOver || this.#requests.length >= requestsMax) return false;
+    this.#requests.push(message);
     this.#bell.ring();
     return true;
   }
@@ -227,7 +227,7 @@ export class Session implements Speaker {
     return (
       this.#heartbeat() ??
       this.#stateChange() ??
-      this.#execOffer() ??
+      this.#requests.shift() ??
       this.#speech() ??
       this.#logsChange() ??
       this.#refusalsChange()
@@ -262,11 +262,6 @@ export class Session implements Speaker {
     if (stored === acknowledged) return undefined;
     this.#reports.acknowledged = stored;
     return { $case: "statuses", value: { number: stored } };
-  }
-
-  #execOffer(): ManagerSays | undefined {
-    const execId = this.#execOffers.shift();
-    return execId === undefined ? undefined : { $case: "exec", value: { execId } };
   }
 
   #stateChange(): ManagerSays | undefined {

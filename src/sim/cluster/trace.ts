@@ -95,6 +95,8 @@ function agentText(message: AgentSays): string | undefined {
       return `attachments: ${Object.keys(message.value.attachments).length}`;
     case "usage":
       return `usage of ${message.value.tasks.length} tasks`;
+    case "volumesPruned":
+      return "volumes pruned";
     case "goodbye":
       return "goodbye";
     case "engine":
@@ -122,6 +124,8 @@ function managerText(message: ManagerSays): string | undefined {
       return `report ${message.value.number} is committed`;
     case "state":
       return "the cluster's state";
+    case "pruneVolumes":
+      return "prune volumes";
     case "exec":
       return "exec offered";
     case "logs":

@@ -51,6 +51,7 @@ function transportOf(cluster: SimCluster): HttpTransport {
     {
       node: Object.assign(new FakeNode(), {
         control: () => cluster.leading?.control,
+        volumes: () => cluster.leading?.dispatcher.volumes,
         logs: () => cluster.leading?.logs,
       }),
       engine: { address: "none", fetch: absent },

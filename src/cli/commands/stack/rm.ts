@@ -1,9 +1,11 @@
 // `skep stack rm`
-import type { Node, Task } from "../../../docker/index.js";
+import type { Node, NodeVolumesReport, Task } from "../../../docker/index.js";
+import { segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError, forEach, isNotFound } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { patiently } from "../../patience.js";
+import { compareNatural } from "../../words.js";
 import { plural } from "../service/explain-text.js";
 import { byName, membersOf, nameOf, type Parts } from "./members.js";
 import { despiteOutage, pollMs, stackStandstillMaxMs } from "./polling.js";
@@ -17,26 +19,51 @@ export const rm = verb({
   offers: { names: ["stack"] },
   flags: {
     detach: toggle("Do not wait for the tasks to stop", { short: "d" }),
+    volumes: toggle("Also remove the volumes that the stack created, on all nodes", { short: "v" }),
   },
   async run({ flags, args, client, world }) {
-    await forEach(args, (stack) => removeStack(stack, flags, { client, world }));
+    const { detach = false, volumes = false } = flags;
+    if (detach && volumes)
+      throw new CliError("conflicting options: --volumes must wait for the tasks, so leave out --detach");
+    await forEach(args, async (stack) => {
+      const objects = await removeStack(stack, detach, { client, world });
+      const count = objects + (volumes ? await removeVolumes(stack, { client, world }) : 0);
+      if (count === 0) world.stderr.write(`Nothing found in stack: ${stack}\n`);
+    });
     return undefined;
   },
 });
 
-async function removeStack(stack: string, { detach }: { readonly detach?: boolean }, parts: Parts): Promise<void> {
+/** Returns the number of removed objects. */
+async function removeStack(stack: string, detaches: boolean, parts: Parts): Promise<number> {
   const { client, world } = parts;
   const services = await pathsOf(stack, ["service"], parts);
   const others = await pathsOf(stack, ["secret", "config"], parts);
   for (const { Name, Id } of await membersOf(stack, "networks", client))
     others.set(`network ${Name}`, `/networks/${Id}`);
-  if (services.size + others.size === 0) world.stderr.write(`Nothing found in stack: ${stack}\n`);
   await removeAll(services, parts);
   try {
-    if (detach !== true) await patiently(`the tasks of ${stack} to stop`, untilStopped(stack, parts), world);
+    if (!detaches) await patiently(`the tasks of ${stack} to stop`, untilStopped(stack, parts), world);
   } finally {
     await removeAll(others, parts);
   }
+  return services.size + others.size;
+}
+
+/** Returns the number of removed volumes. */
+async function removeVolumes(stack: string, { client, world }: Parts): Promise<number> {
+  const request = client.postOwn<NodeVolumesReport[]>(`/skep/v1/stacks/${segment(stack)}/volumes/prune`);
+  const nodes = await patiently(`the nodes to remove the volumes of ${stack}`, request, world);
+  nodes.sort((a, b) => compareNatural(a.Hostname, b.Hostname));
+  const removed = nodes.flatMap(({ Hostname, VolumesDeleted }) =>
+    VolumesDeleted.map((name) => `${name} on ${Hostname}`),
+  );
+  for (const volume of removed) world.stdout.write(`Removing volume ${volume}\n`);
+  const errors = nodes.flatMap(({ Hostname, Errors }) =>
+    Errors.map((text) => `Failed to remove volumes on ${Hostname}: ${text}\n`),
+  );
+  if (errors.length > 0) throw new CliError(`${errors.join("")}Run 'skep stack rm --volumes ${stack}' again later.`);
+  return removed.length;
 }
 
 /** `service shop_web` → the path of the object */

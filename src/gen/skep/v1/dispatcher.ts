@@ -201,6 +201,7 @@ export interface AgentMessage {
     | { readonly $case: "goodbye"; readonly value: AgentGoodbye }
     | { readonly $case: "engine"; readonly value: EngineHealth }
     | { readonly $case: "networksDone"; readonly value: NetworksDone }
+    | { readonly $case: "volumesPruned"; readonly value: VolumesPruned }
     | { readonly $case: "attachments"; readonly value: AttachmentReport }
     | { readonly $case: "usage"; readonly value: UsageReport }
     | undefined;
@@ -294,6 +295,7 @@ export interface ManagerMessage {
     | { readonly $case: "refusal"; readonly value: Refusal }
     | { readonly $case: "logs"; readonly value: LogSubscriptions }
     | { readonly $case: "networks"; readonly value: NetworkChange }
+    | { readonly $case: "pruneVolumes"; readonly value: VolumePrune }
     | { readonly $case: "exec"; readonly value: ExecOffer }
     | { readonly $case: "attachments"; readonly value: AttachmentRefusals }
     | undefined;
@@ -406,6 +408,22 @@ export interface HeartbeatAck {
 
 export interface StatusAck {
   readonly number: number;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Asks the node to remove its volumes whose label has this value. */
+export interface VolumePrune {
+  readonly number: number;
+  readonly label: string;
+  readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface VolumesPruned {
+  /** The number of the request. */
+  readonly number: number;
+  readonly removed: readonly string[];
+  readonly errors: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -573,6 +591,9 @@ export const AgentMessage = {
       case "networksDone":
         NetworksDone.encode(message.message.value, writer.uint32(58).fork()).ldelim();
         break;
+      case "volumesPruned":
+        VolumesPruned.encode(message.message.value, writer.uint32(114).fork()).ldelim();
+        break;
       case "attachments":
         AttachmentReport.encode(message.message.value, writer.uint32(162).fork()).ldelim();
         break;
@@ -640,6 +661,13 @@ export const AgentMessage = {
 
           message.message = { $case: "networksDone", value: NetworksDone.decode(reader, reader.uint32()) };
           continue;
+        case 14:
+          if (tag !== 114) {
+            break;
+          }
+
+          message.message = { $case: "volumesPruned", value: VolumesPruned.decode(reader, reader.uint32()) };
+          continue;
         case 20:
           if (tag !== 162) {
             break;
@@ -679,6 +707,8 @@ export const AgentMessage = {
         ? { $case: "engine", value: EngineHealth.fromJSON(object.engine) }
         : isSet(object.networksDone)
         ? { $case: "networksDone", value: NetworksDone.fromJSON(object.networksDone) }
+        : isSet(object.volumesPruned)
+        ? { $case: "volumesPruned", value: VolumesPruned.fromJSON(object.volumesPruned) }
         : isSet(object.attachments)
         ? { $case: "attachments", value: AttachmentReport.fromJSON(object.attachments) }
         : isSet(object.usage)
@@ -709,6 +739,9 @@ export const AgentMessage = {
     }
     if (message.message?.$case === "networksDone") {
       obj.networksDone = NetworksDone.toJSON(message.message.value);
+    }
+    if (message.message?.$case === "volumesPruned") {
+      obj.volumesPruned = VolumesPruned.toJSON(message.message.value);
     }
     if (message.message?.$case === "attachments") {
       obj.attachments = AttachmentReport.toJSON(message.message.value);
@@ -751,6 +784,11 @@ export const AgentMessage = {
       object.message?.$case === "networksDone" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "networksDone", value: NetworksDone.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "volumesPruned" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "volumesPruned", value: VolumesPruned.fromPartial(object.message.value) };
     }
     if (
       object.message?.$case === "attachments" && object.message?.value !== undefined && object.message?.value !== null
@@ -1643,6 +1681,9 @@ export const ManagerMessage = {
       case "networks":
         NetworkChange.encode(message.message.value, writer.uint32(66).fork()).ldelim();
         break;
+      case "pruneVolumes":
+        VolumePrune.encode(message.message.value, writer.uint32(114).fork()).ldelim();
+        break;
       case "exec":
         ExecOffer.encode(message.message.value, writer.uint32(242).fork()).ldelim();
         break;
@@ -1717,6 +1758,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "networks", value: NetworkChange.decode(reader, reader.uint32()) };
           continue;
+        case 14:
+          if (tag !== 114) {
+            break;
+          }
+
+          message.message = { $case: "pruneVolumes", value: VolumePrune.decode(reader, reader.uint32()) };
+          continue;
         case 30:
           if (tag !== 242) {
             break;
@@ -1758,6 +1806,8 @@ export const ManagerMessage = {
         ? { $case: "logs", value: LogSubscriptions.fromJSON(object.logs) }
         : isSet(object.networks)
         ? { $case: "networks", value: NetworkChange.fromJSON(object.networks) }
+        : isSet(object.pruneVolumes)
+        ? { $case: "pruneVolumes", value: VolumePrune.fromJSON(object.pruneVolumes) }
         : isSet(object.exec)
         ? { $case: "exec", value: ExecOffer.fromJSON(object.exec) }
         : isSet(object.attachments)
@@ -1791,6 +1841,9 @@ export const ManagerMessage = {
     }
     if (message.message?.$case === "networks") {
       obj.networks = NetworkChange.toJSON(message.message.value);
+    }
+    if (message.message?.$case === "pruneVolumes") {
+      obj.pruneVolumes = VolumePrune.toJSON(message.message.value);
     }
     if (message.message?.$case === "exec") {
       obj.exec = ExecOffer.toJSON(message.message.value);
@@ -1834,6 +1887,11 @@ export const ManagerMessage = {
     }
     if (object.message?.$case === "networks" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "networks", value: NetworkChange.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "pruneVolumes" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "pruneVolumes", value: VolumePrune.fromPartial(object.message.value) };
     }
     if (object.message?.$case === "exec" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "exec", value: ExecOffer.fromPartial(object.message.value) };
@@ -3046,6 +3104,188 @@ export const StatusAck = {
     const message = createBaseStatusAck() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
+    return message;
+  },
+};
+
+function createBaseVolumePrune(): VolumePrune {
+  return { number: 0, label: "", value: "" };
+}
+
+export const VolumePrune = {
+  encode(message: VolumePrune, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.label !== "") {
+      writer.uint32(18).string(message.label);
+    }
+    if (message.value !== "") {
+      writer.uint32(26).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): VolumePrune {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseVolumePrune() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.label = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): VolumePrune {
+    return {
+      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
+      label: isSet(object.label) ? globalThis.String(object.label) : "",
+      value: isSet(object.value) ? globalThis.String(object.value) : "",
+    };
+  },
+
+  toJSON(message: VolumePrune): unknown {
+    const obj: any = {};
+    if (message.number !== 0) {
+      obj.number = Math.round(message.number);
+    }
+    if (message.label !== "") {
+      obj.label = message.label;
+    }
+    if (message.value !== "") {
+      obj.value = message.value;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<VolumePrune>, I>>(base?: I): VolumePrune {
+    return VolumePrune.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<VolumePrune>, I>>(object: I): VolumePrune {
+    const message = createBaseVolumePrune() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.label = object.label ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseVolumesPruned(): VolumesPruned {
+  return { number: 0, removed: [], errors: [] };
+}
+
+export const VolumesPruned = {
+  encode(message: VolumesPruned, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.removed) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.errors) {
+      writer.uint32(26).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): VolumesPruned {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseVolumesPruned() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.removed.push(reader.string());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.errors.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  fromJSON(object: any): VolumesPruned {
+    return {
+      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
+      removed: globalThis.Array.isArray(object?.removed) ? object.removed.map((e: any) => globalThis.String(e)) : [],
+      errors: globalThis.Array.isArray(object?.errors) ? object.errors.map((e: any) => globalThis.String(e)) : [],
+    };
+  },
+
+  toJSON(message: VolumesPruned): unknown {
+    const obj: any = {};
+    if (message.number !== 0) {
+      obj.number = Math.round(message.number);
+    }
+    if (message.removed?.length) {
+      obj.removed = message.removed;
+    }
+    if (message.errors?.length) {
+      obj.errors = message.errors;
+    }
+    return obj;
+  },
+
+  create<I extends Exact<DeepPartial<VolumesPruned>, I>>(base?: I): VolumesPruned {
+    return VolumesPruned.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<VolumesPruned>, I>>(object: I): VolumesPruned {
+    const message = createBaseVolumesPruned() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.removed = object.removed?.map((e) => e) || [];
+    message.errors = object.errors?.map((e) => e) || [];
     return message;
   },
 };

@@ -1,0 +1,51 @@
+// Removes volumes of this node when the leader asks for it.
+
+import { type Clock, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
+import type { Engine } from "../engine/index.js";
+import type { VolumePrune, VolumesPruned } from "../gen/skep/v1/dispatcher.js";
+
+/** The container of a task that has just ended holds its volumes until it is removed. */
+const inUseWaitMs = 10_000;
+const retryMs = 250;
+/** Bounds the size of an answer. */
+const prunedVolumesMax = 1_000;
+
+interface Modules {
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Never rejects: a failure is part of the answer. */
+export async function pruneVolumes(
+  { number, label, value }: VolumePrune,
+  modules: Modules,
+  signal: AbortSignal,
+): Promise<VolumesPruned> {
+  const { engine, clock, log } = modules;
+  const answer = { number, removed: [] as string[], errors: [] as string[] };
+  const note = (error: unknown): undefined => void answer.errors.push(messageOf(error));
+  const untilMs = clock.monotonic() + inUseWaitMs;
+  // For the engine, an empty value matches every value.
+  const names = value === "" ? [] : ((await engine.volumes({ [label]: value }, signal).catch(note)) ?? []);
+  if (names.length > prunedVolumesMax) answer.errors.push(`one request removes at most ${prunedVolumesMax} volumes`);
+  for (const name of names.toSorted().slice(0, prunedVolumesMax)) {
+    await removeWhenFree(name, untilMs, modules, signal).then(() => {
+      answer.removed.push(name);
+      log.info("volume removed", { name });
+    }, note);
+  }
+  return answer;
+}
+
+async function removeWhenFree(name: string, untilMs: number, modules: Modules, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    try {
+      return await modules.engine.removeVolume(name, signal);
+    } catch (error) {
+      const isInUse = error instanceof SwarmError && error.kind === "FailedPrecondition";
+      if (!isInUse || modules.clock.monotonic() >= untilMs) throw error;
+    }
+    await sleep(modules.clock, retryMs, signal);
+  }
+}
