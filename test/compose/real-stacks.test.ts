@@ -13,6 +13,7 @@ import {
 } from "./support.js";
 
 const recorded = realNames.filter((name) => publicNames("real").includes(`${name}.api-28.2.2.json`));
+const printed = realNames.filter((name) => publicNames("real").includes(`${name}.config-28.2.2.yml`));
 const stockText = (file: string): string => publicText(`real/${file}`).replaceAll("@DIR@", `${publicStacks}/real`);
 
 /** Ids and tags come later in a deploy. The stock CLI drops the keys behind the other fields. */
@@ -48,6 +49,14 @@ describe.skipIf(!hasPublicStacks)(`real stacks ${whereAbsent}`, () => {
       byName([...stock.secrets, ...stock.configs]),
     );
     expect((await loadReal(name, { printed: loaded.yaml() }, "printed")).model).toEqual(loaded.model);
+  });
+
+  test.each(printed)("%s gives the services that 'docker stack config' prints", async (name) => {
+    // The stock CLI prints dollar signs without their escape. It also loses the empty first line of a block.
+    const stock = stockText(`${name}.config-28.2.2.yml`).split("$").join("$$").replaceAll("|2\n", "|2\n\n");
+    const servicesOf = async (loading: ReturnType<typeof loadReal>) =>
+      byName((await (await loading).stack()).services.map(({ spec }) => spec));
+    expect(await servicesOf(loadReal(name))).toEqual(await servicesOf(loadReal(name, { stock }, "stock")));
   });
 
   test.each([
