@@ -64,7 +64,8 @@ class TreeBuilder {
       const twin = own.get(key);
       if (twin !== undefined)
         refuse(value.place, `duplicate key: line ${twin.place.line} has it already. Keep one of the two.`);
-      if (key === "<<") this.#inherit(inherited, value, place.key, depth);
+      if (key === "<<" && isScalar(pair.key) && pair.key.type === "PLAIN")
+        this.#inherit(inherited, value, place.key, depth);
       else own.set(key, value);
     }
     return mapping(place, [...inherited, ...own]);
