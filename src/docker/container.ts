@@ -29,9 +29,9 @@ import { encode, type JsonOf, table } from "./table.js";
 import { apparmorWords, seccompWords } from "./words.js";
 
 const credentialSpec = table("swarm.CredentialSpec", {
-  Config: text("config"),
-  File: text("file"),
-  Registry: text("registry"),
+  Config: text("config", { shown: true }),
+  File: text("file", { shown: true }),
+  Registry: text("registry", { shown: true }),
 });
 
 const selinuxContext = table("swarm.SELinuxContext", {

@@ -61,7 +61,7 @@ export function specBody(kind: PayloadKind, request: ApiRequest): Reader {
 function matches(row: Payload, filters: Filters): boolean {
   return (
     filters.some("id", (value) => row.id.startsWith(value)) &&
-    filters.some("name", (value) => payloadName(row).startsWith(value)) &&
+    filters.some("name", (value) => payloadName(row).toLowerCase().startsWith(value.toLowerCase())) &&
     filters.some("names", (value) => payloadName(row) === value) &&
     filters.labels("label", row.spec?.annotations?.labels)
   );

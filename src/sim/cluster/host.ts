@@ -5,7 +5,7 @@ import { type Clock, type Log, silentMetrics } from "../../base/index.js";
 import { EmbeddedEngine, type EmbeddedOptions } from "../../engine/embedded/index.js";
 import type { SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { newestLevel } from "../../store/index.js";
-import { type LocalContent, type LocalState, MemoryState, Worker } from "../../worker/index.js";
+import { type LocalContent, type LocalState, MemoryFolder, MemoryState, Worker } from "../../worker/index.js";
 import { OwnClock } from "../own-clock.js";
 import type { SeededRandom } from "../random.js";
 import { type OwnManager, SimConnector } from "./connector.js";
@@ -83,6 +83,8 @@ export class SimHost {
   /** The clock of the daemon and the engine. */
   readonly clock: OwnClock;
   readonly #options: SimHostOptions;
+  /** The secrets and configs in the memory of the machine. */
+  readonly payloads = new MemoryFolder();
   readonly #modules: SimHostModules;
   readonly #connector: SimConnector;
   readonly #state: LocalState = new MemoryState();
@@ -312,6 +314,7 @@ export class SimHost {
     if (this.#isPowered) return;
     this.#isPowered = true;
     this.#boots += 1;
+    this.payloads.files.clear();
     this.#killContainers();
     this.recoverEngine();
     this.link.reset();
@@ -342,6 +345,11 @@ export class SimHost {
         state: {
           load: () => program.call(() => state.load()),
           write: (changes) => program.call(() => state.write(changes)),
+        },
+        payloadFolder: {
+          tasks: () => program.call(() => this.payloads.tasks()),
+          write: (taskId, files) => program.call(() => this.payloads.write(taskId, files)),
+          remove: (taskId) => program.call(() => this.payloads.remove(taskId)),
         },
         clock: program.clock,
         random: random.fork(`daemon ${this.#starts}`),

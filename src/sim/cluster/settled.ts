@@ -7,6 +7,7 @@ import { specOf } from "../../store/index.js";
 import { leakedAddress } from "./checks/network.js";
 import { unequalTables } from "./checks/network-tables.js";
 import { satisfiesAll } from "./checks/placement.js";
+import { misplacedSecret } from "./checks/secrets.js";
 import type { SimCluster } from "./cluster.js";
 import type { SimContainer } from "./containers.js";
 import type { SimHost } from "./host.js";
@@ -44,7 +45,12 @@ export function actual(name: string, candidates: readonly Candidate[], { store }
 export function unsettled(cluster: SimCluster, model: Model): string | undefined {
   // A leader that stood still goes on while it confirms its leadership.
   if (!cluster.managers.raftLeader) return "nobody leads";
-  return unsettledManagers(cluster) ?? leftovers(cluster, model) ?? unsettledServices(cluster, model);
+  return (
+    unsettledManagers(cluster) ??
+    leftovers(cluster, model) ??
+    unsettledServices(cluster, model) ??
+    misplacedSecret(cluster.members, cluster.store)
+  );
 }
 
 /** The state of each host and manager, to find out why one does not come back. */

@@ -44,14 +44,17 @@ export interface ServiceWish {
   readonly networks?: readonly string[];
   /** Its name resolves to its tasks, and it has no virtual addresses. */
   readonly isDnsrr?: boolean;
+  /** The first content of a secret that has the service's name. */
+  readonly secret?: string;
 }
 
-export function serviceSpec(wish: ServiceWish): ServiceSpec {
+export function serviceSpec(wish: ServiceWish, secretId?: string): ServiceSpec {
   const spec: DeepPartial<ServiceSpec> = {
     annotations: { name: wish.name },
     task: {
       container: {
         image: wish.image ?? "nginx:latest",
+        secrets: secretId === undefined ? [] : [{ id: secretId, name: wish.name, file: { name: "key" } }],
         args: Array.from(wish.command ?? []),
         labels: { ...wish.containerLabels, ...(wish.sim !== undefined && { [simLabel]: wish.sim }) },
         ...(wish.stopGraceMs !== undefined && { stopGracePeriod: wallTime(wish.stopGraceMs) }),

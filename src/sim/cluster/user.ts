@@ -47,7 +47,22 @@ export class User {
 
   /** Returns the service's id. */
   async create(wish: ServiceWish): Promise<string> {
-    return this.#ask((control, requestId) => control.services.create(requestId, serviceSpec(wish)));
+    const secretId = wish.secret === undefined ? undefined : await this.#createSecret(wish.name, wish.secret);
+    return this.#ask((control, requestId) => control.services.create(requestId, serviceSpec(wish, secretId)));
+  }
+
+  #createSecret(name: string, content: string): Promise<string> {
+    const spec = { annotations: { name, labels: {} }, data: Buffer.from(content), templating: undefined };
+    return this.#ask((control, requestId) => control.payloads.create(requestId, "secret", spec));
+  }
+
+  async rotateSecret(name: string, content: string): Promise<void> {
+    const wish = { data: Buffer.from(content), labels: undefined, templating: undefined, except: new Set<string>() };
+    await this.#ask((control, requestId) => control.rotations.rotate(requestId, "secret", name, wish));
+  }
+
+  async rollBackSecret(name: string): Promise<void> {
+    await this.#ask((control, requestId) => control.rotations.rollBack(requestId, "secret", name));
   }
 
   async update(name: string, change: (spec: ServiceSpec) => ServiceSpec): Promise<void> {

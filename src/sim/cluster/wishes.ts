@@ -63,6 +63,7 @@ export function drawWish(
     ...(random.chance(0.2) && { nanoCpus: 2e8 }),
     networks: networks.filter(() => random.chance(0.5)).slice(0, 2),
     ...drawEndpoint(name, random),
+    ...(random.chance(0.4) && { secret: name }),
   };
 }
 

@@ -33,6 +33,7 @@ const workload: Readonly<Record<string, readonly [weight: number, draw: Draw]>> 
   publish: [2, publish],
   remove: [2, remove],
   rollback: [1, rollback],
+  rotate: [3, rotate],
   availability: [3, setAvailability],
   label: [2, setLabel],
   join: [1, join],
@@ -103,6 +104,12 @@ function rollback(cluster: SimCluster, model: Model, random: SeededRandom): Prom
   const replicas = previous.mode?.$case === "replicated" ? previous.mode.value.replicas : wanted.replicas;
   const image = previous.task?.container?.image ?? "";
   return model.becomes(name, { ...wanted, replicas, image }, cluster.user.rollback(name));
+}
+
+function rotate(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
+  const [name, wanted] = idleService(model, random);
+  if (wanted?.wish.secret === undefined) return undefined;
+  return model.busyWith(name, cluster.user.rotateSecret(name, `${name} ${random.int(9)}`));
 }
 
 function idleService(model: Model, random: SeededRandom): readonly [name: string, wanted: Wanted | undefined] {

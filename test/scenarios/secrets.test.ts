@@ -1,0 +1,73 @@
+// Secrets in whole clusters: rotations, old versions, and nodes that restart.
+
+import { expect, test } from "vitest";
+import { SimCluster } from "../../src/sim/cluster/index.js";
+
+/** The secrets of the running containers, sorted. */
+function contents(cluster: SimCluster, service = "web"): string {
+  const files = cluster
+    .running(service)
+    .flatMap(({ host, taskId }) => cluster.host(host).payloads.files.get(taskId) ?? []);
+  return files
+    .map(({ data }) => String(data))
+    .sort()
+    .join(" ");
+}
+
+const until = (cluster: SimCluster, wanted: string) =>
+  cluster.eventually(wanted, () => contents(cluster) === wanted, 60_000);
+const stored = ({ store }: SimCluster) =>
+  [...store.table("secret").all()]
+    .map(({ spec }) => String(spec?.data))
+    .sort()
+    .join(" ");
+
+test("a rotation follows the service's update rules, and a rollback undoes it", async () => {
+  const cluster = await SimCluster.start({ hosts: 2 });
+  await cluster.do(
+    cluster.user.create({ name: "web", replicas: 3, secret: "a", parallelism: 2, updateDelayMs: 10_000 }),
+  );
+  await until(cluster, "a a a");
+  await cluster.do(cluster.user.rotateSecret("web", "b"));
+  await until(cluster, "a b b");
+  await cluster.throughout("the delay passes", () => contents(cluster) === "a b b", 8_000);
+  await until(cluster, "b b b");
+  await cluster.do(cluster.user.rollBackSecret("web"));
+  await until(cluster, "a a a");
+});
+
+test("an old version stays while a task runs with it, and the next leader removes it", async () => {
+  const cluster = await SimCluster.start({ hosts: 1 });
+  await cluster.do(cluster.user.create({ name: "web", replicas: 6, secret: "a", updateDelayMs: 5_000 }));
+  await until(cluster, "a a a a a a");
+  for (const content of ["b", "c"]) await cluster.do(cluster.user.rotateSecret("web", content));
+  await cluster.advance(7_000);
+  expect(stored(cluster)).toBe("a b c");
+  await cluster.restartManager(500);
+  await until(cluster, "c c c c c c");
+  await cluster.eventually("two versions are left", () => stored(cluster) === "b c", 6_000);
+});
+
+test("a rotation neither stops a job nor runs it again", async () => {
+  const cluster = await SimCluster.start({ hosts: 1 });
+  await cluster.do(cluster.user.create({ name: "web", mode: "replicated-job", secret: "a", sim: "exit=0@3s" }));
+  await until(cluster, "a");
+  await cluster.do(cluster.user.rotateSecret("web", "b"));
+  await cluster.throughout("the task goes on", () => contents(cluster) === "a", 2_000);
+  await cluster.advance(10_000);
+  expect(cluster.tasks("web")).toHaveLength(1);
+  await cluster.do(cluster.user.force("web"));
+  await until(cluster, "b");
+});
+
+test("after a quick reboot the same task gets its secret again", async () => {
+  const cluster = await SimCluster.start({ hosts: 2 });
+  await cluster.do(cluster.user.create({ name: "web", secret: "a", constraints: ["node.hostname==w2"] }));
+  await until(cluster, "a");
+  await cluster.advance(500);
+  cluster.host("w2").powerOff();
+  cluster.host("w2").powerOn();
+  await until(cluster, "a");
+  expect(cluster.tasks("web")).toHaveLength(1);
+  expect(cluster.host("w1").payloads.files.size).toBe(0);
+});
