@@ -5,6 +5,7 @@ import { decodeService, forClient, isBelow, keepService, withoutCleared } from "
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
+import { attemptsMax } from "../../model/index.js";
 import { atLeader, type Call, type LeaderCall, type RouteSpec } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
@@ -45,8 +46,16 @@ function list({ control, query, shared, version }: LeaderCall): ApiResponse {
 }
 
 async function create({ control, request, version }: LeaderCall): Promise<ApiResponse> {
-  const id = await control.services.create(request.id, withoutCleared(specOfRequest(request, version)));
-  return jsonText(JSON.stringify({ ID: id, Warnings: null }), 201);
+  const spec = withoutCleared(specOfRequest(request, version));
+  const id = await control.services.create(request.id, spec);
+  return jsonText(JSON.stringify({ ID: id, Warnings: warningsOf(spec) }), 201);
+}
+
+/** Stack files use numbers like 9999 for "always", and Docker accepts them. */
+function warningsOf({ task }: ServiceSpec): readonly string[] | null {
+  const attempts = task?.restart?.maxAttempts ?? 0;
+  if (attempts <= attemptsMax) return null;
+  return [`RestartPolicy.MaxAttempts: ${attempts} means no limit, because at most ${attemptsMax} restarts are counted`];
 }
 
 function inspect({ control, id, query, shared }: LeaderCall): ApiResponse {
@@ -63,7 +72,7 @@ async function update({ control, id, query, request, version, shared }: LeaderCa
   const spec = keepService(asked, specOf(control.view, findService(control.view, id)), version);
   const options = updateOptions(query, shared.modules.clock.now());
   await control.services.update(request.id, id, query.version("service"), spec, options);
-  return jsonText(JSON.stringify({ Warnings: null }));
+  return jsonText(JSON.stringify({ Warnings: warningsOf(spec) }));
 }
 
 async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse> {

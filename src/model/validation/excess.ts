@@ -8,7 +8,7 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 export const replicasMax = 200_000;
 /** The most tasks in the whole swarm, with their history. Beyond that nothing is scaled up. */
 export const tasksMax = 1_000_000;
-/** The most restarts that are counted, and the highest `max_attempts`. */
+/** The most restarts that are counted. A higher `max_attempts` is never reached. */
 export const attemptsMax = 1_000;
 const portsMax = 20_000;
 /** The most constraints, preferences, mounts and so on. Each of them is checked for every node or task. */
@@ -36,7 +36,6 @@ const amounts: readonly Amount[] = [
     max: replicasMax,
     of: ({ mode }) => (mode?.$case === "replicatedJob" ? mode.value.totalCompletions : undefined),
   },
-  { field: "TaskTemplate.RestartPolicy.MaxAttempts", max: attemptsMax, of: ({ task }) => task?.restart?.maxAttempts },
   { field: "EndpointSpec.Ports", max: portsMax, of: ({ endpoint }) => endpoint?.ports.length },
   ...parts({
     "TaskTemplate.Placement.Constraints": ({ task }) => task?.placement?.constraints,

@@ -181,9 +181,6 @@ describe("a number beyond real use", () => {
 
   test("is refused by name, and nothing is stored", async () => {
     await expect(create(replicas(1e9))).rejects.toThrow(tooMany);
-    await expect(create(aServiceSpec({ maxAttempts: 1_001 }))).rejects.toThrow(
-      "TaskTemplate.RestartPolicy.MaxAttempts: 1001 is too many, at most 1000 are possible",
-    );
     const constraints = Array.from({ length: 1_001 }, (_, at) => `node.labels.l${at}==a`);
     await expect(create(aServiceSpec({ constraints }))).rejects.toThrow("TaskTemplate.Placement.Constraints: 1001 is");
     const job = { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1e9 } } as const;
