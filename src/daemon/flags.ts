@@ -9,6 +9,7 @@ import { SwarmError } from "../base/index.js";
 export interface DaemonOptions {
   readonly dataDir: string;
   readonly secretsDir: string | undefined;
+  readonly taskSocket: "skep" | "engine";
   readonly hosts: readonly ListenAddress[];
   /** unix:///…, tcp://… or embedded:?… */
   readonly engine: string;
@@ -59,6 +60,7 @@ export class UsageExit extends Error {
 interface RawFlags {
   dataDir: string;
   secretsDir?: string;
+  taskSocket: DaemonOptions["taskSocket"];
   host?: string[];
   engine: string;
   name: string;
@@ -89,6 +91,7 @@ export function parseDaemonFlags(argv: readonly string[], inherited: readonly nu
   return {
     dataDir: raw.dataDir,
     secretsDir: raw.secretsDir,
+    taskSocket: raw.taskSocket,
     hosts,
     engine: raw.engine,
     name: raw.name,
@@ -143,6 +146,11 @@ function daemonCommand(): Command {
     .option("--secrets-dir <dir>", "a tmpfs for the secrets and configs of tasks (default: /run, else /dev/shm)")
     .option("-H, --host <address>", "address of the API; repeatable", collect)
     .option("--engine <address>", "the Docker Engine to drive, or embedded: for one in memory", defaults.engine)
+    .addOption(
+      new Option("--task-socket <socket>", "the socket for tasks that mount /var/run/docker.sock")
+        .choices(["skep", "engine"])
+        .default("skep"),
+    )
     .option("--name <name>", "the node's name in the swarm", hostname())
     .addOption(
       new Option("--log-level <level>", "least serious lines that are logged")

@@ -10,7 +10,14 @@ import type { Control } from "../manager/control/index.js";
 import type { Manager } from "../manager/index.js";
 import type { NetworkAttacher } from "../model/index.js";
 import { newestLevel } from "../store/index.js";
-import { type DataPath, type HostNetwork, type LocalState, type PayloadFolder, Worker } from "../worker/index.js";
+import {
+  type ApiSocket,
+  type DataPath,
+  type HostNetwork,
+  type LocalState,
+  type PayloadFolder,
+  Worker,
+} from "../worker/index.js";
 import { hostOf } from "./address.js";
 import type { Connector } from "./connector.js";
 import { type Issuers, type NodeIdentity, RootFollower } from "./identity/index.js";
@@ -44,6 +51,7 @@ export interface MemberModules {
   readonly engine: Engine;
   readonly network?: HostNetwork;
   readonly payloadFolder?: PayloadFolder | undefined;
+  readonly apiSocket?: () => ApiSocket | undefined;
   readonly workerState: LocalState & { close(): Promise<void> };
   readonly clock: Clock;
   readonly random: Random;
@@ -221,6 +229,7 @@ export class Member {
         metrics,
         ...network,
         payloadFolder: this.#modules.payloadFolder,
+        apiSocket: this.#modules.apiSocket?.(),
         dataPath: () => this.#dataPath,
         connect: (signal, patience) => connector.connect(signal, patience),
         daemonFacts: () => ({

@@ -9,6 +9,7 @@ import { type Log, messageOf } from "../base/index.js";
 import { type DockerEngine, type EmbeddedEngine, openEngine, parseEngineAddress } from "../engine/index.js";
 import { createPki, preloadPki } from "../manager/ca/host/index.js";
 import { openHostNetwork } from "../worker/host/index.js";
+import { findApiSocket } from "./api-socket.js";
 import { type DaemonOptions, parseDaemonFlags, UsageExit } from "./flags.js";
 import { type HealthResult, serveHealth } from "./health.js";
 import { inheritedSockets } from "./inherited.js";
@@ -146,7 +147,7 @@ class Daemon {
           log,
           metrics,
           // An engine behind a TCP address may belong to another host.
-          ...(address.kind === "unix" && { network: openHostNetwork() }),
+          ...(address.kind === "unix" && { network: openHostNetwork(), apiSocket: () => findApiSocket(options) }),
           payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),
           pki: createPki(),

@@ -18,7 +18,7 @@ import { readBackup, restoredSnapshot } from "../manager/index.js";
 import { seedMember } from "../raft/index.js";
 import type { ForwardHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
-import type { HostNetwork, PayloadFolder } from "../worker/index.js";
+import type { ApiSocket, HostNetwork, PayloadFolder } from "../worker/index.js";
 import { hostOf } from "./address.js";
 import { Connector } from "./connector.js";
 import { sha256 } from "./digest.js";
@@ -57,6 +57,7 @@ export interface MemberStarterModules {
   readonly network?: HostNetwork;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
+  readonly apiSocket?: () => ApiSocket | undefined;
   readonly pki: Pki;
   readonly askCredentialHelper?: AskCredentialHelper;
   readonly clock: Clock;

@@ -15,6 +15,8 @@
  * carries the steps out, tasks.ts holds all tasks, agent.ts talks to the leader, and worker.ts puts everything
  * together.
  */
+
+export type { ApiSocket } from "./container/api-socket.js";
 export type { DaemonFacts } from "./description.js";
 export type { Balancer, BalancerChange, BalancerRules, Leg } from "./network/balancer/tables.js";
 export type { Change, DataPath, Fence, Guard, Kernel, NetworkTable, Tables, VxlanPort } from "./network/kernel.js";

@@ -16,6 +16,8 @@ export interface StepInput {
   readonly isConfirmed: boolean;
   /** Whether the machine or its engine restarted while the container ran. Then the task is started again, once. */
   readonly isInterrupted: boolean;
+  /** Whether the container runs with the API socket of an earlier daemon. */
+  readonly hasStaleSocket: boolean;
   /** Whether the container was stopped because it was unhealthy. */
   readonly wasUnhealthy: boolean;
   /** Whether the assignment is gone. Then the container is removed, too. */
@@ -39,6 +41,8 @@ export type Step =
   | { readonly kind: "prepare" }
   | { readonly kind: "start" }
   | { readonly kind: "stop"; readonly isUnhealthy: boolean }
+  /** Stop the container, so that the next step starts it again. */
+  | { readonly kind: "interrupt" }
   | { readonly kind: "remove" }
   /** Nothing of the task is left on this node. */
   | { readonly kind: "forget" };
@@ -64,6 +68,7 @@ export function nextStep(input: StepInput): Step {
   if (desired >= TaskState.SHUTDOWN) return shutdownStep(input);
   // A task that ended keeps its container for the logs, but a running one is stopped.
   if (status.state > TaskState.RUNNING) return doesRun(input.container) ? stop : wait;
+  if (input.hasStaleSocket) return { kind: "interrupt" };
   switch (status.state) {
     case TaskState.PREPARING:
       return preparingStep(input);

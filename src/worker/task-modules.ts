@@ -2,6 +2,7 @@ import type { Clock, Log, Random } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { TaskStatus } from "../gen/skep/v1/objects.js";
+import type { ApiSocket } from "./container/api-socket.js";
 import type { NodeFacts } from "./container/facts.js";
 import type { CountConnections } from "./drain/drain.js";
 import type { Images } from "./images.js";
@@ -16,6 +17,8 @@ export interface TaskModules {
   readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;
   /** Undefined: tasks do not wait for their connections. */
   readonly connections: CountConnections | undefined;
+  /** Undefined: a task that mounts Docker's socket gets the engine's socket. */
+  readonly apiSocket: ApiSocket | undefined;
   /** Creates and starts. Their bound suits the engine. */
   readonly starts: Semaphore;
   /** Stops and removals: they never wait for starts. */

@@ -5,6 +5,7 @@ import type { ContainerSummary, PullProgress } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
 import { engineDiedTwice, isTerminal, stateText, withoutPayloads } from "../model/index.js";
+import { hasStaleSocket, withApiSocket } from "./container/api-socket.js";
 import { containerConfig, graceSecondsOf } from "./container/config.js";
 import { taskName } from "./container/names.js";
 import { drain } from "./drain/drain.js";
@@ -216,9 +217,16 @@ export class TaskRun {
       container: this.#container.observed,
       isConfirmed: this.#isConfirmed,
       isInterrupted: this.#isInterrupted,
+      hasStaleSocket: this.#hasStaleSocket,
       wasUnhealthy: this.#wasUnhealthy,
       isRemoved: this.#isRemoved,
     });
+  }
+
+  /** A container that this process started never counts, so a wall clock that jumps causes no loop. */
+  get #hasStaleSocket(): boolean {
+    const { observed } = this.#container;
+    return this.#startedMs === undefined && !("kind" in observed) && hasStaleSocket(observed, this.#modules.apiSocket);
   }
 
   #do(step: Exclude<Step, { readonly kind: "wait" | "forget" }>, signal: AbortSignal): Promise<void> | void {
@@ -233,6 +241,8 @@ export class TaskRun {
         return this.#start(signal);
       case "stop":
         return this.#stop(step.isUnhealthy, signal);
+      case "interrupt":
+        return this.#interrupt(signal);
       case "remove":
         return this.#container.remove(signal);
       default:
@@ -299,7 +309,7 @@ export class TaskRun {
     const onProgress = (progress: PullProgress): void => this.#progress(config.Image, progress);
     await this.#modules.images.ensure(this.#assignment, this.#order, onProgress, waits);
     const whole = this.#payloads ? await this.#payloads.mountedIn(config, waits) : config;
-    await this.#container.create(whole, waits, this.#calls.signal);
+    await this.#container.create(withApiSocket(whole, this.#modules.apiSocket), waits, this.#calls.signal);
   }
 
   async #start(signal: AbortSignal): Promise<void> {
@@ -319,6 +329,13 @@ export class TaskRun {
   async #stop(isUnhealthy: boolean, signal: AbortSignal): Promise<void> {
     this.#wasUnhealthy ||= isUnhealthy;
     if (this.#mayHaveClients) await this.#drain(signal);
+    await this.#container.stop(graceSecondsOf(this.#assignment), signal);
+    await this.#container.look(signal);
+  }
+
+  async #interrupt(signal: AbortSignal): Promise<void> {
+    this.#modules.log.info("task starts again with the new API socket", { task: this.#name });
+    this.#isInterrupted = true;
     await this.#container.stop(graceSecondsOf(this.#assignment), signal);
     await this.#container.look(signal);
   }

@@ -58,6 +58,7 @@ export interface TasksModules {
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
+  readonly apiSocket?: TaskModules["apiSocket"];
   readonly reporter: Reporter;
   readonly clock: Clock;
   readonly random: Random;
@@ -200,6 +201,7 @@ export class Tasks {
       engine,
       joining,
       connections: this.#modules.connections,
+      apiSocket: this.#modules.apiSocket,
       images: new Images(this.#abortFanOut, { engine, clock, log }),
       starts: new Semaphore(() => this.#options.startsMax ?? startsFor(engineWatch.info)),
       stops: new Semaphore(() => stopsMax),

@@ -6,6 +6,7 @@ import { GoodbyeReason, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import type { NetworkAttacher } from "../model/index.js";
 import { Agent } from "./agent.js";
+import type { ApiSocket } from "./container/api-socket.js";
 import { type DaemonFacts, describeNode } from "./description.js";
 import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
@@ -55,6 +56,7 @@ export interface WorkerModules {
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
+  readonly apiSocket?: ApiSocket | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

@@ -6,6 +6,7 @@ import { inheritedSockets } from "../../src/daemon/inherited.js";
 it("defaults are those of the architecture paper", () => {
   expect(parseDaemonFlags([])).toEqual({
     dataDir: "/var/lib/skep",
+    taskSocket: "skep",
     hosts: [{ kind: "unix", path: "/run/skep/skep.sock" }],
     engine: "unix:///var/run/docker.sock",
     name: hostname(),

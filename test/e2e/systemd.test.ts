@@ -82,6 +82,21 @@ onRealHosts("under systemd", () => {
     await host.docker(["rm", "--force", id.trim()], { to: "engine" });
   });
 
+  test.skipIf(!hasSystemd())("a task that mounts Docker's socket gets this socket, and needs no restart", async () => {
+    const flags =
+      "--name proxy --update-monitor 100ms --stop-signal KILL --mount type=bind,src=/run/docker.sock,dst=/s";
+    await systemd.skep("service", "create", ...flags.split(" "), "busybox", "sleep", "1000");
+    const docker = async (line: string) => (await host.docker(line.split(" "), { to: "engine" })).stdout.trim();
+    const inspect = `inspect -f {{.State.Pid}}{{.Mounts}} ${await docker("ps -q -f name=proxy")}`;
+    const before = await docker(inspect);
+    expect(before).toContain("/run/skep/skep.sock");
+    await systemd.systemctl("restart", "skep.service");
+    await systemd.skep("service", "scale", "proxy=2");
+    expect(await docker(inspect)).toBe(before);
+    await systemd.skep("service", "rm", "proxy");
+    await expect.poll(() => docker("ps -aq -f name=proxy"), { timeout: 60_000, interval: 200 }).toBe("");
+  });
+
   test.skipIf(!hasSystemd())("it is started again after kill -9, and the container is still the same", async () => {
     const [before] = await host.containers();
     await systemd.crash();

@@ -1,0 +1,35 @@
+// Gives a task the socket of Skep's API where the task mounts Docker's socket. Programs like Traefik and Portainer ask
+// that socket for services and nodes, and the engine knows none.
+
+import type { Container, CreateContainer, EngineMount } from "../../engine/index.js";
+
+export interface ApiSocket {
+  readonly path: string;
+  /** Wall time. A socket that systemd holds is older than the daemon. */
+  readonly createdAtMs: number;
+}
+
+const dockerSockets: ReadonlySet<string | undefined> = new Set(["/var/run/docker.sock", "/run/docker.sock"]);
+/** Marks a container that got Skep's socket. */
+const socketLabel = "skep.api.socket";
+
+export function withApiSocket(config: CreateContainer, socket: ApiSocket | undefined): CreateContainer {
+  const { Mounts = [] } = config.HostConfig;
+  if (socket === undefined || !Mounts.some(isDockerSocket)) return config;
+  const mounts = Mounts.map((mount) => (isDockerSocket(mount) ? { ...mount, Source: socket.path } : mount));
+  return {
+    ...config,
+    Labels: { ...config.Labels, [socketLabel]: socket.path },
+    HostConfig: { ...config.HostConfig, Mounts: mounts },
+  };
+}
+
+/** Whether the container runs with the socket of an earlier daemon. Only a new start mounts the present socket. */
+export function hasStaleSocket({ labels, state }: Container, socket: ApiSocket | undefined): boolean {
+  if (socket === undefined || labels[socketLabel] !== socket.path) return false;
+  return state.kind === "running" && Date.parse(state.startedAt) < socket.createdAtMs;
+}
+
+function isDockerSocket({ Type, Source }: EngineMount): boolean {
+  return Type === "bind" && dockerSockets.has(Source);
+}
