@@ -163,7 +163,8 @@ function refuseRemoval(view: View, { id, name, predefined, spec }: Network): voi
 }
 
 /**
- * Tasks that were told to stop do not count, because `docker stack rm` removes the networks right after the services.
+ * Tasks that were told to stop, or whose service is gone, do not count. `docker stack rm` removes the networks right
+ * after the services.
  */
 function userOf(view: View, networkId: string): string | undefined {
   for (const service of view.table("service").all()) {
@@ -173,7 +174,7 @@ function userOf(view: View, networkId: string): string | undefined {
   for (const task of tasksIn(view, networkId)) {
     if (!isWanted(task) || stateOf(task) > TaskState.RUNNING) continue;
     const service = view.table("service").get(task.serviceId);
-    return `task ${service ? taskName(service.name, task) : task.id}`;
+    if (service) return `task ${taskName(service.name, task)}`;
   }
   return undefined;
 }

@@ -158,23 +158,29 @@ describe("R-1107 remove", () => {
     await expect(remove("host")).rejects.toThrow("host is a pre-defined network and cannot be removed");
   });
 
-  test("a service keeps its network, and a task does until it is told to stop", async () => {
-    const id = await create();
-    const service = await c.control.services.create(c.request(), joins("web"));
-    await expect(remove("web")).rejects.toMatchObject({
-      dockerMessage: "rpc error: code = FailedPrecondition desc = network web is in use by service api",
-    });
-    const task = aTask({ id: "t1", serviceId: service, slot: 1, state: "RUNNING" });
-    await c.writer.update((tx) => {
-      tx.put("task", task);
-      const owner = { $case: "taskId", value: "t1" } as const;
-      tx.put("address", Address.fromPartial({ id: `${id}/10.0.1.2`, networkId: id, owner }));
-    });
-    await c.control.services.remove(c.request(), "api");
-    await expect(remove("web")).rejects.toThrow("network web is in use by task t1");
-    await c.writer.update((tx) => tx.put("task", { ...task, desiredState: TaskState.REMOVE }));
-    await remove("web");
-  });
+  test.each(["is told to stop", "has no service"])(
+    "a service keeps its network, and a task does until it %s",
+    async (end) => {
+      const id = await create();
+      const service = await c.control.services.create(c.request(), joins("web"));
+      await expect(remove("web")).rejects.toMatchObject({
+        dockerMessage: "rpc error: code = FailedPrecondition desc = network web is in use by service api",
+      });
+      const task = aTask({ id: "t1", serviceId: service, slot: 1, state: "RUNNING" });
+      await c.writer.update((tx) => {
+        tx.put("task", task);
+        const owner = { $case: "taskId", value: "t1" } as const;
+        tx.put("address", Address.fromPartial({ id: `${id}/10.0.1.2`, networkId: id, owner }));
+      });
+      const version = c.store.table("service").get(service)?.meta?.version ?? 0;
+      const options = { rollback: false, registryAuthFrom: "spec", nowMs: 0 } as const;
+      await c.control.services.update(c.request(), service, version, joins("host"), options);
+      await expect(remove("web")).rejects.toThrow("network web is in use by task api.1");
+      if (end === "has no service") await c.control.services.remove(c.request(), "api");
+      else await c.writer.update((tx) => tx.put("task", { ...task, desiredState: TaskState.REMOVE }));
+      await remove("web");
+    },
+  );
 });
 
 describe("services", () => {
