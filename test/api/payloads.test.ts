@@ -3,10 +3,10 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { httpTransport } from "../../src/cli/host/transport.js";
 import { runCli } from "../../src/cli/index.js";
-import { ServiceSpec } from "../../src/gen/skep/v1/specs.js";
 import { findService, specOf } from "../../src/manager/control/index.js";
 import { levelNeedOf } from "../../src/model/index.js";
 import { fakeWorld } from "../cli/support/world.js";
+import { aServiceSpec } from "../support/memory.js";
 import { apiFixture, type Fixture, serviceBody } from "./fixture.js";
 
 let api: Fixture;
@@ -44,6 +44,17 @@ describe.each(["secret", "config"] as const)("a %s", (kind) => {
     expect(await skep(`${kind} prune key`)).toBe(second);
     await expect(skep(`${kind} rollback key`)).rejects.toThrow("does not have a previous version");
     await expect(skep("service rollback -d web")).rejects.toThrow(`a version of ${kind} key that was removed`);
+  });
+
+  test("with its targets in another order is no change of a service", async () => {
+    const at = (target: string) => `--${kind}-add src=key,target=${target}`;
+    const revisionWith = async (...targets: string[]) => {
+      await skep(`service update -d --${kind}-rm key ${targets.map(at).join(" ")} web`);
+      return findService(api.store, "web").revision;
+    };
+    const revision = await revisionWith("a", "b");
+    expect(await revisionWith("b", "a")).toBe(revision);
+    expect(await revisionWith("c", "a")).toBe(revision + 1);
   });
 
   test("is in use while a service has an old version, and goes with all its versions", async () => {
@@ -96,8 +107,8 @@ test("the largest config is rotated for more services than one transaction holds
     image: "a",
     env: [`A=${"a".repeat(50_000)}`],
     configs: [{ id, name: "key", file: { name: "a" } }],
-  } as const;
-  const spec = ServiceSpec.fromPartial({ task: { container }, mode: { $case: "global", value: {} } });
+  };
+  const spec = aServiceSpec({ name: "", spec: { task: { container } } });
   for (let at = 0; at < 30; at++) await api.control.services.create(`request ${at}`, spec);
   const reply = await api.ask("POST", "/skep/v1/configs/key/rotate", {
     Data: Buffer.alloc(1_023_999).toString("base64"),

@@ -7,6 +7,7 @@ import { deepEqual, isJob, refuseExcess, validateHealthTest } from "../../model/
 import { specOf, type Transaction } from "../../store/index.js";
 import { refusePorts } from "./ingress.js";
 import { refuseRemovedNetworks, withNetworkIds } from "./networks.js";
+import { withStoredOrder } from "./payloads/order.js";
 import { refuseRemovedPayloads, refuseUnknownPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { refuseFullSwarm } from "./room.js";
@@ -38,7 +39,7 @@ export function updateService(
   refuseFullSwarm(tx, asked, current);
   refuseUnknownPayloads(tx, asked);
   validateHealthTest(asked, current);
-  const spec = withRegistryAuth(tx, service, withNetworkIds(tx, asked), options);
+  const spec = withRegistryAuth(tx, service, withNetworkIds(tx, withStoredOrder(asked, current)), options);
   refusePorts(tx, id, spec);
   putSpec(tx, executedAgain(service, spec, wallTime(options.nowMs)), current, spec);
 }
