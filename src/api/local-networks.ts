@@ -8,6 +8,7 @@ import type { Call, Shared } from "./call.js";
 import { collect } from "./collect.js";
 import { swarmIdOf } from "./engine-networks.js";
 import type { ApiRequest } from "./http.js";
+import { swarmNetwork } from "./swarm-network.js";
 import { within } from "./within.js";
 
 /** The most ids for which the engine is asked: no service has so many networks. */
@@ -17,21 +18,37 @@ const engineMs = 1_000;
 
 const predefined: ReadonlySet<unknown> = new Set(["bridge", "host", "none"]);
 const target = /"Target"\s*:\s*"([0-9a-f]{12,64})"/gi;
+const namedTarget = /"Target"\s*:\s*"(?![0-9a-f]{12,64}")(\w[\w.-]*)"/gi;
 /** `ID=name,ID=name` */
 const namesHeader = "skep-local-networks";
 
 /** The request with a header that names the networks behind the engine's ids. */
 export async function withNetworkNames(call: Call): Promise<Call> {
   const { request, shared } = call;
-  const ids = new Set([...Buffer.from(request.body).toString("latin1").matchAll(target)].map(([, id = ""]) => id));
-  if (ids.size === 0) return call;
+  await refuseEngineNetworks(call);
+  const ids = targetsIn(request, target);
+  if (ids.length === 0) return call;
   const names: string[] = [];
-  for (const id of [...ids].slice(0, askedMax)) {
+  for (const id of ids) {
     const name = await swarmNameOf(shared, id);
     if (name !== undefined) names.push(`${id}=${name}`);
   }
   const headers = { ...request.headers, [namesHeader]: names.join(",") };
   return { ...call, request: { ...request, headers } };
+}
+
+function targetsIn({ body }: ApiRequest, pattern: RegExp): readonly string[] {
+  const found = [...Buffer.from(body).toString("latin1").matchAll(pattern)].map(([, each = ""]) => each);
+  return [...new Set(found)].slice(0, askedMax);
+}
+
+/** A stack file with `driver: bridge` makes a network in the engine, and gives its name to the services. */
+async function refuseEngineNetworks(call: Call): Promise<void> {
+  for (const asked of targetsIn(call.request, namedTarget)) {
+    if (predefined.has(asked) || swarmNetwork(call, asked)) continue;
+    const { name, swarmId } = await askedOfEngine(call.shared, asked);
+    if (name === asked && swarmId === undefined) throw notForServices(name);
+  }
 }
 
 /** The spec with those names instead of the ids. */
@@ -58,7 +75,11 @@ export async function swarmNameOf(shared: Shared, id: string): Promise<string | 
   const { name, swarmId } = await askedOfEngine(shared, id);
   if (swarmId !== undefined) return swarmId;
   if (name === undefined || predefined.has(name)) return name;
-  throw new SwarmError(
+  throw notForServices(name);
+}
+
+function notForServices(name: string): SwarmError {
+  return new SwarmError(
     "PermissionDenied",
     `The network ${name} cannot be used with services. Only networks scoped to the swarm can be used, such as those created with the overlay driver.`,
   );
