@@ -1,0 +1,51 @@
+// The secrets that a worker's certificate gets from a real leader, over TLS.
+
+import { expect, onTestFinished, test } from "vitest";
+import { systemClock } from "../../src/base/host/index.js";
+import { invariant } from "../../src/base/index.js";
+import { AgentMessage, type HeldAssignment } from "../../src/gen/skep/v1/dispatcher.js";
+import { PayloadSpec } from "../../src/gen/skep/v1/specs.js";
+import { withoutPayloads } from "../../src/model/index.js";
+import { openSession } from "../../src/rpc/index.js";
+import { LocalNodes } from "../support/local_nodes.js";
+import { aServiceSpec } from "../support/memory.js";
+
+test("a worker that reports the tasks of all nodes gets only its own secret", async ({ signal }) => {
+  const nodes = new LocalNodes();
+  onTestFinished(() => nodes.close());
+  const [manager, worker] = [await nodes.start(), await nodes.start()];
+  await manager.init();
+  await worker.join(manager, "worker");
+  const [control, identity] = [manager.node.control(), worker.node.member?.identity];
+  invariant(control !== undefined && identity !== undefined, "both nodes are in the swarm");
+  for (const name of ["manager", "worker"]) {
+    const secret = PayloadSpec.fromPartial({ annotations: { name }, data: Buffer.from(`for the ${name}`) });
+    const id = await control.payloads.create(`secret-${name}`, "secret", secret);
+    const container = { image: "busybox", secrets: [{ id, name, file: { name } }] };
+    const task = { container, placement: { constraints: [`node.role==${name}`] } };
+    await control.services.create(`service-${name}`, aServiceSpec({ name, spec: { task } }));
+  }
+  const placed = () => [...control.view.table("task").all()].filter(({ nodeId }) => nodeId);
+  await expect.poll(placed).toHaveLength(2);
+  // The worker keeps its task while its daemon restarts.
+  await worker.node.retire(false);
+  await worker.stop();
+
+  const session = await openSession(
+    { addr: manager.addr, credentials: identity.current },
+    { clock: systemClock, signal },
+  );
+  const tasks: readonly HeldAssignment[] = placed().map(({ id }) => ({ id, version: withoutPayloads }));
+  const description = control.view.table("node").get(identity.nodeId)?.description;
+  await session.send(
+    AgentMessage.fromPartial({ message: { $case: "open", value: { format: 1, description, tasks } } }),
+  );
+  const received: string[] = [];
+  for await (const { message } of session.messages) {
+    if (message?.$case !== "assignments") continue;
+    for (const { data } of message.value.delivery?.payloads ?? []) received.push(String(data));
+    if (message.value.firstSetComplete) break;
+  }
+  await session.close();
+  expect(received).toEqual(["for the worker"]);
+});
