@@ -98,10 +98,11 @@ function commandOf(service: Value): Pick<ContainerSpec, "Command" | "Args"> {
   return defined({ Command: entrypoint?.length === 0 ? [""] : entrypoint, Args: command });
 }
 
-function credentialsOf(spec: Value, scope: Scope): { Config?: string; File?: string; Registry?: string } | null {
+function credentialsOf(spec: Value, scope: Scope): { Config: string; File: string; Registry: string } | null {
   const config = spec.at("config");
   const Config = config.exists ? usePayload("config", config, scope) : undefined;
-  return ifAny({ Config, File: spec.at("file").text, Registry: spec.at("registry").text }) ?? null;
+  const given = ifAny({ Config, File: spec.at("file").text, Registry: spec.at("registry").text });
+  return given ? { Config: "", File: "", Registry: "", ...given } : null;
 }
 
 function healthcheckOf(check: Value): HealthConfig | undefined {

@@ -42,7 +42,9 @@ export function withPayloadIds(spec: ServiceSpec, ids: ReadonlyMap<string, strin
     Configs: (Configs ?? [])
       .map((each) => ({ ...each, ConfigID: idOf("config", each.ConfigName) }))
       .filter(({ ConfigID }) => ConfigID),
-    ...(credentials && { Privileges: { ...Privileges, CredentialSpec: Config ? { Config } : null } }),
+    ...(credentials && {
+      Privileges: { ...Privileges, CredentialSpec: Config ? { Config, File: "", Registry: "" } : null },
+    }),
   });
 }
 
