@@ -120,7 +120,7 @@ onRealHosts("secrets and configs", () => {
     expect(await inside("app", "cat /run/secrets/key")).toBe(planted);
 
     await h2.cutPower();
-    await h2.exec(["sh", "-c", "rm -r /run/skep-secrets-*"]);
+    await h2.exec(["sh", "-c", "rm -r /run/skep-secrets-*/*"]);
     await h2.startEngine();
     await h2.startDaemon();
     await eventually(() => h2.daemon.log(20).includes("waits for a manager to send"), {

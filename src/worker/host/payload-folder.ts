@@ -15,6 +15,7 @@ import {
 } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf, SwarmError } from "../../base/index.js";
+import { execute } from "../network/host/programs.js";
 import type { PayloadFolder, TaskFile } from "../payloads/folder.js";
 
 /** In a container /run is usually on disk. */
@@ -32,6 +33,7 @@ export interface TmpfsFolderOptions {
 
 export class TmpfsFolder implements PayloadFolder {
   readonly #options: TmpfsFolderOptions;
+  #executable: Promise<void> | undefined;
 
   constructor(options: TmpfsFolderOptions) {
     this.#options = options;
@@ -54,6 +56,8 @@ export class TmpfsFolder implements PayloadFolder {
       await mkdir(root, { recursive: true, mode: 0o700 });
       const folder = join(await checkedPrivate(root), taskId);
       await writeFolder(folder, files);
+      const script = files.findIndex(({ mode }) => (mode & 0o111) !== 0);
+      if (script >= 0) await (this.#executable ??= allowExecution(root, join(folder, String(script))));
       return files.map((_, at) => join(folder, String(at)));
     } catch (cause) {
       throw new SwarmError("FailedPrecondition", `secrets and configs cannot be written: ${messageOf(cause)}`, {
@@ -88,6 +92,19 @@ async function checkedPrivate(root: string): Promise<string> {
   const found = await lstat(root);
   if (found.isDirectory() && found.uid === process.geteuid?.() && (found.mode & 0o077) === 0) return root;
   throw new Error(`${root} is open to other users: remove it`);
+}
+
+/**
+ * Lets a config be a script. Debian mounts /run with noexec, and newer engines pass this option on to the container.
+ * Never rejects, because most tasks only read their files.
+ */
+async function allowExecution(root: string, script: string): Promise<void> {
+  try {
+    await access(script, constants.X_OK);
+  } catch {
+    const { code } = await execute({ command: ["mount", "--bind", root, root] });
+    if (code === 0) await execute({ command: ["mount", "-o", "remount,bind,exec,nosuid,nodev", root] });
+  }
 }
 
 async function writeFolder(folder: string, files: readonly TaskFile[]): Promise<void> {
