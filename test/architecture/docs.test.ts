@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const besideTests = ["test/api/garbage/garbage.md", "test/raft/raft-bugs.md"];
+const besideTests = ["test/api/garbage/garbage.md", "test/raft/raft-bugs.md", "test/scenarios/service-create.md"];
 const pages = ["README.md", "CONTRIBUTING.md", ...besideTests, ...below("docs").filter((path) => path.endsWith(".md"))];
 
 describe("docs/limits.md", () => {

@@ -1,4 +1,4 @@
-// Compares the whole trace of `service create --replicas 3` with the one in docs/trace.md. UPDATE_TRACE=1 writes it
+// Compares the whole trace of `service create --replicas 3` with service-create.md. UPDATE_TRACE=1 writes it
 // there; read the difference before you keep it.
 
 import { readFileSync, writeFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 
-const page = new URL("../../docs/trace.md", import.meta.url);
+const page = new URL("service-create.md", import.meta.url);
 const block = /```trace\n([\s\S]*?)```/;
 
 test("the trace of `service create --replicas 3` is the one the docs tell", async () => {
