@@ -141,7 +141,9 @@ onRealHosts("secrets and configs", () => {
     await skep(`system backup --key-file ${keyFile} ${locked}`);
     await h1.killDaemon();
     const restore = ["system", "restore", "--advertise-addr", h2.address];
-    await expect(h2.skep([...restore, locked], { input: `SWMKEY-1-${"A".repeat(43)}` })).rejects.toThrow("invalid key");
+    await expect(h2.skep([...restore, locked], { input: `SWMKEY-1-${"A".repeat(43)}` })).rejects.toThrow(
+      /exit 1\n.*invalid key/s,
+    );
     for (const source of [[plain], ["--key-file", keyFile, locked]]) {
       await h2.skep([...restore, ...source]);
       const { stderr } = await h2.skep(["secret", "rotate", "-d", "key", "-"], { input: planted });

@@ -59,7 +59,11 @@ function send(
   { body, upload, silenceMaxMs = 0 }: HttpRequest,
 ): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
-    const outgoing = open(options, (incoming) => resolve(responseOf(incoming)));
+    const outgoing = open(options, (incoming) => {
+      // A daemon that refuses an upload reads no more of it. The unsent rest would keep this process alive.
+      if (upload !== undefined) incoming.once("end", () => outgoing.writableFinished || outgoing.destroy());
+      resolve(responseOf(incoming));
+    });
     outgoing.on("error", reject);
     outgoing.on("timeout", () => outgoing.destroy(new Error(`no answer for ${Math.round(silenceMaxMs / 1000)} s`)));
     if (upload === undefined) outgoing.end(body);
