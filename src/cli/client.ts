@@ -42,6 +42,12 @@ export class Client {
     this.world = world;
   }
 
+  /** A client for the same daemon. Its calls end with this signal, unless they have their own. */
+  until(signal: AbortSignal): Client {
+    const transport: World["transport"] = (address, request) => this.world.transport(address, { signal, ...request });
+    return new Client(this.options, { ...this.world, transport });
+  }
+
   async get<T>(path: string, options: CallOptions = {}): Promise<T> {
     return this.call<T>("GET", path, options);
   }

@@ -79,8 +79,8 @@ export interface World {
   monotonic(): number;
   /** Rejects with the signal's reason when it fires. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
-  /** Calls `callback` on Ctrl-C until the returned function is called. */
-  onInterrupt(callback: () => void): () => void;
+  /** Calls `callback` on Ctrl-C, or on the given signals, until the returned function is called. */
+  onInterrupt(callback: () => void, signals?: readonly string[]): () => void;
   /** A file of any size, in pieces; `readTextFile` turns it into text. Rejects with the operating system's error. */
   openFile(path: string): Promise<AsyncIterable<Uint8Array>>;
   /**

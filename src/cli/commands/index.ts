@@ -14,6 +14,7 @@ import { swarm } from "./swarm/index.js";
 import { system } from "./system/index.js";
 import { info } from "./system/info.js";
 import { version } from "./system/version.js";
+import { top } from "./top.js";
 
 export const nouns: readonly Noun[] = [
   completion,
@@ -29,4 +30,4 @@ export const nouns: readonly Noun[] = [
   ...laterNouns,
 ];
 
-export const topVerbs: readonly Verb[] = [daemon, info, version];
+export const topVerbs: readonly Verb[] = [daemon, info, top, version];

@@ -68,9 +68,11 @@ function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   });
 }
 
-function onInterrupt(callback: () => void): () => void {
-  process.on("SIGINT", callback);
-  return () => process.off("SIGINT", callback);
+function onInterrupt(callback: () => void, signals: readonly string[] = ["SIGINT"]): () => void {
+  for (const signal of signals) process.on(signal, callback);
+  return () => {
+    for (const signal of signals) process.off(signal, callback);
+  };
 }
 
 async function readLine(): Promise<string> {

@@ -1,0 +1,15 @@
+// `skep top`. Its code loads only when it runs.
+import { noArguments, verb } from "../command.js";
+
+export const top = verb({
+  name: "top",
+  use: "",
+  about: "Show a live board of the swarm in the terminal",
+  args: noArguments,
+  flags: {},
+  async run({ client, world }) {
+    const { runTop } = await import("../top/run.js");
+    await runTop({ client, world });
+    return undefined;
+  },
+});

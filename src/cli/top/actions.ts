@@ -1,0 +1,94 @@
+// The keys that act on a service, a node or a task: on the subject of the page, or on the selected row.
+
+import type { NodeOverview, ServiceOverview } from "../../docker/index.js";
+import type { Board } from "../board/board.js";
+import type { Change, PreparedChange } from "../board/changes.js";
+import { taskHealth } from "../board/health.js";
+import { nodeNameOf, taskNameOf } from "../board/select.js";
+import { open, type State, type Subject } from "./state.js";
+import type { Row } from "./table.js";
+import { span } from "./text.js";
+
+export interface Outcome {
+  readonly state: State;
+  readonly effect?: Effect;
+}
+
+export type Effect =
+  | { readonly kind: "quit" }
+  | { readonly kind: "apply"; readonly prepared: PreparedChange; readonly name: string }
+  | { readonly kind: "shell"; readonly target: string; readonly name: string };
+
+export function act(state: State, key: string, board: Board, row: Row | undefined): Outcome {
+  if (key === "x") return shell(state, board, row);
+  const { subject } = state.page;
+  const id = "id" in subject ? subject.id : (row?.id ?? "");
+  const service = board.services.get(id);
+  const node = board.nodes.get(id);
+  const next =
+    (service && onService(state, key, service)) ??
+    (node && onNode(state, key, node)) ??
+    (row && onRow(state, key, board, row));
+  return { state: next ?? state };
+}
+
+const verbs = {
+  scale: "scale",
+  image: "update",
+  restart: "restart",
+  rollback: "roll back",
+  drain: "drain",
+  activate: "activate",
+};
+
+export function planOf(change: Change, name: string): Subject {
+  return { kind: "plan", change, name: `${verbs[change.kind]} ${name}${change.value ? ` to ${change.value}` : ""}` };
+}
+
+function onService(state: State, key: string, { ID: id, Name: name, Image }: ServiceOverview): State | undefined {
+  switch (key) {
+    case "i":
+      return open(state, { kind: "inspect", path: `/services/${id}`, name });
+    case "l":
+      return open(state, { kind: "log", id, name });
+    case "s":
+      return { ...state, prompt: { kind: "scale", text: "", id, name } };
+    case "u":
+      return { ...state, prompt: { kind: "image", text: Image.replace(/@.*/, ""), id, name } };
+    case "r":
+      return open(state, planOf({ kind: "restart", id }, name));
+    case "b":
+      return open(state, planOf({ kind: "rollback", id }, name));
+    default:
+      return undefined;
+  }
+}
+
+function onNode(state: State, key: string, { ID: id, Name: name, Availability }: NodeOverview): State | undefined {
+  if (key === "i") return open(state, { kind: "inspect", path: `/nodes/${id}`, name });
+  if (key === "d") return open(state, planOf({ kind: Availability === "drain" ? "activate" : "drain", id }, name));
+  return undefined;
+}
+
+function onRow(state: State, key: string, board: Board, { kind, id, name }: Row): State | undefined {
+  if (key === "enter")
+    return open(state, kind === "task" ? { kind: "inspect", path: `/tasks/${id}`, name } : { kind, id, name });
+  const task = board.tasks.get(id);
+  return key === "l" && task ? open(state, { kind: "log", id: task.ServiceID, taskId: id, name }) : undefined;
+}
+
+/** For a service, any running task serves. */
+function shell(state: State, board: Board, row: Row | undefined): Outcome {
+  const task = [...board.tasks.values()].find(
+    (each) => (each.ID === row?.id || each.ServiceID === row?.id) && taskHealth(board, each) === "ok",
+  );
+  if (!task)
+    return {
+      state: { ...state, notice: span("A shell needs a running task. Select a task or its service.", "warning") },
+    };
+  const target = `${task.ServiceID}.${task.Slot || task.NodeID}.${task.ID}`;
+  return {
+    state,
+    effect: { kind: "shell", target, name: `${taskNameOf(board, task)} on ${nodeNameOf(board, task.NodeID)}` },
+  };
+}

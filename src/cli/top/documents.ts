@@ -1,0 +1,67 @@
+// The pages that are a text to scroll through: problems, events, a log, a plan, an object and the help.
+
+import type { Board, BoardEvent } from "../board/board.js";
+import { type Problem, problemsOf } from "../board/health.js";
+import type { LogEntry } from "../board/log.js";
+import { nodeNameOf, taskNameOf } from "../board/select.js";
+import { helpLines } from "../commands/service/explain-text.js";
+import { shortId } from "../words.js";
+import { ageText, clockText } from "./figures.js";
+import { keyHelp } from "./help.js";
+import { mark } from "./paint.js";
+import { matches, type Page } from "./state.js";
+import { type Line, span, textOf, wrap } from "./text.js";
+
+/** All lines of the page that pass its filter. */
+export function documentOf(board: Board, page: Page, width: number): readonly Line[] {
+  const { subject, loaded } = page;
+  const shown = (parts: readonly (readonly Line[])[]) =>
+    parts.filter((lines) => matches(page, () => lines.map(textOf).join(""))).flat();
+  const wrapped = (texts: readonly string[]) =>
+    shown(texts.map((text) => wrap(text, width, text.startsWith("WARNING") ? "warning" : undefined)));
+  const error = loaded.error?.split("\n").flatMap((text) => wrap(text, width, "failed"));
+  switch (subject.kind) {
+    case "problems":
+      return shown(problemsOf(board).map((problem) => [...problemLines(problem, width), []]));
+    case "events":
+      return shown(board.events.map((event) => [eventLine(board, event)]));
+    case "help":
+      return shown(keyHelp.map((line) => [line]));
+    case "message":
+      return wrapped(subject.lines);
+    case "log":
+      return [...(page.paused ?? loaded.log ?? []).flatMap((entry) => logLines(board, page, entry)), ...(error ?? [])];
+    default:
+      return error ?? wrapped(loaded.lines ?? ["Waiting for the daemon …"]);
+  }
+}
+
+export function problemLines({ health, title, reasons, wouldHelp }: Problem, width: number): readonly Line[] {
+  return [
+    [mark(health, ` ${title}`)],
+    ...[...reasons, ...helpLines(wouldHelp)].flatMap((text) => wrap(`  ${text}`, width)),
+  ];
+}
+
+export function eventLine(board: Board, { atMs, health, name, text }: BoardEvent): Line {
+  return [
+    span(`${ageText(board.atMs - atMs).padStart(3)} ago `, "idle"),
+    mark(health, " "),
+    span(name, "title"),
+    span(` ${text}`),
+  ];
+}
+
+function logLines(board: Board, page: Page, { atMs, taskId, isStderr, text }: LogEntry): readonly Line[] {
+  const task = board.tasks.get(taskId);
+  const source = task ? `${taskNameOf(board, task)}@${nodeNameOf(board, task.NodeID)}` : shortId(taskId);
+  if (!matches(page, () => `${source} ${text}`)) return [];
+  if (taskId === "") return [[span(text.slice(page.left), "failed")]];
+  return [
+    [
+      span(`${clockText(atMs)} `, "idle"),
+      span(`${source} `, isStderr ? "warning" : "key"),
+      span(text.slice(page.left)),
+    ],
+  ];
+}

@@ -1,0 +1,61 @@
+// The list of keys, and the hints in the last line.
+
+import { mark } from "./paint.js";
+import type { Page } from "./state.js";
+import { type Line, span } from "./text.js";
+
+const keys = [
+  ["j k, arrows", "move; also g, G, page up and page down"],
+  ["tab", "switch between services and nodes"],
+  ["enter, esc", "open the selected row, go back"],
+  ["/", "filter; esc clears the filter"],
+  ["o", "sort once by name, state, cpu or memory"],
+  ["a", "show ended tasks too"],
+  ["p, e", "all problems, all events"],
+  ["i", "inspect, with labels and environment"],
+  ["l", "follow the log; left and right move along long lines"],
+  ["x", "open a shell in a task"],
+  ["s, u", "scale the service, update its image"],
+  ["r, b", "restart the service, roll it back"],
+  ["d", "drain the node, or make it active again"],
+  ["q, ctrl-c", "quit"],
+] as const;
+
+export const keyHelp: readonly Line[] = [
+  ...keys.map(([key, effect]) => [span(key.padEnd(14), "key"), span(effect)]),
+  [],
+  [span("Each change shows its plan first, and waits for y.")],
+  [
+    mark("ok", " running  "),
+    mark("busy", " changing  "),
+    mark("warning", " stuck  "),
+    mark("failed", " failed or lost  "),
+    mark("idle", " stopped"),
+  ],
+];
+
+export function hintLine(page: Page): Line {
+  return hintsOf(page).flatMap((hint) => {
+    const [key = "", ...words] = hint.split(" ");
+    return [span(key, "key"), span(` ${words.join(" ")}  `)];
+  });
+}
+
+function hintsOf({ subject, focus, loaded, paused }: Page): readonly string[] {
+  switch (subject.kind) {
+    case "cluster":
+      return focus === 0
+        ? ["enter open", "tab nodes", "/ filter", "l log", "s scale", "u update", "? keys", "q quit"]
+        : ["enter open", "tab services", "/ filter", "d drain or activate", "? keys", "q quit"];
+    case "service":
+      return ["esc back", "l log", "x shell", "s scale", "u update", "b roll back", "? keys"];
+    case "node":
+      return ["esc back", "l log", "x shell", "d drain or activate", "? keys"];
+    case "plan":
+      return loaded.prepared ? ["y apply", "n cancel"] : ["esc back"];
+    case "log":
+      return ["esc back", "/ filter", paused ? "G follow again" : "k scroll up and pause"];
+    default:
+      return ["esc back", "/ filter", "j/k scroll"];
+  }
+}

@@ -1,0 +1,83 @@
+// Reads the data that the open page needs besides the board, until the page is left.
+
+import { messageOf } from "../../base/index.js";
+import type { UsageHistory } from "../../docker/index.js";
+import type { Board } from "../board/board.js";
+import { prepareChange } from "../board/changes.js";
+import { followLog, type LogEntry } from "../board/log.js";
+import type { Client } from "../client.js";
+import type { World } from "../world.js";
+import type { Loaded, Subject } from "./state.js";
+
+const historyEveryMs = 5_000;
+const logRetryMs = 2_000;
+/** The newest lines of a log that are kept, and the characters of each. */
+const logLinesMax = 2_000;
+const logLineLengthMax = 16_384;
+
+export interface Modules {
+  readonly client: Client;
+  readonly world: World;
+}
+
+/** Gives each newer state of the data. */
+export async function* load(
+  subject: Subject,
+  board: Board,
+  modules: Modules,
+  signal: AbortSignal,
+): AsyncGenerator<Loaded, void> {
+  switch (subject.kind) {
+    case "service":
+    case "node":
+      return yield* pollHistory(`/skep/v1/${subject.kind}s/${subject.id}/usage`, modules, signal);
+    case "log": {
+      const tasks = [...board.tasks.values()].filter(({ ServiceID }) => ServiceID === subject.id);
+      return yield* keepLog(subject, Math.ceil(logLinesMax / Math.max(1, tasks.length)), modules, signal);
+    }
+    case "inspect":
+      yield { lines: JSON.stringify(await modules.client.get(subject.path, { signal }), undefined, 2).split("\n") };
+      return;
+    case "plan": {
+      const prepared = await prepareChange(subject.change, modules);
+      yield { prepared, lines: prepared.plan };
+      return;
+    }
+    default:
+      return;
+  }
+}
+
+/** The page shows no history while the leader gives none. */
+async function* pollHistory(
+  path: string,
+  { client, world }: Modules,
+  signal: AbortSignal,
+): AsyncGenerator<Loaded, never> {
+  for (;;) {
+    yield { history: await client.getOwn<UsageHistory>(path, { signal }).catch(() => undefined) };
+    await world.sleep(historyEveryMs, signal);
+  }
+}
+
+/** After a break, the old lines stay until the new stream gives its first line. */
+async function* keepLog(
+  { id, taskId }: Extract<Subject, { kind: "log" }>,
+  tail: number,
+  { client, world }: Modules,
+  signal: AbortSignal,
+): AsyncGenerator<Loaded, never> {
+  for (;;) {
+    let log: readonly LogEntry[] = [];
+    try {
+      for await (const entry of followLog(client, id, { tail, signal })) {
+        if (taskId !== undefined && entry.taskId !== taskId) continue;
+        log = log.slice(1 - logLinesMax).concat({ ...entry, text: entry.text.slice(0, logLineLengthMax) });
+        yield { log, error: undefined };
+      }
+    } catch (error) {
+      yield { error: messageOf(error) };
+    }
+    await world.sleep(logRetryMs, signal);
+  }
+}

@@ -1,0 +1,153 @@
+// Lays out the whole screen. Tables come before texts of changing length, so their rows stay in place.
+
+import type { Board } from "../board/board.js";
+import { type Problem, problemsOf } from "../board/health.js";
+import { plain } from "../colour.js";
+import { portRanges } from "../commands/ports.js";
+import { explanationText, plural } from "../commands/service/explain-text.js";
+import { documentOf, eventLine, problemLines } from "./documents.js";
+import { bytesText, usageLines } from "./figures.js";
+import { hintLine } from "./help.js";
+import { mark } from "./paint.js";
+import { cursorOf, type Page, type State } from "./state.js";
+import { heightOf, type Table, tableLines } from "./table.js";
+import { imageLine, tablesOf } from "./tables.js";
+import { type Line, type Size, type Span, span, wrap } from "./text.js";
+
+/** The part of a page that its tables may fill. */
+const tableShare = 0.6;
+/** On a lower page, the tasks need the room of the sparklines. */
+const chartsFromRows = 18;
+
+/** Exactly `size.rows` lines. */
+export function screenOf(board: Board, state: State, size: Size): readonly Line[] {
+  const lines = pageLines(board, state.page, size);
+  return [...Array.from({ length: size.rows - 1 }, (_, at) => lines[at] ?? []), lastLine(state, size.columns)];
+}
+
+/** The rows between the two lines at the top and the last line. */
+export function bodyRows({ rows }: Size): number {
+  return Math.max(1, rows - 3);
+}
+
+/** The screen without its last line, and without empty lines at the end. */
+export function pageLines(board: Board, page: Page, size: Size): readonly Line[] {
+  const problems = problemsOf(board);
+  const body = { rows: bodyRows(size), columns: size.columns };
+  const tables = tablesOf(board, page);
+  const summary = summaryLine(board, problems);
+  if (tables.length > 0) return [summary, titleLine(page, ""), ...tablePage({ board, page, problems, tables }, body)];
+  const lines = documentOf(board, page, size.columns);
+  const top = topOf(page, lines.length, size);
+  const position = lines.length > body.rows ? `  lines ${top + 1}-${top + body.rows} of ${lines.length}` : "";
+  return [
+    summary,
+    titleLine(page, position),
+    ...(lines.length > 0 ? lines.slice(top, top + body.rows) : [[span("Nothing to show.", "idle")]]),
+  ];
+}
+
+/** The first visible line of a text. A log shows its end unless it is paused. */
+export function topOf({ subject, paused, top }: Page, lineCount: number, size: Size): number {
+  return Math.max(0, Math.min(subject.kind === "log" && !paused ? Infinity : top, lineCount - bodyRows(size)));
+}
+
+function summaryLine({ nodes, services, stale }: Board, problems: readonly Problem[]): Line {
+  if (stale !== "") return [mark("failed", ` Not live. ${stale}`)];
+  const ready = [...nodes.values()].filter(({ State }) => State === "ready").length;
+  const total = (field: "Running" | "Desired") =>
+    [...services.values()].reduce((sum, { Explanation }) => sum + Explanation[field], 0);
+  const counts = [
+    `${ready}/${nodes.size} nodes ready`,
+    plural(services.size, "service"),
+    `${total("Running")}/${total("Desired")} tasks running`,
+  ];
+  return [verdictOf(problems), span(` · ${counts.join(" · ")}`)];
+}
+
+function verdictOf(problems: readonly Problem[]): Span {
+  const [worst] = problems;
+  if (worst === undefined) return mark("ok", " All is well");
+  if (worst.health === "busy") return mark("busy", ` ${plural(problems.length, "service")} changing`);
+  return mark(worst.health, ` ${plural(problems.filter(({ health }) => health !== "busy").length, "problem")}`);
+}
+
+function titleLine({ subject, filter }: Page, position: string): Line {
+  const title = "name" in subject ? `${subject.kind}: ${subject.name}` : subject.kind === "cluster" ? "" : subject.kind;
+  return [span(filter && `/${filter}  `, "key"), span(title, "title"), span(position, "idle")];
+}
+
+function lastLine({ page, prompt, notice }: State, width: number): Line {
+  if (prompt === undefined) return [...(notice ? [notice, span("  ")] : []), ...hintLine(page)];
+  const question =
+    prompt.kind === "filter" ? "/" : `${prompt.kind === "scale" ? "Replicas" : "Image"} of ${prompt.name}: `;
+  return [span(question, "key"), span(prompt.text.slice(-Math.max(1, width - question.length - 1))), span("_")];
+}
+
+interface Content {
+  readonly board: Board;
+  readonly page: Page;
+  readonly problems: readonly Problem[];
+  readonly tables: readonly Table[];
+}
+
+function tablePage(content: Content, { rows, columns }: Size): readonly Line[] {
+  const { board, page, tables } = content;
+  const id = "id" in page.subject ? page.subject.id : undefined;
+  const charts = rows >= chartsFromRows ? usageLines(page.loaded.history, columns) : [];
+  const lines: Line[] = id === undefined ? [] : [factsLine(board, id), ...charts, []];
+  const heights = share(tables.map(heightOf), Math.floor((rows - lines.length) * tableShare));
+  for (const [at, table] of tables.entries()) {
+    lines.push(...tableLines(table, cursorOf(page, at), at === page.focus, { rows: heights[at] ?? 0, columns }), []);
+  }
+  // The newest event always keeps its line.
+  const reasons = reasonLines(content, id, { rows: rows - lines.length - 2, columns });
+  if (reasons.length > 0) lines.push(...reasons, []);
+  const events = board.events.filter((event) => (id ?? event.id) === event.id);
+  return [...lines, ...events.slice(0, Math.max(0, rows - lines.length)).map((event) => eventLine(board, event))];
+}
+
+/** Each table gets an equal part of the room, and also the room that the others leave. */
+function share(wanted: readonly number[], room: number): readonly number[] {
+  const total = wanted.reduce((sum, each) => sum + each, 0);
+  return wanted.map((own) => Math.min(own, Math.max(Math.floor(room / wanted.length), room - (total - own))));
+}
+
+function factsLine({ services, nodes }: Board, id: string): Line {
+  const service = services.get(id);
+  if (service)
+    return [
+      ...imageLine(service),
+      span(["", service.Mode, `revision ${service.Revision}`, ...portRanges(service.Ports)].join(" · ")),
+    ];
+  const node = nodes.get(id);
+  if (node === undefined) return [span("It was removed.", "warning")];
+  const { State, Availability, Addr, Reserved, Capacity } = node;
+  const cpus = `${Reserved.NanoCPUs / 1e9} of ${Capacity.NanoCPUs / 1e9} CPUs`;
+  const memory = `${bytesText(Reserved.MemoryBytes)} of ${bytesText(Capacity.MemoryBytes)}`;
+  return [span(`${State}, ${Availability} · ${Addr} · reserved ${cpus}, ${memory}`)];
+}
+
+/** Says why the page's subject is not as asked. With little room, each problem gets one line. */
+function reasonLines({ board, problems }: Content, id: string | undefined, { rows, columns }: Size): readonly Line[] {
+  const service = board.services.get(id ?? "");
+  if (service) {
+    const text = explanationText({ ...service.Explanation, At: new Date(board.atMs).toISOString() }, plain);
+    const lines = text
+      .trimEnd()
+      .split("\n")
+      .flatMap((line) => wrap(line, columns));
+    if (lines.length <= rows) return lines;
+  }
+  const own = problems.filter((problem) => (id ?? problem.id) === problem.id);
+  const whole = own.flatMap((problem) => problemLines(problem, columns));
+  if (whole.length <= Math.max(0, rows)) return whole;
+  const brief =
+    own.length === 1
+      ? whole
+      : own.map(({ health, title, reasons }) => [mark(health, ` ${title} `), span(reasons[0] ?? "")]);
+  return [
+    ...brief.slice(0, Math.max(0, rows - 1)),
+    [span("  p", "key"), span(" shows all reasons, and what would help", "idle")],
+  ];
+}

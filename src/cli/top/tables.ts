@@ -1,0 +1,153 @@
+// The tables of services, nodes and tasks.
+
+import type { ServiceOverview, TaskOverview } from "../../docker/index.js";
+import type { Board } from "../board/board.js";
+import { nodeHealth, serviceHealth, taskHealth } from "../board/health.js";
+import { byName, groupBy, hasEnded, isWanted, nodeNameOf, taskNameOf, waitingOf } from "../board/select.js";
+import { familiarImage } from "../commands/image.js";
+import { compareNatural } from "../words.js";
+import { ageText } from "./figures.js";
+import { mark } from "./paint.js";
+import { cursorOf, matches, type Page } from "./state.js";
+import { type Row, ranked, type Table, worstFirst } from "./table.js";
+import { type Line, span, textOf } from "./text.js";
+
+/** The tables of a page, filtered and in the user's order. A page of text has none. */
+export function tablesOf(board: Board, page: Page): readonly Table[] {
+  const isShown = (row: Row): boolean =>
+    matches(page, () => [row.name, ...row.cells, textOf(row.detail(Infinity))].join(" "));
+  return wholeTables(board, page).map((table, at) => ({
+    ...table,
+    rows: ranked(table.rows.filter(isShown), cursorOf(page, at)),
+  }));
+}
+
+export function wholeTables(board: Board, { subject, showsEnded }: Page): readonly Table[] {
+  if (subject.kind === "cluster") return [serviceTable(board), nodeTable(board)];
+  if (subject.kind !== "service" && subject.kind !== "node") return [];
+  const own = [...board.tasks.values()].filter(
+    ({ ServiceID, NodeID }) => ServiceID === subject.id || NodeID === subject.id,
+  );
+  return [taskTable(board, showsEnded ? own : own.filter((task) => isWanted(task) || !hasEnded(task)))];
+}
+
+function serviceTable(board: Board): Table {
+  return {
+    title: "SERVICE",
+    columns: ["WANTED", "RUNNING", "WAITING"].map((title) => ({ title, width: 7, isNumber: true })),
+    detailTitle: "IMAGE",
+    rows: byName(board.services.values()).map((service) => ({
+      kind: "service",
+      id: service.ID,
+      name: service.Name,
+      health: serviceHealth(service, board.atMs),
+      cells: [service.Explanation.Desired, service.Explanation.Running, waitingOf(service)].map(String),
+      usage: board.usage.Services[service.ID],
+      detail: () => imageLine(service),
+    })),
+  };
+}
+
+const rollouts: Readonly<Record<string, Line>> = {
+  updating: [span("updating ", "busy")],
+  paused: [span("paused ", "warning")],
+  rollback_started: [span("rolling back ", "busy")],
+  rollback_paused: [span("rollback paused ", "warning")],
+  rollback_completed: [span("rolled back ", "idle")],
+};
+
+export function imageLine({ Update, Image }: ServiceOverview): Line {
+  return [...(rollouts[Update?.State ?? ""] ?? []), span(familiarImage(Image).replace(/@sha256:\w+$/, ""))];
+}
+
+function nodeTable(board: Board): Table {
+  const tasks = groupBy(board.tasks.values(), (task) => (hasEnded(task) ? "" : task.NodeID));
+  return {
+    title: "NODE",
+    columns: [
+      { title: "STATE", width: 11 },
+      { title: "ROLE", width: 11 },
+    ],
+    detailTitle: "TASKS",
+    rows: byName(board.nodes.values()).map((node) => ({
+      kind: "node",
+      id: node.ID,
+      name: node.Name,
+      health: nodeHealth(node),
+      cells: [
+        node.State === "ready" && node.Availability !== "active" ? node.Availability : node.State,
+        node.Manager === "leader" || node.Manager === "unreachable" ? node.Manager : node.Role,
+      ],
+      usage: board.usage.Nodes[node.ID],
+      detail: (width) => taskMarks(board, tasks.get(node.ID) ?? [], width),
+    })),
+  };
+}
+
+/** The fullest form that fits: marks with the names of their services, marks alone, or a count of each mark. */
+function taskMarks(board: Board, tasks: readonly TaskOverview[], width: number): Line {
+  const markOf = (task: TaskOverview) => mark(taskHealth(board, task));
+  if (tasks.length > width) {
+    const groups = groupBy(tasks, (task) => taskHealth(board, task));
+    return worstFirst
+      .filter((health) => groups.has(health))
+      .map((health) => mark(health, `${groups.get(health)?.length} `));
+  }
+  const sorted = inOrder(board, tasks);
+  const services = groupBy(sorted, (task) => serviceNameOf(board, task));
+  const named = [...services]
+    .flatMap(([name, own]) => [span(" "), span(`${name} `, "idle"), ...own.map(markOf)])
+    .slice(1);
+  return textOf(named).length <= width ? named : sorted.map(markOf);
+}
+
+function taskTable(board: Board, tasks: readonly TaskOverview[]): Table {
+  return {
+    title: "TASK",
+    columns: [
+      { title: "NODE", width: 14 },
+      { title: "STATE", width: 9 },
+      { title: "FOR", width: 4, isNumber: true },
+      { title: "REV", width: 4, isNumber: true },
+    ],
+    detailTitle: "REASON",
+    rows: inOrder(board, tasks).map((task) => ({
+      kind: "task",
+      id: task.ID,
+      name: taskNameOf(board, task),
+      health: taskHealth(board, task),
+      cells: [
+        nodeNameOf(board, task.NodeID),
+        stateWord(board, task),
+        ageText(board.atMs - task.Since),
+        String(task.Revision),
+      ],
+      usage: board.usage.Tasks[task.ID],
+      detail: () => [span(task.Error ?? "")],
+    })),
+  };
+}
+
+function stateWord({ nodes }: Board, task: TaskOverview): string {
+  if (hasEnded(task)) return task.State;
+  if (nodes.get(task.NodeID)?.State === "down") return "lost";
+  return isWanted(task) ? task.State : "stopping";
+}
+
+/** By service and slot. In a slot the current task comes first. */
+function inOrder(board: Board, tasks: readonly TaskOverview[]): readonly TaskOverview[] {
+  const compare = (a: string, b: string): number => (a === b ? 0 : compareNatural(a, b));
+  return tasks.toSorted(
+    (a, b) =>
+      compare(serviceNameOf(board, a), serviceNameOf(board, b)) ||
+      (a.Slot === undefined
+        ? compare(nodeNameOf(board, a.NodeID), nodeNameOf(board, b.NodeID))
+        : a.Slot - (b.Slot ?? 0)) ||
+      Number(isWanted(b)) - Number(isWanted(a)) ||
+      b.Since - a.Since,
+  );
+}
+
+function serviceNameOf({ services }: Board, { ServiceID }: TaskOverview): string {
+  return services.get(ServiceID)?.Name ?? "removed";
+}

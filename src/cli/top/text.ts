@@ -1,0 +1,98 @@
+// Styled lines for the terminal. All text passes `fit` on its way out, so no text can control the terminal.
+
+import stringWidth from "string-width";
+import type { Health } from "../board/board.js";
+
+export type Style = Health | "title" | "key" | "selected";
+
+export interface Span {
+  readonly text: string;
+  readonly style?: Style | undefined;
+}
+
+export type Line = readonly Span[];
+
+export interface Size {
+  readonly rows: number;
+  readonly columns: number;
+}
+
+/** Control characters, line separators, and the marks that change the direction of text. */
+const controls = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
+/** Each of these characters fills one column. Most lines have no others. */
+const narrow = /^[ -~●○◐▲✗…·→↓▁-█]*$/;
+/** Bounds the work for a text that consists of combining marks. */
+const unitsPerColumnMax = 8;
+const graphemes = new Intl.Segmenter();
+
+export function span(text: string, style?: Style): Span {
+  return { text, style };
+}
+
+export function textOf(line: Line): string {
+  return line.map(({ text }) => text).join("");
+}
+
+/** The columns that the text fills, up to `most`. */
+export function widthOf(text: string, most: number): number {
+  return prefixOf(escapeStart(text, most), most).width;
+}
+
+/** Escapes, cuts and pads a line to exactly `width` columns. An ellipsis marks a cut. */
+export function fit(line: Line, width: number): Line {
+  const fitted: Span[] = [];
+  let room = width;
+  for (const { text, style } of line) {
+    if (room <= 0) break;
+    const safe = escapeStart(text, room);
+    const whole = prefixOf(safe, room);
+    if (whole.text.length < safe.length) {
+      const cut = prefixOf(safe, room - 1);
+      return [...fitted, span(`${cut.text}…`, style), span(" ".repeat(room - 1 - cut.width))];
+    }
+    fitted.push(span(safe, style));
+    room -= whole.width;
+  }
+  return room > 0 ? [...fitted, span(" ".repeat(room))] : fitted;
+}
+
+/** Breaks a text at blanks where possible. Further lines are indented. */
+export function wrap(text: string, width: number, style?: Style): Line[] {
+  const lines: Line[] = [];
+  let rest = escapeControls(text);
+  do {
+    const indent = lines.length === 0 ? "" : "  ";
+    const { length } = prefixOf(rest, width - indent.length).text;
+    const blank = length < rest.length ? rest.lastIndexOf(" ", length) : -1;
+    const end = blank > length / 2 ? blank : Math.max(1, length);
+    lines.push([span(indent + rest.slice(0, end), style)]);
+    rest = rest.slice(end).trimStart();
+  } while (rest !== "");
+  return lines;
+}
+
+function escapeStart(text: string, width: number): string {
+  return escapeControls(text.slice(0, (width + 1) * unitsPerColumnMax));
+}
+
+function escapeControls(text: string): string {
+  return text.replace(controls, (control) => {
+    if (control === "\t") return "  ";
+    const hex = control.charCodeAt(0).toString(16);
+    return hex.length <= 2 ? `\\x${hex.padStart(2, "0")}` : `\\u${hex.padStart(4, "0")}`;
+  });
+}
+
+/** The longest start of an escaped text that fits into `most` columns. */
+function prefixOf(text: string, most: number): { readonly text: string; readonly width: number } {
+  if (most <= 0) return { text: "", width: 0 };
+  if (narrow.test(text.slice(0, most + 1))) return { text: text.slice(0, most), width: Math.min(most, text.length) };
+  const prefix = { text: "", width: 0 };
+  for (const { segment } of graphemes.segment(text.slice(0, most * unitsPerColumnMax))) {
+    const width = narrow.test(segment) ? 1 : stringWidth(segment);
+    if (prefix.width + width > most) break;
+    prefix.text += segment;
+    prefix.width += width;
+  }
+  return prefix;
+}

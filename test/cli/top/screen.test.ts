@@ -1,0 +1,97 @@
+// The screen of `skep top` after some keys.
+
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { Board } from "../../../src/cli/board/board.js";
+import { press } from "../../../src/cli/top/keys.js";
+import { paint } from "../../../src/cli/top/paint.js";
+import { screenOf } from "../../../src/cli/top/screen.js";
+import { firstState, type State, withPage } from "../../../src/cli/top/state.js";
+import { serviceBody } from "../../api/fixture.js";
+import { boardFixture } from "../board/support.js";
+
+const usual = { rows: 24, columns: 80 };
+
+async function boardOf(...names: string[]): Promise<Board> {
+  const { client, openFeed } = await boardFixture();
+  for (const name of names) await client.post("/services/create", { body: serviceBody(name) });
+  return (await openFeed()).board;
+}
+
+function withCpu(board: Board, byName: Record<string, number>): Board {
+  const rest = { MemoryBytes: 0, RxBytesPerSecond: 0, TxBytesPerSecond: 0, Tasks: 1 };
+  const sums = [...board.services.values()].map(({ ID, Name }) => [ID, { ...rest, NanoCPUs: byName[Name] ?? 0 }]);
+  return { ...board, usage: { ...board.usage, Services: Object.fromEntries(sums) } };
+}
+
+function after(board: Board, keys: Iterable<string>, from = firstState, size = usual): State {
+  return [...keys].reduce((state, key) => press(state, key, board, size).state, from);
+}
+
+function shown(board: Board, state: State, size = usual): string {
+  return screenOf(board, state, size)
+    .map((line) => paint(line, size.columns, { hasColour: false, hasUnicode: true }))
+    .join("\n");
+}
+
+test("sorted rows keep their order while their values change", async () => {
+  const board = withCpu(await boardOf("a", "b", "c"), { a: 1e8, b: 3e8, c: 2e8 });
+  expect(shown(withCpu(board, { a: 9e8 }), after(board, "oo"))).toMatch(/↓cpu\n> . b .*\n {2}. c .*\n {2}. a .* 90% /);
+});
+
+test("the cursor stays on its row when a row above goes", async () => {
+  const board = await boardOf("a", "b", "c");
+  const services = new Map([...board.services].filter(([, { Name }]) => Name !== "a"));
+  expect(shown({ ...board, services }, after(board, "j"))).toMatch(/^> . b /m);
+});
+
+test("a long table scrolls, and leaves room for the nodes", async () => {
+  const board = await boardOf(...Array.from({ length: 30 }, (_, at) => `s${at + 1}`));
+  expect(shown(board, after(board, "G"))).toMatch(/30\/30\n.*> . s30 .*NODE/s);
+});
+
+test("a node with more tasks than columns shows their counts", async () => {
+  const board = await boardOf();
+  const [NodeID = ""] = board.nodes.keys();
+  const task = { NodeID, ServiceID: "s", Revision: 1, DesiredState: "running", Since: 0 } as const;
+  const rows = Array.from(
+    { length: 50 },
+    (_, at) => ({ ...task, ID: `t${at}`, State: at < 2 ? "starting" : "running" }) as const,
+  );
+  expect(shown({ ...board, tasks: new Map(rows.map((row) => [row.ID, row])) }, firstState)).toContain("◐2 ●48");
+});
+
+test("a log stands still while the user scrolls, and follows again at its end", async () => {
+  const board = await boardOf("web");
+  const from = (first: number) => ({
+    loaded: {
+      log: Array.from({ length: 50 }, (_, at) => ({
+        atMs: 0,
+        taskId: "t",
+        isStderr: false,
+        text: `line ${first + at}`,
+      })),
+    },
+  });
+  const paused = withPage(after(board, "k", withPage(after(board, "l"), from(0))), from(100));
+  expect(shown(board, paused)).toContain("line 48\nesc");
+  expect(shown(board, after(board, "G", paused))).toContain("line 149\nesc");
+});
+
+test("any keys give a screen that fits, and apply nothing without a plan", async () => {
+  const board = await boardOf("a", "b");
+  const keys = fc.array(
+    fc.constantFrom(...Array.from("jkgGoapeilxsurbdyn?/"), "enter", "escape", "tab", "right", "pageup"),
+  );
+  const sizes = fc.record({ rows: fc.integer({ min: 1, max: 40 }), columns: fc.integer({ min: 1, max: 130 }) });
+  const fits = (pressed: string[], size: typeof usual) => {
+    const state = after(board, pressed, firstState, size);
+    expect(
+      shown(board, state, size)
+        .split("\n")
+        .filter(({ length }) => length <= size.columns),
+    ).toHaveLength(size.rows);
+    expect(press(state, "y", board, size).effect).toBeUndefined();
+  };
+  fc.assert(fc.property(keys, sizes, fits), { seed: 1, numRuns: 300 });
+});

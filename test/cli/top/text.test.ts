@@ -1,0 +1,46 @@
+// Text on its way to the terminal, and keys on their way from it.
+
+import fc from "fast-check";
+import stringWidth from "string-width";
+import { expect, test } from "vitest";
+import { keyboard } from "../../../src/cli/top/keyboard.js";
+import { fit, span, textOf, wrap } from "../../../src/cli/top/text.js";
+
+const texts = fc.string({
+  unit: fc.constantFrom(...Array.from("ab 日😀é\x1b\n\r\t\x9b\u202e\u2028"), "e\u0301", "\ud800"),
+  size: "medium",
+});
+
+test("a fitted line has the exact width and no control character", () => {
+  const fits = (parts: string[], width: number) => {
+    const text = textOf(
+      fit(
+        parts.map((part) => span(part)),
+        width,
+      ),
+    );
+    expect(text).not.toMatch(/[\p{Cc}\p{Cs}\u202e\u2028]/u);
+    expect(stringWidth(text)).toBe(width);
+  };
+  fc.assert(fc.property(fc.array(texts), fc.nat(80), fits), { seed: 1 });
+});
+
+test("wrapping loses only blanks", () => {
+  const keeps = (text: string, width: number) => {
+    const lines = wrap(text, width).map((line) => textOf(fit(line, width)));
+    expect(lines.join("").replaceAll(" ", "")).toBe(textOf(fit([span(text)], 1_000)).replaceAll(" ", ""));
+  };
+  fc.assert(fc.property(texts, fc.integer({ min: 4, max: 80 }), keeps), { seed: 1 });
+});
+
+test.each([
+  ["jG ä\r\t\x7f\x03", ["j", "G", " ", "ä", "enter", "tab", "backspace", "ctrl-c"]],
+  ["\x1b[A\x1bOB\x1b[6~", ["up", "down", "pagedown"]],
+  ["\x1b\x1bq", ["escape", "escape", "q"]],
+  ["\x1b[200~y\x1b[201~y", ["pasted y", "y"]],
+])("the bytes %j are the keys %j", async (bytes, wanted) => {
+  const keys: string[] = [];
+  const input = keyboard((key, isPasted) => keys.push(isPasted ? `pasted ${key}` : key));
+  await new Promise((resolve) => input.on("end", resolve).end(bytes));
+  expect(keys).toEqual(wanted);
+});
