@@ -2,7 +2,7 @@
 // containers ran, so that a test can see whether two of them overlapped.
 
 import { type Clock, type Timer, wallTime } from "../../src/base/index.js";
-import { NodeState, type Task, TaskState } from "../../src/gen/skep/v1/objects.js";
+import { type ContainerStatus, NodeState, type Task, TaskState } from "../../src/gen/skep/v1/objects.js";
 import { isOnNode, isTerminal, isWanted, stateOf } from "../../src/model/index.js";
 import type { MemoryStore } from "./memory.js";
 
@@ -33,6 +33,8 @@ export class FakeAgents {
   /** Hosts that are switched off. */
   readonly #off = new Set<string>();
   fateOf: (task: Task) => Fate = () => ({});
+  /** If set, every report names this container. */
+  container: ContainerStatus | undefined;
 
   constructor(m: AgentsWorld) {
     this.#m = m;
@@ -119,7 +121,8 @@ export class FakeAgents {
     await this.#m.writer.update((tx) => {
       const task = tx.table("task").get(taskId);
       if (task === undefined || stateOf(task) >= state || this.#off.has(task.nodeId)) return;
-      tx.setStatus(taskId, { ...blank, ...task.status, state, timestamp: now, appliedAt: now, message: "" });
+      const container = this.container ?? task.status?.container;
+      tx.setStatus(taskId, { ...blank, ...task.status, container, state, timestamp: now, appliedAt: now, message: "" });
       if (state === TaskState.RUNNING) this.#started(task);
       if (isTerminal(state)) this.#stopped(taskId);
     });

@@ -5,7 +5,7 @@ import { Api, type ApiBody } from "../../../src/api/index.js";
 import { newId, SwarmError, silentLog } from "../../../src/base/index.js";
 import type { SystemStatus } from "../../../src/docker/index.js";
 import { EmbeddedEngine, handleEmbedded } from "../../../src/engine/index.js";
-import { Node } from "../../../src/gen/skep/v1/objects.js";
+import { ContainerStatus, Node } from "../../../src/gen/skep/v1/objects.js";
 import { settingsFor } from "../../../src/manager/ca/settings.js";
 import type { Control } from "../../../src/manager/control/index.js";
 import { taskAssignment } from "../../../src/manager/dispatcher/task-assignment.js";
@@ -71,7 +71,8 @@ export class FuzzedSwarm {
   private constructor(loops: Orchestration, control: Control, leading: AbortController) {
     [this.#loops, this.#control, this.#leading] = [loops, control, leading];
     const { clock, random, metrics } = loops;
-    const execs = new ExecBroker({}, { ...loops, offer: () => true });
+    loops.agents.container = ContainerStatus.fromPartial({ containerId: "c" });
+    const execs = new ExecBroker({}, { ...loops, offer: () => false });
     const usage = new UsageCollector({}, loops);
     const engine = new EmbeddedEngine({}, { clock, random });
     this.#api = new Api(
