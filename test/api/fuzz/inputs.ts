@@ -21,7 +21,7 @@ export const routeNames: readonly string[] = routes.map(({ method, path }) => `$
 /** Routes with large bodies come more often. */
 const weighted = routeNames.flatMap((route) => {
   const example = examples.find(([pattern]) => pattern.test(route))?.[1] ?? ((): Example => ({}));
-  const weight = /^POST \/services/.test(route) ? 8 : /(create|update|plan|rotate|init)$/.test(route) ? 3 : 1;
+  const weight = route.startsWith("POST /services") ? 8 : /(create|update|plan|rotate|init)$/.test(route) ? 3 : 1;
   return Array.from({ length: weight }, () => ({ route, example }));
 });
 

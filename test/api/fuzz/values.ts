@@ -86,7 +86,8 @@ export function changed(random: SeededRandom, value: unknown): unknown {
     for (let left = sizeOf(item); left > 0; left--) chances.push(index);
   const at = random.pick(chances) ?? 0;
   const [key, item] = entries[at] ?? ["a", "a"];
-  if (random.chance(0.05)) entries.splice(at, 1);
+  const isRemoved = random.chance(0.05);
+  if (isRemoved) entries.splice(at, 1);
   else if (random.chance(0.05)) entries.push([changedText(random, key), item]);
   else entries[at] = [key, changed(random, item)];
   return Array.isArray(value) ? entries.map(([, each]) => each) : Object.fromEntries(entries);
