@@ -25,6 +25,7 @@ describe("saved files", () => {
       { environment: { A: "0440", B: "yes", C: "1:30", D: "1.10", E: "1e3", F: "2026-01-02" } },
     ],
     ["labels: {'<<': a}", { labels: { "<<": "a" } }],
+    ["deploy: {update_config: {max_failure_ratio: 1e-8}}", { deploy: { update_config: { max_failure_ratio: 1e-8 } } }],
     ["ports: [22:22]", { ports: [{ published: 22, target: 22 }] }],
     ["restart: no\ntty: yes\ninit: 'false'", { restart: "no", tty: true, init: false }],
     ["volumes: [v:/a]", { volumes: [{ type: "volume", source: "v", target: "/a" }] }],

@@ -35,7 +35,7 @@ export function integer(min: number, max = Number.MAX_SAFE_INTEGER): Shape {
 
 export const count = integer(0);
 export const ratio = single("a number from 0 to 1", (digits) =>
-  /^[\d.]+$/.test(digits) && Number(digits) <= 1 ? Number(digits) : undefined,
+  /^[\d.]+(e-\d+)?$/i.test(digits) && Number(digits) <= 1 ? Number(digits) : undefined,
 );
 export const address = single("an IP address", (ip) => (isAddress(ip) ? ip : undefined));
 
