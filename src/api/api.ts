@@ -40,7 +40,7 @@ export class Api {
     this.#modules = modules;
     this.#seconds = modules.metrics.histogram(
       "skep_api_request_seconds",
-      "From a request of the cluster's API to its answer, without sending it.",
+      "Time to handle a cluster API request, excluding the time to send the response.",
       ["method", "status"],
     );
     const search = new LeaderWatch({ lookMs: searchMs }, modules);

@@ -20,7 +20,7 @@ export function isLinearizable(request: ApiRequest): boolean {
 /** Another manager may lead by now. */
 export class NotCurrent extends SwarmError {
   constructor(cause: SwarmError) {
-    super("Unavailable", `cannot make sure that nothing newer is known: ${cause.message}`, { cause });
+    super("Unavailable", `cannot confirm that this manager is up to date: ${cause.message}`, { cause });
   }
 }
 

@@ -21,15 +21,15 @@ export function chooseHost(
 export function parseHost(host: string, tls: TlsFiles | undefined): Address {
   const [, scheme = "tcp", rest = ""] = /^(?:([a-z][a-z+]*):\/\/)?(.*)$/s.exec(host) ?? [];
   if (scheme === "unix") {
-    if (!rest.startsWith("/")) throw badHost(host, "unix:// is followed by an absolute path");
+    if (!rest.startsWith("/")) throw badHost(host, "unix:// must be followed by an absolute path");
     return { kind: "unix", path: rest };
   }
   if (scheme === "ssh")
     throw badHost(
       host,
-      "ssh:// is not there; forward the socket instead: ssh -L /tmp/skep.sock:/run/skep/skep.sock HOST",
+      "ssh:// is not supported; forward the socket instead: ssh -L /tmp/skep.sock:/run/skep/skep.sock HOST",
     );
-  if (scheme !== "tcp" && scheme !== "http" && scheme !== "https") throw badHost(host, "wanted unix:// or tcp://");
+  if (scheme !== "tcp" && scheme !== "http" && scheme !== "https") throw badHost(host, "expected unix:// or tcp://");
   return tcpAddress(host, rest, scheme === "https" ? (tls ?? { verify: true }) : tls);
 }
 

@@ -25,7 +25,7 @@ const dockersOwn = new Set([
 
 /** `command` is without the program's name: `ps`, `system df`. */
 export function dockerCommand(command: string, host: string): string {
-  return dockersOwn.has(command) ? `Docker has it: docker -H ${host} ${command}` : "";
+  return dockersOwn.has(command) ? `Use the docker CLI: docker -H ${host} ${command}` : "";
 }
 
 /** `skep ps` may mean `skep node ps` or `skep service ps`. */

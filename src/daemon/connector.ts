@@ -154,7 +154,7 @@ function localConnection(
   { nodeId, role }: Credentials,
   signal: AbortSignal,
 ): Connection {
-  const toManager = new Queue<AgentMessage>("messages to the own manager", localQueueMax);
+  const toManager = new Queue<AgentMessage>("messages to the local manager", localQueueMax);
   const over = new AbortController();
   const end = (reason: unknown): void => {
     over.abort(reason);

@@ -141,11 +141,11 @@ function parseRaw(argv: readonly string[]): RawFlags {
 
 function daemonCommand(): Command {
   return new Command("skep daemon")
-    .description("Run this host's node: a worker always, a manager when the swarm gave it that role")
-    .option("--data-dir <dir>", "where all state of this node is kept", defaults.dataDir)
+    .description("Run the Skep daemon on this host, as a worker or a manager")
+    .option("--data-dir <dir>", "directory for this node's state", defaults.dataDir)
     .option("--secrets-dir <dir>", "a tmpfs for the secrets and configs of tasks (default: /run, else /dev/shm)")
     .option("-H, --host <address>", "address of the API; repeatable", collect)
-    .option("--engine <address>", "the Docker Engine to drive, or embedded: for one in memory", defaults.engine)
+    .option("--engine <address>", "address of the Docker Engine, or embedded: for an in-memory engine", defaults.engine)
     .addOption(
       new Option("--task-socket <socket>", "the socket for tasks that mount /var/run/docker.sock")
         .choices(["skep", "engine"])
@@ -153,7 +153,7 @@ function daemonCommand(): Command {
     )
     .option("--name <name>", "the node's name in the swarm", hostname())
     .addOption(
-      new Option("--log-level <level>", "least serious lines that are logged")
+      new Option("--log-level <level>", "lowest level to log")
         .choices(["debug", "info", "warn", "error"])
         .default("info"),
     )
@@ -164,13 +164,13 @@ function daemonCommand(): Command {
     )
     .option("--metrics-addr <host:port>", "serve /metrics, /healthz and /readyz here")
     .option("--pidfile <file>", "write the process id here")
-    .option("--advertise-addr <ip[:port]>", "where other nodes reach this one, if it has moved since init or join")
     .option(
-      "--swarm-default-advertise-addr <ip|interface>",
-      "what swarm init and join advertise when they name nothing",
+      "--advertise-addr <ip[:port]>",
+      "address at which other nodes reach this node, if it changed after init or join",
     )
+    .option("--swarm-default-advertise-addr <ip|interface>", "default advertised address for swarm init and join")
     .option("--tlsverify", "require client certificates on tcp:// addresses")
-    .option("--tlscacert <file>", "trust client certificates of this authority")
+    .option("--tlscacert <file>", "trust only client certificates signed by this CA")
     .option("--tlscert <file>", "certificate of the API server")
     .option("--tlskey <file>", "key of the API server")
     .allowExcessArguments(false)
@@ -197,7 +197,7 @@ function inheritedHosts(inherited: readonly number[]): readonly ListenAddress[] 
   if (inherited.length > 0) return inherited.map((fd) => ({ kind: "fd", fd }));
   throw new SwarmError(
     "InvalidArgument",
-    `--host "${handedOver}": no socket was handed to this process; it is for a socket unit, as packaging/skep.socket`,
+    `--host "${handedOver}": no socket was handed to this process; use a systemd socket unit such as packaging/skep.socket`,
   );
 }
 
@@ -228,7 +228,10 @@ function parseHostPort(flag: string, text: string): { host: string; port: number
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3]);
   if (host === undefined || !(port >= 0 && port <= 65_535) || (isIP(host) === 0 && host !== "localhost")) {
-    throw new SwarmError("InvalidArgument", `${flag} "${text}": must be an IP address and a port, as 127.0.0.1:2375`);
+    throw new SwarmError(
+      "InvalidArgument",
+      `${flag} "${text}": must be an IP address and a port, such as 127.0.0.1:2375`,
+    );
   }
   return { host, port };
 }

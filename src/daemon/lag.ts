@@ -14,7 +14,7 @@ export interface LoopLag {
 
 /** Measures until stopped. */
 export function watchLoopLag(clock: Clock, metrics: Metrics): LoopLag {
-  const gauge = metrics.gauge("skep_loop_lag_seconds", "How late the event loop ran a timer, last seen.");
+  const gauge = metrics.gauge("skep_loop_lag_seconds", "Most recent delay of the event loop.");
   let dueAt = clock.monotonic() + periodMs;
   let lastMs = 0;
   const tick = (): void => {

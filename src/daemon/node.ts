@@ -35,7 +35,7 @@ const texts = {
     'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.',
   notMember: "This node is not part of a swarm",
   notLocked: "swarm is not locked",
-  notManager: "This node is not a manager: only a manager's state can become a swarm of its own.",
+  notManager: "This node is not a manager: only a manager can force a new cluster.",
 } as const;
 
 type Phase =

@@ -15,7 +15,7 @@ export async function clearSocketPath(path: string): Promise<void> {
   const found = await lstat(path).catch(() => undefined);
   if (found === undefined) return;
   if (!found.isSocket())
-    throw new SwarmError("FailedPrecondition", `--host unix://${path}: there is a file that is no socket`);
+    throw new SwarmError("FailedPrecondition", `--host unix://${path}: the file exists and is not a socket`);
   if (await isServed(path)) {
     throw new SwarmError("FailedPrecondition", `--host unix://${path}: another process serves this socket`);
   }

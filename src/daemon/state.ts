@@ -138,5 +138,8 @@ async function lockError(dataDir: string, holderFile: string, error: unknown): P
   }
   const holder = await readFile(holderFile, "utf8").catch(() => "");
   const who = holder.trim() === "" ? "another daemon" : `the daemon with process id ${holder.trim()}`;
-  return new SwarmError("FailedPrecondition", `${dataDir} is in use by ${who}: stop it first, or give --data-dir`);
+  return new SwarmError(
+    "FailedPrecondition",
+    `${dataDir} is in use by ${who}: stop it first, or use another --data-dir`,
+  );
 }

@@ -112,16 +112,16 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
   return [
     ...(quorum !== undefined && !quorum.hasLeader
       ? [
-          `The swarm has had no leader for ${Math.floor(quorum.noLeaderForMs / 1000)} s: what is shown is as old, changes are refused, running containers go on.`,
+          `The swarm has had no leader for ${Math.floor(quorum.noLeaderForMs / 1000)} s: the data shown may be stale and changes are refused, but containers keep running.`,
         ]
       : []),
-    ...(local.local === "error" ? [`This node is not working for its swarm: ${local.error}`] : []),
+    ...(local.local === "error" ? [`This node cannot take part in its swarm: ${local.error}`] : []),
     ...(member()?.part.failure !== undefined
-      ? [`The manager on this node is broken, its worker goes on: ${member()?.part.failure}`]
+      ? [`The manager on this node is broken, but its worker is still running: ${member()?.part.failure}`]
       : []),
     ...(engineError !== undefined ? [`The engine at ${engineAddress} does not answer: ${engineError}`] : []),
     ...(member() !== undefined && member()?.isConnected === false
-      ? ["No manager counts this node in at the moment; its containers run on."]
+      ? ["This node has no session with a manager. Its containers keep running."]
       : []),
   ];
 }

@@ -59,7 +59,7 @@ function decodeAllow(from: Reader, name: string): Allowances | undefined {
   const asked = from.texts(name);
   const unknown = asked.find((kind) => !allowances.some((allowance) => allowance === kind));
   if (unknown === undefined) return { kinds: allowances.filter((allowance) => asked.includes(allowance)) };
-  throw new SwarmError("InvalidArgument", `invalid Allow: "${unknown}" is none of ${allowances.join(", ")}`);
+  throw new SwarmError("InvalidArgument", `invalid Allow: "${unknown}" is not one of ${allowances.join(", ")}`);
 }
 
 const plugin = table("swarm.PluginDescription", { Type: text("type"), Name: text("name") });

@@ -43,8 +43,8 @@ function tcpAddress(text: string): EngineAddress {
   const host = match?.[1];
   if (host === undefined) throw bad(text, "want tcp://127.0.0.1:port");
   const port = match?.[2] === undefined ? defaultPort : Number(match[2]);
-  if (port < 1 || port > 65535) throw bad(text, "the port is not in 1 … 65535");
-  if (!loopback.test(host)) throw bad(text, "an engine over TCP is taken on loopback only; use its unix socket");
+  if (port < 1 || port > 65535) throw bad(text, "the port is not between 1 and 65535");
+  if (!loopback.test(host)) throw bad(text, "TCP is allowed on loopback only; use the engine's unix socket");
   return { kind: "tcp", host: host.replace(/^\[|\]$/g, ""), port };
 }
 

@@ -393,11 +393,14 @@ export class Manager {
     const { clusterId } = this.#options;
     const loadedId = this.store.cluster?.id;
     if (clusterId !== undefined && loadedId !== undefined && loadedId !== clusterId) {
-      throw new SwarmError("FailedPrecondition", `the log is of swarm ${loadedId}, this node is of swarm ${clusterId}`);
+      throw new SwarmError(
+        "FailedPrecondition",
+        `the log belongs to swarm ${loadedId}, but this node belongs to swarm ${clusterId}`,
+      );
     }
     const owner = this.#directory.nodeIdOf(raftId);
     if (owner !== undefined && owner !== nodeId) {
-      throw new SwarmError("FailedPrecondition", `the log is the one of node ${owner}, this is node ${nodeId}`);
+      throw new SwarmError("FailedPrecondition", `the log belongs to node ${owner}, but this is node ${nodeId}`);
     }
   }
 

@@ -24,7 +24,7 @@ export function forcedBatch(
   if (last.index === 0) {
     throw new SwarmError(
       "FailedPrecondition",
-      "this manager never received the swarm's state: there is nothing to go on with",
+      "this manager never received the swarm's state: it cannot start a new cluster",
     );
   }
   const changes = changesTo(id, latestMembership(log.entries, membership, applied));

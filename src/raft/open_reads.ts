@@ -69,5 +69,5 @@ export class OpenReads {
 }
 
 function noAnswer(): SwarmError {
-  return new SwarmError("Unavailable", "no leader answered whether this member is up to date");
+  return new SwarmError("Unavailable", "no leader confirmed that this member is up to date");
 }

@@ -14,7 +14,7 @@ export class ChangeTooLarge extends SwarmError {
   constructor(rows: number, bytes: number) {
     super(
       "ResourceExhausted",
-      `the change is too large: ${bytes} bytes in ${rows} rows; one change has at most ${entryBytesMax} bytes (1 MiB) in ${entryChangesMax} rows`,
+      `the change is too large: ${bytes} bytes in ${rows} rows; the limit is ${entryBytesMax} bytes (1 MiB) in ${entryChangesMax} rows`,
       { rpc: true },
     );
   }

@@ -117,7 +117,7 @@ export class Store implements View {
     this.#watches = new Watches(modules.nextTurn);
     this.#seconds = modules.metrics.histogram(
       "skep_store_update_seconds",
-      "From queueing a transaction to its being applied.",
+      "Time from queueing a transaction to applying it.",
     );
     this.#queueSize = modules.metrics.gauge("skep_store_queue", "Transactions waiting for the entry in flight.");
   }
@@ -197,7 +197,10 @@ export class Store implements View {
     if (this.#writer !== writer) return Promise.reject(new NotLeader());
     if (this.#queue.size >= queuedMax) {
       return Promise.reject(
-        new SwarmError("ResourceExhausted", `more than ${queuedMax} changes wait for the store; try again later`),
+        new SwarmError(
+          "ResourceExhausted",
+          `more than ${queuedMax} changes are waiting for the store; try again later`,
+        ),
       );
     }
     return new Promise<T>((resolve, reject) => {

@@ -9,7 +9,7 @@ const checkMs = 5_000;
 /** Time between two checks while it is silent. */
 const recheckMs = 500;
 
-const inSwarmError = "this engine is itself a member of a Docker swarm; it leaves with: docker swarm leave --force";
+const inSwarmError = "this engine is itself a member of a Docker swarm; to leave it, run: docker swarm leave --force";
 
 export interface EngineWatchModules {
   readonly engine: Engine;

@@ -91,7 +91,7 @@ export class Images {
   /** Ends an unneeded pull after a while, so that it does not hold up others. */
   #endLater(pull: Pull, image: string): void {
     pull.unwanted = this.#clock.after(unwantedMs, () => {
-      pull.stop.abort(new SwarmError("Aborted", `no task waits for ${image} any more`));
+      pull.stop.abort(new SwarmError("Aborted", `no task is waiting for ${image}`));
     });
   }
 

@@ -55,7 +55,7 @@ export class Journal {
   /** From now on a write that fails is not tried again. One that waits is tried once more. */
   end(): void {
     this.#isStuck = false;
-    this.#ending.abort(new Error("the worker ends"));
+    this.#ending.abort(new Error("the worker is stopping"));
   }
 
   async #pump(): Promise<void> {

@@ -120,7 +120,7 @@ export class AgentSession {
     try {
       const lateMs = patience * welcomeMs;
       this.#timer = this.#clock.after(lateMs, () =>
-        this.#break(silent("the manager did not welcome this node", lateMs)),
+        this.#break(silent("the manager did not accept the session", lateMs)),
       );
       this.say(open);
       return await Promise.race([this.#broken, this.#read()]);
@@ -194,7 +194,7 @@ export class AgentSession {
     if (assignments.number !== this.#assignmentsNumber + 1) {
       throw new SwarmError(
         "Aborted",
-        `assignments ${this.#assignmentsNumber + 1} are missing: ${assignments.number} came`,
+        `assignments ${this.#assignmentsNumber + 1} are missing: received ${assignments.number} instead`,
       );
     }
     this.#assignmentsNumber = assignments.number;

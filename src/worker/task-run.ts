@@ -389,7 +389,7 @@ export class TaskRun {
   }
 
   #endWaits(): void {
-    const reason = new SwarmError("Aborted", "the task is to stop");
+    const reason = new SwarmError("Aborted", "the task is being stopped");
     this.#waits.abort(reason);
     this.#patience ??= this.#modules.clock.after(patienceMs, () => this.#calls.abort(reason));
   }

@@ -62,7 +62,7 @@ test.each([
   [{ IPAMConfig: { IPv4Address: "10.0.1" } }, "invalid IPv4 address"],
   [{ IPAMConfig: { IPv6Address: "10.0.1.5" } }, "invalid IPv6 address"],
   [{ Aliases: "db" }, "Aliases"],
-  [{ Aliases: ["a".repeat(10_000)] }, "at most 1000"],
+  [{ Aliases: ["a".repeat(10_000)] }, "exceed the limit of 1000"],
 ])("a wrong endpoint is refused: %#", (endpoint, text) => {
   expect(() => addressRequestOf("app", read(endpoint))).toThrow(text);
 });

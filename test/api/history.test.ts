@@ -35,9 +35,9 @@ describe("the history of a service", () => {
   });
 
   test.each([
-    ["to=7", 404, "no revision 7 of service web is kept; kept: 1, 2"],
-    ["", 400, "no revision is given: say to=REVISION, one of those the service's history shows"],
-    ["to=old", 400, '"old" is no revision number: say to=REVISION, one of those the service\'s history shows'],
+    ["to=7", 404, "no revision 7 of service web is stored; available revisions: 1, 2"],
+    ["", 400, "no revision was given: set to=REVISION to a revision from the service's history"],
+    ["to=old", 400, '"old" is not a revision number: set to=REVISION to a revision from the service\'s history'],
   ])("rollback?%s is refused: %i", async (query, status, message) => {
     const reply = await ask("POST", `/skep/v1/services/web/rollback?${query}`);
     expect([reply.status, reply.at("message")]).toEqual([status, message]);

@@ -174,7 +174,7 @@ describe("lines", () => {
     const { text } = await get("/services/web/logs?stdout=1");
     [fixture.node.leading, fixture.node.following] = [leading, undefined];
     expect(text.startsWith("\x01\0\0\0\0\0\0\x02a\n\x03\0")).toBe(true);
-    expect(text).toMatch(/Error grabbing logs: .* the way to the leader broke off: ask again/);
+    expect(text).toMatch(/Error grabbing logs: .* the connection to the leader was lost: request the logs again/);
   });
 
   test("what is missing from here on is a line of errors, so that the stream goes on; not for who wants none", async () => {

@@ -265,6 +265,9 @@ describe("restoring", () => {
     client.on("error", () => undefined);
     client.write("x".repeat(1000));
     await failed;
-    expect(failure).toMatchObject({ kind: "Aborted", message: "the client left before the end of what it sent" });
+    expect(failure).toMatchObject({
+      kind: "Aborted",
+      message: "the client disconnected before it sent the whole body",
+    });
   });
 });

@@ -30,7 +30,7 @@ test.each([
   ["Refresh needs a Helper", { ...typed, Refresh: 1e9 }],
   ["from 1s to 24h", { Helper: "test", Refresh: 0 }],
   ["from 1s to 24h", { Helper: "test", Refresh: 1e14 }],
-  ["at most 65536", { ...typed, Password: "hush".repeat(20_000) }],
+  ["limited to 65536", { ...typed, Password: "hush".repeat(20_000) }],
 ])("a login is refused: %s", async (text, body) => {
   expect(await refusalOf(body)).toContain(text);
 });

@@ -101,8 +101,8 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   ],
   service: [
     "exec Execute a command in a running task of a service",
-    "explain Tell why a service is not as asked, and what would help",
-    "history Show the kept revisions of a service's configuration",
+    "explain Explain why a service has not converged, and suggest fixes",
+    "history Show the stored revisions of a service's configuration",
     "plan Show what 'service update' with the same flags would do, without doing it",
     "stats Show the resource usage of all services, or of the named services' tasks",
   ],
@@ -112,7 +112,7 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   ],
   "service update": linesOf({ ...ownFlags, ...swapFlags, ...accessUpdateFlags }),
   "service rollback": [
-    "--to uint Revision to go back to, as 'skep service history' shows them (default the one before)",
+    "--to uint Revision to roll back to, from 'skep service history' (default the previous revision)",
   ],
 };
 

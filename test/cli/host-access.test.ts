@@ -172,7 +172,7 @@ test("a node allows nothing at first, and keeps its allowances in a stock update
   await skep("node update --allow security_opt --disallow pid h2");
   await updateAsStock("/nodes/h2");
   expect(await allowed()).toEqual(["privileged", "security-opt"]);
-  await expect(skep("node update --allow gpu h2")).rejects.toThrow('"gpu" is none of privileged, devices, gpus');
+  await expect(skep("node update --allow gpu h2")).rejects.toThrow('"gpu" is not one of privileged, devices, gpus');
   await skep("node update --disallow all h2");
   expect(await allowed()).toBeUndefined();
 });

@@ -81,11 +81,11 @@ describe("service explain", () => {
     expect(reply).toMatchObject({ exit: 0, err: "" });
     expect(reply.out).toBe(
       [
-        "web: 1 of 3 tasks runs; 2 wait.",
-        "web.2, web.3 wait in the scheduler since 12:00:00 UTC (41 seconds ago): no suitable node (max replicas per node limit exceed; scheduling constraints not satisfied on 1 node).",
+        "web: 1 of 3 tasks running, 2 waiting.",
+        "web.2, web.3 have been waiting in the scheduler since 12:00:00 UTC (41 seconds ago): no suitable node (max replicas per node limit exceed; scheduling constraints not satisfied on 1 node).",
         "  h2      constraint ok                                         port: 8080/tcp is held by old-web.1",
         '  host3   constraint: node.labels.disk is "hdd", wanted "ssd"   port ok',
-        "Would help: 'skep node update --label-add disk=ssd host3', or 'skep service rm old-web'.",
+        "Possible fix: 'skep node update --label-add disk=ssd host3', or 'skep service rm old-web'.",
         "",
       ].join("\n"),
     );
@@ -128,7 +128,7 @@ describe("service explain", () => {
         Total: 3,
         Done: 1,
         Failed: 1,
-        Next: "nothing until somebody acts",
+        Next: "it stays paused",
       },
       Failures: [
         {
@@ -158,13 +158,13 @@ describe("service explain", () => {
     const reply = await run(["service", "explain", "web"], { "GET /skep/services/web/explain": told });
     expect(reply.out).toBe(
       [
-        "web: 0 of 1 task runs; 3 wait; 3 fail.",
+        "web: 0 of 1 task running, 3 waiting, 3 failing.",
         "Update paused: update paused due to failure or early termination of task t1 (1 of 3 done, 1 failed).",
-        "  Next: nothing until somebody acts.",
-        "… and 3 more tasks wait.",
-        "web.1 failed 4 times, last on h1 at 12:00:31 UTC (10 seconds ago): task: non-zero exit (137). It is started again at 12:00:49 UTC (in 8 seconds). 1 attempt left.",
-        "web.2 was rejected on h1 at 2026-11-19 12:00:41 UTC (24 hours ago): no such image. Its restart policy asks for no other: 'skep service update --force web' starts it anew.",
-        "… and 1 more slot fails.",
+        "  Next: it stays paused.",
+        "… and 3 more tasks are waiting.",
+        "web.1 failed 4 times, last on h1 at 12:00:31 UTC (10 seconds ago): task: non-zero exit (137). It will be started again at 12:00:49 UTC (in 8 seconds). 1 attempt left.",
+        "web.2 was rejected on h1 at 2026-11-19 12:00:41 UTC (24 hours ago): no such image. Its restart policy allows no more restarts: 'skep service update --force web' starts it again.",
+        "… and 1 more slot is failing.",
         "No task on h2, h3 and 3 more: its availability is drain.",
         "",
       ].join("\n"),
@@ -177,7 +177,7 @@ describe("service explain", () => {
       Job: { Iteration: 1, Completed: 3, Total: 10 },
     };
     const ran = await run(["service", "explain", "web"], { "GET /skep/services/web/explain": job });
-    expect(ran.out).toBe("web: run 2 of the replicated-job; 3 of 10 completed; 1 runs. Nothing waits.\n");
+    expect(ran.out).toBe("web: run 2 of the replicated-job, 3 of 10 completed, 1 running. Nothing is waiting.\n");
   });
 });
 
@@ -236,8 +236,8 @@ describe("service plan", () => {
         "  update-delay   5s → 10s",
         "  publish        +8080:80/tcp (host)",
         "  label team     (none) → web",
-        "3 tasks would be replaced, one at a time, 10s apart, each new one before the old one stops; at least 3 stay running. h2 has room for the extra one (memory 1.1 of 2.0 GiB free); h1 too.",
-        "Rolls back by itself if more than 25 % fail within 30s of their start. Nothing was changed. Run 'skep service update …' with the same flags to do it.",
+        "3 tasks would be replaced, one at a time, 10s apart, each new task starting before the old task stops; at least 3 stay running. h2 has room for the extra task (memory 1.1 of 2.0 GiB free); h1 too.",
+        "Rolls back automatically if more than 25 % fail within 30s of their start. Nothing was changed. Run 'skep service update …' with the same flags to do it.",
         "",
       ].join("\n"),
     );
@@ -275,7 +275,7 @@ describe("service plan", () => {
     );
     expect(reply.calls).toHaveLength(1);
     expect(reply.out).toBe(
-      "web would be created with 3 tasks.\nThe new tasks would go: 2 on h1, 1 on h2.\nNothing was changed. Leave out --plan to do it.\n",
+      "web would be created with 3 tasks.\nThe new tasks would be placed: 2 on h1, 1 on h2.\nNothing was changed. Leave out --plan to do it.\n",
     );
   });
 
@@ -294,7 +294,7 @@ describe("service plan", () => {
       "  h2      constraint ok                                         port: 8080/tcp is held by old-web.1",
       '  host3   constraint: node.labels.disk is "hdd", wanted "ssd"   port ok',
       "WARNING: 1 new task would find no node and wait.",
-      "Would help: 'skep service rm old-web'.",
+      "Possible fix: 'skep service rm old-web'.",
     ]);
   });
 
@@ -311,7 +311,7 @@ describe("service ps", () => {
     Wait: { Stage: "scheduler", Reason: "no suitable node", Since: "2026-11-20T11:59:00Z" },
   });
   const answers = { "GET /services": [aService()], "GET /tasks": [waiting], "GET /services/service1": aService() };
-  const hint = "\n'skep service explain web' says why tasks wait, and what would help.\n";
+  const hint = "\n'skep service explain web' shows why tasks are waiting, and suggests fixes.\n";
 
   it.each([
     ["a person at a terminal is told how to learn more", { isTerminal: true }, [], hint],

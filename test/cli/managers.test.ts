@@ -191,14 +191,19 @@ describe("system backup", () => {
     const written = new Map<string, string>();
     const reply = await run(["system", "backup", "/b"], { "GET /skep/v1/backup": ok("x".repeat(2048)) }, { written });
     expect(reply).toMatchObject({ exit: 0, out: "Swarm state written to /b (2KiB).\n" });
-    expect(reply.err).toContain("whoever reads it can become a manager");
+    expect(reply.err).toContain("anyone who can read it can become a manager");
     expect(written).toEqual(new Map([["/b", "x".repeat(2048)]]));
   });
 
   it.each([
     ["a daemon that cannot", answer(501, { message: "backups are not built yet" }), "/b", /not built yet/],
     ["a folder that is not there", answer(200, "x"), "/missing/b", /^open \/missing\/b: no such file or directory\n$/],
-    ["a daemon that dies", broken(), "/b", /^the backup broke off \(aborted\): nothing was written, try again\n$/],
+    [
+      "a daemon that dies",
+      broken(),
+      "/b",
+      /^the backup was interrupted \(aborted\): nothing was written, try again\n$/,
+    ],
   ])("into %s writes nothing and says why", async (_, response, file, err) => {
     const written = new Map<string, string>();
     const reply = await run(["system", "backup", file], { "GET /skep/v1/backup": response }, { written });
@@ -239,7 +244,7 @@ describe("system restore", () => {
   it("of a locked swarm asks for its key, and sends it in a header", async () => {
     const keys: (string | undefined)[] = [];
     const locked =
-      "the backup is of a locked swarm: its unlock key, of when the backup was made, is needed to restore it";
+      "the backup is encrypted: restoring it needs its unlock key (from the time of the backup) or its --key-file";
     const reply = await run(
       ["system", "restore", "/b"],
       {

@@ -57,7 +57,7 @@ describe("what is not there yet says so, and what works meanwhile", () => {
 });
 
 describe("a command or flag that is not there", () => {
-  const docker = (command: string) => `Docker has it: docker -H unix:///run/skep/skep.sock ${command}`;
+  const docker = (command: string) => `Use the docker CLI: docker -H unix:///run/skep/skep.sock ${command}`;
 
   it.each<[string, readonly string[]]>([
     ["servce ls", ["(Did you mean service?)"]],
@@ -79,7 +79,7 @@ describe("a command or flag that is not there", () => {
     ["system df", [docker("system df")]],
     [
       "-H tcp://h1:2375 ps",
-      ["(Did you mean one of node ps, service ps, stack ps?)", "Docker has it: docker -H tcp://h1:2375 ps"],
+      ["(Did you mean one of node ps, service ps, stack ps?)", "Use the docker CLI: docker -H tcp://h1:2375 ps"],
     ],
     ["frobnicate", []],
     ["service frobnicate", []],
@@ -206,7 +206,7 @@ describe("system status", () => {
     expect(Node.State).toBe("active");
     const { out } = await run(["system", "status"], { transport: daemon(() => answer(200, alone)) });
     expect(out).toBe(
-      "swarm   this node is in no cluster (inactive)\nthis node   h9 · engine at unix:///x does not answer: ENOENT\n",
+      "swarm   this node is not part of a swarm (inactive)\nthis node   h9 · engine at unix:///x does not answer: ENOENT\n",
     );
   });
 

@@ -34,13 +34,13 @@ describe("deploy", () => {
       create secret shop_key
       create service shop_db
         shop_db would be created with 1 task.
-        The new task would go: 1 on w1.
+        The new task would be placed: 1 on w1.
       create service shop_migrate
         shop_migrate would be created with 1 task.
-        The new task would go: 1 on w1.
+        The new task would be placed: 1 on w1.
       create service shop_web
         shop_web would be created with 2 tasks.
-        The new tasks would go: 1 on w1, 1 on w2.
+        The new tasks would be placed: 1 on w1, 1 on w2.
       Nothing was changed. Run 'skep stack deploy' with the same flags to do it.
       "
     `);
@@ -88,8 +88,8 @@ describe("deploy", () => {
           secret shop_key has new content
           label com.docker.stack.image   web:1 → web:2
           image                          web:1 → web:2
-        2 tasks would be replaced, one at a time, each old one before the new one starts; at least 1 stay running.
-        The new tasks would go: 1 on w1, 1 on w2.
+        2 tasks would be replaced, one at a time, each old task stopping before the new task starts; at least 1 stay running.
+        The new tasks would be placed: 1 on w1, 1 on w2.
       Nothing was changed. Run 'skep stack deploy' with the same flags to do it.
       "
     `);

@@ -98,7 +98,7 @@ describe("usage", () => {
     ["--nope", 1, /unknown option '--nope'/],
     ["--log-level loud", 1, /Allowed choices are debug, info, warn, error/],
     ["extra", 1, /too many arguments/],
-    ["--help", 0, /Run this host's node/],
+    ["--help", 0, /Run the Skep daemon/],
   ];
   it.each(usage)("%s exits with %i", (flags, exitCode, text) => {
     try {

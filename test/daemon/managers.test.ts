@@ -124,6 +124,6 @@ test("a forced manager that died before it had written the others off goes on fo
 test("only a manager can be forced to go on alone", async () => {
   const worker = await nodes.start();
   await worker.join(first, "worker");
-  await expect(worker.init({ forceNewCluster: true })).rejects.toThrow(/only a manager's state/);
+  await expect(worker.init({ forceNewCluster: true })).rejects.toThrow(/only a manager can force/);
   expect(worker.node.state()).toMatchObject({ local: "active", manager: "no" });
 });

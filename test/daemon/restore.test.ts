@@ -131,7 +131,7 @@ describe("a restore that fails", () => {
     const daemon = await start();
     const before = readdirSync(daemon.folder);
     const attempt = how === "cut" ? restore(daemon, backup.subarray(0, -5), key) : restore(daemon, backup);
-    await expect(attempt).rejects.toThrow(how === "cut" ? /in the middle/ : /its unlock key/);
+    await expect(attempt).rejects.toThrow(how === "cut" ? /is incomplete/ : /its unlock key/);
     expect(readdirSync(daemon.folder)).toEqual(before);
     expect(daemon.node.state()).toEqual({ local: "inactive" });
   });

@@ -33,7 +33,7 @@ it("remembers the membership, in a folder only its owner reads", async () => {
 it("a second daemon is told who holds the folder", async () => {
   const holder = await openState(dir, 4711);
   await expect(openState(dir, 4712)).rejects.toThrow(
-    `${dir} is in use by the daemon with process id 4711: stop it first, or give --data-dir`,
+    `${dir} is in use by the daemon with process id 4711: stop it first, or use another --data-dir`,
   );
   await holder.close();
   await (await openState(dir, 4713)).close();

@@ -60,12 +60,12 @@ onRealHosts("a task that cannot be placed", () => {
     await skep().skep([...create, "--reserve-memory", "8MB", "busybox", "sleep", "600"]);
     const explained = async () => (await skep().skep(["service", "explain", "explained"])).stdout;
     const why =
-      /explained\.1 waits in the scheduler .*\n {2}(\S+) +resources ok +constraint: node\.labels\.zone is not set, wanted "a"\n/;
+      /explained\.1 has been waiting in the scheduler .*\n {2}(\S+) +resources ok +constraint: node\.labels\.zone is not set, wanted "a"\n/;
     const { value: text } = await eventually(async () => ((await explained()).match(why) ? explained() : undefined), {
       what: "it is explained",
       withinMs: 15_000,
     });
-    const [, command = ""] = /Would help: '(skep node update --label-add zone=a \S+)'\./.exec(text) ?? [];
+    const [, command = ""] = /Possible fix: '(skep node update --label-add zone=a \S+)'\./.exec(text) ?? [];
     expect(command).not.toBe("");
 
     const version = async () =>
@@ -86,10 +86,13 @@ onRealHosts("a task that cannot be placed", () => {
     expect(await version()).toBe(before);
 
     await skep().skep(command.split(" ").slice(1));
-    await eventually(async () => (await explained()) === "explained: 1 of 1 task runs. Nothing waits.\n" || undefined, {
-      what: "what would help has helped",
-      withinMs: 30_000,
-    });
+    await eventually(
+      async () => (await explained()) === "explained: 1 of 1 task running. Nothing is waiting.\n" || undefined,
+      {
+        what: "what would help has helped",
+        withinMs: 30_000,
+      },
+    );
     const status = await skep().skep(["system", "status"]);
     expect(status.stdout).toMatch(/\ntasks {3}\d+ running · \d+ pending .*· 0 failing\n/);
   });

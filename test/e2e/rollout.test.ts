@@ -38,7 +38,7 @@ async function keepsRevisions(manager: Host): Promise<void> {
 
 async function goesBack(hosts: Hosts, manager: Host): Promise<void> {
   const wrong = await manager.skep(["service", "rollback", "--to", "7", "web"], { mayFail: true });
-  expect(wrong.stderr).toContain("no revision 7 of service web is kept; kept: 1, 2, 3");
+  expect(wrong.stderr).toContain("no revision 7 of service web is stored; available revisions: 1, 2, 3");
   const back = await manager.skep(["service", "rollback", "--to", "1", "web"], { timeoutMs: waitMs });
   expect(back.stdout).toContain("rollback: manually requested rollback");
   const { containers } = await untilRunning(hosts, "web", 3, waitMs);

@@ -115,7 +115,9 @@ describe("a backup", () => {
   test("of a manager that has nothing yet is refused before the first byte", () => {
     const { store } = memoryStore();
     const modules = { store, newDigest: sha256, sealer: undefined, nextTurn: setImmediate };
-    expect(() => makeBackup({ nodeId: "m1", skepVersion: "0", nowMs: 0 }, modules)).toThrow(/nothing of its swarm/);
+    expect(() => makeBackup({ nodeId: "m1", skepVersion: "0", nowMs: 0 }, modules)).toThrow(
+      /has not received the swarm's state/,
+    );
   });
 });
 
@@ -132,17 +134,18 @@ describe("a backup is refused", () => {
   test("when it is cut short anywhere", async () => {
     const bytes = await backup();
     for (let length = 0; length < bytes.length; length += 1) {
-      const says = length < 20 ? /^this is not a backup: / : /^the backup ends at byte \d+, in the middle: get a whole/;
+      const says =
+        length < 20 ? /^this is not a backup: / : /^the backup ends at byte \d+ and is incomplete: use a complete/;
       await expect(read(bytes.subarray(0, length)), `${length} bytes`).rejects.toThrow(says);
     }
   });
 
   const rows: readonly [title: string, change: (bytes: Buffer) => Buffer, says: RegExp][] = [
-    ["when something follows it", (bytes) => Buffer.concat([bytes, bytes]), /something follows its end/],
+    ["when something follows it", (bytes) => Buffer.concat([bytes, bytes]), /there is data after its end/],
     [
       "when it is something else",
       () => Buffer.from("PK\u0003\u0004 a zip file\n"),
-      /^this is not a backup: 'skep system backup'/,
+      /^this is not a backup: create a backup with 'skep system backup'/,
     ],
     ["when it has no line end at all", () => Buffer.alloc(1 << 20), /^this is not a backup/],
     [
@@ -168,7 +171,7 @@ describe("a backup of a locked swarm", () => {
     expect((await backup()).includes("the root's key")).toBe(true);
     const sealed = await backup(sealer());
     expect(sealed.includes("the root's key")).toBe(false);
-    await expect(read(sealed)).rejects.toThrow(/^the backup is of a locked swarm: its unlock key/);
+    await expect(read(sealed)).rejects.toThrow(/^the backup is encrypted: restoring it needs its unlock key/);
     await expect(read(sealed, { sealer: sealer(new Uint8Array(32)) })).rejects.toThrow(
       /^the backup could not be unlocked: invalid key provided$/,
     );
@@ -192,7 +195,7 @@ test("parts of a sealed backup cannot be left out, moved or put under another he
   for (const each of changed) {
     const pieces: Uint8Array[] = [];
     for await (const piece of encodeBackupFile(asAsync(each), sha256)) pieces.push(piece);
-    await expect(read(Buffer.concat(pieces), { sealer })).rejects.toThrow(/not those that were sealed together/);
+    await expect(read(Buffer.concat(pieces), { sealer })).rejects.toThrow(/were not encrypted together/);
   }
 });
 

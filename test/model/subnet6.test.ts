@@ -30,7 +30,7 @@ test("any text is either no subnet, or a subnet that reads back the same", () =>
 test.each([
   [{ subnet: "fd00::" }, "invalid CIDR block notation"],
   [{ subnet: "fd00::1/64" }, "it should be fd00::/64"],
-  [{ subnet: "fe80::/64" }, "fe80::/10 is not for networks"],
+  [{ subnet: "fe80::/64" }, "fe80::/10 is reserved"],
   [{ subnet: "fd00::/124" }, "use /120 or a larger subnet"],
   [{ subnet: "fd00::/64", gateway: "fd00::9" }, "its gateway must be fd00::1"],
   [{ subnet: "fd00::/64", ipRange: "fd00::/80" }, "for the IPv4 subnet"],

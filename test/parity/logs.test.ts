@@ -139,7 +139,7 @@ test("R-912 another leader: the stream ends with a word", async () => {
   const reader = swarm.subscribe({ follow: true });
   await swarm.unlead();
   await reader.over;
-  expect(reader.said).toEqual([expect.stringContaining("another manager leads the swarm now")]);
+  expect(reader.said).toEqual([expect.stringContaining("changed or lost its leader")]);
 });
 
 test("R-909 a node publishes lines of its own tasks only", async () => {

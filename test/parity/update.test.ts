@@ -594,7 +594,7 @@ test("R-415 any kept revision comes back, as the last one does", async () => {
     updateStatus: { state: UpdateState.ROLLBACK_STARTED, message: "manually requested rollback" },
   });
   await expect(c.control.history.rollBackTo(c.request(), "web", 9, version())).rejects.toThrow(
-    "no revision 9 of service web is kept; kept: 1, 2, 3",
+    "no revision 9 of service web is stored; available revisions: 1, 2, 3",
   );
 });
 

@@ -63,13 +63,13 @@ describe("who may call what", () => {
       title: "a certificate of another authority",
       peer: peerOf(undefined, "UNABLE_TO_VERIFY_LEAF_SIGNATURE"),
       access: members,
-      says: "Permission denied: the certificate is not of this swarm (UNABLE_TO_VERIFY_LEAF_SIGNATURE)",
+      says: "Permission denied: the certificate does not belong to this swarm (UNABLE_TO_VERIFY_LEAF_SIGNATURE)",
     },
     {
       title: "a certificate for another swarm",
       peer: peerOf({ ...manager, clusterId: "theirs" }),
       access: "anyone",
-      says: "Permission denied: the certificate is of swarm theirs, this is swarm ours",
+      says: "Permission denied: the certificate belongs to swarm theirs, but this is swarm ours",
     },
     {
       title: "a removed node, even open to anyone",

@@ -12,7 +12,7 @@ describe("why a call failed", () => {
       code: status.UNAVAILABLE,
       details: lastError("Error: connect ECONNREFUSED 10.0.0.1:2377"),
       kind: "Unavailable",
-      says: "cannot reach 10.0.0.1:2377: connection refused; is it a manager's address, and does Skep run?",
+      says: "cannot reach 10.0.0.1:2377: connection refused; is it a manager's address, and is Skep running there?",
     },
     {
       title: "no way to the host",
@@ -54,14 +54,14 @@ describe("why a call failed", () => {
       code: status.UNAVAILABLE,
       details: lastError("Error: unable to verify the first certificate"),
       kind: "Unavailable",
-      says: "10.0.0.1:2377 belongs to another swarm: its certificate is not of this swarm's certificate authority",
+      says: "10.0.0.1:2377 belongs to another swarm: its certificate was not issued by this swarm's certificate authority",
     },
     {
       title: "a worker's port, or none of ours",
       code: status.UNAVAILABLE,
       details: lastError("Error: Hostname/IP does not match certificate's altnames: Host: swarm-manager."),
       kind: "Unavailable",
-      says: "10.0.0.1:2377 is not a manager of this swarm: its certificate does not say so",
+      says: "10.0.0.1:2377 is not a manager of this swarm: it has no manager certificate",
     },
     {
       title: "a port that speaks no TLS",

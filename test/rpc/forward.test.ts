@@ -495,7 +495,7 @@ describe("no answer", () => {
     const demoted = await swarm.node("demoted", { role: NodeRole.MANAGER });
     await expect(link(() => demoted).forward(addr, request(), forever)).rejects.toMatchObject({
       kind: "PermissionDenied",
-      message: "Permission denied: node demoted is a manager no more",
+      message: "Permission denied: node demoted is no longer a manager",
     });
   });
 
@@ -544,7 +544,7 @@ describe("no answer", () => {
       stream.write({ query: "", headers: [], body: Buffer.alloc(0), ...message });
     }
     stream.end();
-    expect(await failure).toMatchObject({ details: "a forwarded request has an id, a method and a path" });
+    expect(await failure).toMatchObject({ details: "a forwarded request needs an id, a method and a path" });
     expect(asked).toBe(0);
   });
 });

@@ -104,7 +104,7 @@ describe("a session is for members", () => {
     {
       title: "another swarm's certificate authority",
       who: async () => ({ ...(await other.node("worker-1")), root: swarm.manager.root }),
-      says: /^Permission denied: the certificate is not of this swarm \(UNABLE_TO_.*\)$/,
+      says: /^Permission denied: the certificate does not belong to this swarm \(UNABLE_TO_.*\)$/,
     },
     {
       title: "an expired certificate",
@@ -119,7 +119,7 @@ describe("a session is for members", () => {
     {
       title: "a certificate of our authority for another swarm",
       who: () => swarm.node("worker-3", { clusterId: "elsewhere" }),
-      says: /^Permission denied: the certificate is of swarm elsewhere, this is swarm [0-9a-z]{25}$/,
+      says: /^Permission denied: the certificate belongs to swarm elsewhere, but this is swarm [0-9a-z]{25}$/,
     },
     {
       title: "a certificate signed by a node's key",
@@ -136,7 +136,7 @@ describe("a session is for members", () => {
         });
         return { ...worker, key: fake.key, certificate: `${certificate}${worker.certificate}` };
       },
-      says: /^Permission denied: the certificate is not of this swarm \(.*\)$/,
+      says: /^Permission denied: the certificate does not belong to this swarm \(.*\)$/,
     },
   ];
 
@@ -187,7 +187,7 @@ describe("a joiner", () => {
     await expect(
       issueCertificate(server.addr, { root: other.cluster.rootCa.certificate }, request, signal),
     ).rejects.toThrow(
-      `${server.addr} belongs to another swarm: its certificate is not of this swarm's certificate authority`,
+      `${server.addr} belongs to another swarm: its certificate was not issued by this swarm's certificate authority`,
     );
   });
 
@@ -342,7 +342,7 @@ describe("the server's certificate", () => {
     await expect(open(worker)).rejects.toThrow(`the certificate of the manager at ${server.addr} has expired`);
     identity.swap(worker);
     await expect(open(swarm.manager)).rejects.toThrow(
-      `${server.addr} is not a manager of this swarm: its certificate does not say so`,
+      `${server.addr} is not a manager of this swarm: it has no manager certificate`,
     );
     identity.swap(swarm.manager);
   });

@@ -149,7 +149,7 @@ describe("messages", () => {
   });
 
   test.each([
-    ["a kind nobody knows", frame(9, "x"), "10.0.0.1:2377: a frame of kind 9 is none of this version"],
+    ["a kind nobody knows", frame(9, "x"), "10.0.0.1:2377: a frame of kind 9 is unknown to this version"],
     ["an end that is none", frame(kinds.ended, "\x0a\xff"), expect.stringContaining("10.0.0.1:2377: ")],
   ])("%s ends the line, and what follows is not read", async (_, bad, why) => {
     const given = aLine();

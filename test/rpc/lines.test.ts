@@ -107,11 +107,11 @@ describe("a line to a manager", () => {
   const foreign = async (): Promise<Credentials> => ({ ...(await testSwarm()).manager, root: manager.root });
   test.each<readonly [string, () => Promise<Credentials>, RegExp]>([
     ["a worker", () => swarm.node("worker-1"), /this call is for manager certificates, node worker-1 has a worker/],
-    ["a manager of another swarm", foreign, /the certificate is not of this swarm/],
+    ["a manager of another swarm", foreign, /the certificate does not belong to this swarm/],
     [
       "a manager that names another swarm",
       () => swarm.node("m", { role: NodeRole.MANAGER, clusterId: "other" }),
-      /the certificate is of swarm other, this is swarm /,
+      /the certificate belongs to swarm other, but this is swarm /,
     ],
     [
       "a manager whose certificate has run out",
@@ -161,7 +161,7 @@ describe("a line to a manager", () => {
     const { addr } = await aServer();
     const reason = await call(addr, manager, "skep-echo/2").over;
     expect(reason?.message).toBe(
-      `${addr} does not speak what this version of Skep speaks: is it a manager's port, and what version runs there?`,
+      `${addr} does not support the protocol of this Skep version: is it a manager's port, and what version runs there?`,
     );
   });
 
@@ -249,7 +249,7 @@ describe("a dial", () => {
     const { addr } = server;
     await server.close();
     expect(await call(addr, manager).over).toMatchObject({
-      message: `cannot reach ${addr}: connection refused; is it a manager's address, and does Skep run?`,
+      message: `cannot reach ${addr}: connection refused; is it a manager's address, and is Skep running there?`,
     });
   });
 

@@ -258,17 +258,17 @@ describe("what is refused", () => {
       says: /raft member 1 is node somebody-else/,
     },
     { title: "a message to another member", message: heartbeatOf(1, 3, 1), says: /this is raft member 2, not 3/ },
-    { title: "a sender that is the receiver", message: heartbeatOf(2, 2, 1), says: /its sender is nobody else/ },
-    { title: "no body", message: { from: 1, to: 2, term: 1 }, says: /it has no body/ },
+    { title: "a sender that is the receiver", message: heartbeatOf(2, 2, 1), says: /its sender is not another member/ },
+    { title: "no body", message: { from: 1, to: 2, term: 1 }, says: /its body is unknown/ },
     {
       title: "a snapshot on a link",
       message: { from: 1, to: 2, term: 1, body: { $case: "snapshot", value: { meta: undefined } } },
-      says: /a connection of their own/,
+      says: /a separate connection/,
     },
     { title: "entries with a gap", message: withEntries([{ index: 3 }, { index: 5 }]), says: /not consecutive/ },
     { title: "entries that do not follow", message: withEntries([{ index: 2 }]), says: /not consecutive/ },
-    { title: "terms that go back", message: withEntries([{ index: 3, term: 1 }]), says: /go back, or ahead/ },
-    { title: "entries of a later term", message: withEntries([{ index: 3, term: 9 }]), says: /go back, or ahead/ },
+    { title: "terms that go back", message: withEntries([{ index: 3, term: 1 }]), says: /decrease or exceed/ },
+    { title: "entries of a later term", message: withEntries([{ index: 3, term: 9 }]), says: /decrease or exceed/ },
   ];
 
   test.each(refusals)("$title", async ({ message, says, owner }) => {
@@ -297,7 +297,7 @@ describe("what is refused", () => {
       line.write(Batch.encode({ from, to: 2, messages: [heartbeatOf(from, 2, from)] }).finish());
     }
     await eventually(() => ended).toMatchObject([
-      { kind: "InvalidArgument", message: expect.stringMatching(/a link is of one member/) },
+      { kind: "InvalidArgument", message: expect.stringMatching(/a link must have only one sender/) },
     ]);
     expect(rounds(to.received)).toEqual([1]);
   });

@@ -159,8 +159,8 @@ describe("a snapshot", () => {
     }
     const sent = from.links.sendSnapshot(offer(), slowly(), stop.signal);
     await begun.passed;
-    stop.abort(new Error("the member stops"));
-    await expect(sent).rejects.toThrow("the member stops");
+    stop.abort(new Error("the member is stopping"));
+    await expect(sent).rejects.toThrow("the member is stopping");
     // No connection can return to a server that stops.
     await to.server.close();
     await eventually(() => reasons.length).toBe(1);

@@ -113,7 +113,7 @@ describe("a session", () => {
         throw new Error("secret detail");
       }),
     );
-    await expect(drain(session)).rejects.toThrow("internal error: the manager's log says more");
+    await expect(drain(session)).rejects.toThrow("internal error: see the manager's log for details");
   });
 
   test("tells the dispatcher when the agent is gone", async () => {
@@ -242,13 +242,13 @@ describe("a port that cannot be had", () => {
   test("in use", async () => {
     const { port } = await serve(echo);
     await expect(testServer({ identity: sourceOf(swarm.manager), port })).rejects.toThrow(
-      `cannot listen on 127.0.0.1:${port}: bind: address already in use; end the process that uses it or choose another with --listen-addr`,
+      `cannot listen on 127.0.0.1:${port}: bind: address already in use; end the process that uses it or choose another address with --listen-addr`,
     );
   });
 
   test("of another machine", async () => {
     await expect(testServer({ identity: sourceOf(swarm.manager), host: "192.0.2.1" })).rejects.toThrow(
-      "cannot listen on 192.0.2.1:0: bind: cannot assign requested address; choose one of this machine with --listen-addr",
+      "cannot listen on 192.0.2.1:0: bind: cannot assign requested address; choose an address of this machine with --listen-addr",
     );
   });
 });

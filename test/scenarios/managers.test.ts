@@ -345,7 +345,7 @@ describe("a log that is somebody else's", () => {
     swarm.kill("m1");
     await swarm.do(swarm.begin(machine, { clusterId: "another" }));
     await swarm.eventually("it gives up", () => machine.fatal !== undefined);
-    expect(machine.fatal?.message).toContain("this node is of swarm another");
+    expect(machine.fatal?.message).toContain("this node belongs to swarm another");
     expect(swarm.leading).toBeUndefined();
   });
 });

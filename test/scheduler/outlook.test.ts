@@ -35,7 +35,7 @@ describe("why a node refuses a task, with figures", () => {
       { asks: {}, why: undefined },
       { node: { state: "DOWN" }, asks: {}, why: "ready: it is down" },
       { node: { availability: NodeAvailability.DRAIN }, asks: {}, why: "ready: its availability is drain" },
-      { node: { suspended: true }, asks: {}, why: "ready: its daemon or its engine is away" },
+      { node: { suspended: true }, asks: {}, why: "ready: its daemon or its engine is unavailable" },
       {
         runs: { memoryBytes: 7.5 * gib, nanoCpus: 3e9 },
         asks: { memoryBytes: gib, nanoCpus: 1.5e9 },
@@ -50,10 +50,10 @@ describe("why a node refuses a task, with figures", () => {
         asks: { constraints: ["node.labels.disk==ssd", "node.hostname!=n1"] },
         why: 'constraint: node.labels.disk is not set, wanted "ssd", node.hostname is "n1", wanted anything but "n1"',
       },
-      { asks: { constraints: ["node.mood==good"] }, why: "constraint: there is no such thing as node.mood" },
+      { asks: { constraints: ["node.mood==good"] }, why: "constraint: node.mood is not a known attribute" },
       {
         asks: { spec: { task: { placement: { platforms: [{ os: "linux", architecture: "arm64" }] } } } },
-        why: "platform: it runs linux/amd64, the image linux/arm64",
+        why: "platform: it runs linux/amd64, but the image needs linux/arm64",
       },
       { runs: { hostPorts: [80] }, asks: { hostPorts: [80] }, why: "host port: port 80/tcp is held by task holder" },
       {

@@ -28,7 +28,7 @@ export function addressRequestOf(network: string, endpoint: JsonObject): Address
   const fields = new Reader(endpoint, "EndpointSettings");
   const { length } = fields.texts("Aliases").join();
   if (length > aliasesLengthMax) {
-    throw invalid(`Aliases: ${length} characters are too many, at most ${aliasesLengthMax} are possible`);
+    throw invalid(`Aliases: ${length} characters exceed the limit of ${aliasesLengthMax}`);
   }
   const ipam = fields.object("IPAMConfig");
   const [ip, ip6] = [ipam?.text("IPv4Address") ?? "", ipam?.text("IPv6Address") ?? ""];
@@ -92,7 +92,9 @@ function listedIn(body: JsonObject): JsonObject["entries"] {
 function refuseOtherMac(object: JsonObject, { mac }: ReservedAddress): void {
   const asked = new Reader(object).text("MacAddress");
   if (asked === "" || asked.toLowerCase() === mac || object.field("EndpointID")) return;
-  throw invalid("MacAddress: in an overlay network it follows from the IP address, so leave out --mac-address");
+  throw invalid(
+    "MacAddress: an overlay network derives the MAC address from the IP address, so leave out --mac-address",
+  );
 }
 
 function invalid(message: string): SwarmError {

@@ -38,7 +38,7 @@ function tailOf(text: string): number | undefined {
 function sinceOf(text: string): string {
   if (/^-?0*(\.0*)?$/.test(text)) return "";
   if (!/^-?\d{1,18}(\.\d{1,9})?$/.test(text)) {
-    throw refusal(`could not parse since timestamp: ${JSON.stringify(text.slice(0, 100))} is no number of seconds`);
+    throw refusal(`could not parse since timestamp: ${JSON.stringify(text.slice(0, 100))} is not a number of seconds`);
   }
   return text.startsWith("-") ? "" : text;
 }

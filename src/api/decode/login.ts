@@ -20,7 +20,7 @@ export function decodeLogin(body: Reader): AskedLogin {
   if (body.has("Refresh")) throw invalid("Refresh needs a Helper");
   if (username === "" || secret === "") throw invalid("a login needs Username and Password, or a Helper");
   if (Math.max(username.length, secret.length) > valueLengthMax)
-    throw invalid(`Username and Password have at most ${valueLengthMax} characters`);
+    throw invalid(`Username and Password are limited to ${valueLengthMax} characters`);
   return { id, username, secret, helper, refreshMs: 0 };
 }
 

@@ -31,7 +31,7 @@ export function decodeRegistryAuth(header: string | undefined): string {
 function tooLong(key: string, length: number): SwarmError {
   return new SwarmError(
     "InvalidArgument",
-    `X-Registry-Auth: ${key} has ${length} characters, registry credentials have at most ${valueLengthMax}`,
+    `X-Registry-Auth: ${key} has ${length} characters, but registry credentials are limited to ${valueLengthMax}`,
   );
 }
 

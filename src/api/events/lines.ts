@@ -17,6 +17,7 @@ export async function* byLine(chunks: AsyncIterable<Uint8Array>): AsyncGenerator
     } else {
       rest = Buffer.concat([rest, chunk]);
     }
-    if (rest.length > lineBytesMax) throw new SwarmError("ResourceExhausted", "an event of the engine has no end");
+    if (rest.length > lineBytesMax)
+      throw new SwarmError("ResourceExhausted", "the engine sent an event that is too long");
   }
 }

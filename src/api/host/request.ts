@@ -19,7 +19,7 @@ export const bodyMs = 5 * 60_000;
 export class BodyTooLate extends Error {
   override readonly name = "BodyTooLate";
   constructor(limitMs: number) {
-    super(`the request's body did not come within ${limitMs / 1000} s`);
+    super(`the request's body did not arrive within ${limitMs / 1000} s`);
   }
 }
 
@@ -111,7 +111,7 @@ export async function* uploadOf(message: IncomingMessage): AsyncGenerator<Uint8A
     // The plain iterator would also close the connection, and so lose the answer.
     for await (const chunk of message.iterator({ destroyOnReturn: false })) yield chunk as Buffer;
   } catch (error) {
-    throw new SwarmError("Aborted", "the client left before the end of what it sent", { cause: error });
+    throw new SwarmError("Aborted", "the client disconnected before it sent the whole body", { cause: error });
   }
 }
 
@@ -133,7 +133,7 @@ function readBody(message: IncomingMessage, limitMs: number): Promise<Uint8Array
     message.once("end", () => resolve(chunks.length === 1 && chunks[0] ? chunks[0] : Buffer.concat(chunks)));
     message.once("error", reject);
     message.once("close", () => {
-      if (!message.complete) reject(new Error("the client left before the end of what it sent"));
+      if (!message.complete) reject(new Error("the client disconnected before it sent the whole body"));
     });
   });
 }

@@ -31,7 +31,7 @@ async function backup({ request, shared }: Call): Promise<ApiResponse> {
 async function restore(call: Call): Promise<ApiResponse> {
   const { node } = call.shared.modules;
   if (node.state().local !== "inactive") throw unavailable(alreadyInSwarm);
-  if (node.restore === undefined) throw notBuilt("restoring backups is", "put a copied data folder in place");
+  if (node.restore === undefined) throw notBuilt("restoring backups is", "restore a copy of the data folder");
   const { upload } = call.request;
   if (upload === undefined) throw new SwarmError("InvalidArgument", "no backup was sent");
   return jsonText(JSON.stringify(await node.restore(restoreOptions(call), upload)));

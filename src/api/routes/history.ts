@@ -28,6 +28,6 @@ async function rollback({ control, id, query, request }: LeaderCall): Promise<Ap
 
 function revisionNumber(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  const what = text === "" ? "no revision is given" : `"${printable(text)}" is no revision number`;
-  throw new SwarmError("InvalidArgument", `${what}: say to=REVISION, one of those the service's history shows`);
+  const what = text === "" ? "no revision was given" : `"${printable(text)}" is not a revision number`;
+  throw new SwarmError("InvalidArgument", `${what}: set to=REVISION to a revision from the service's history`);
 }

@@ -27,7 +27,7 @@ export const logRoutes: readonly RouteSpec[] = [
  * Says whether the stream has frames, which its content type does not always show. Code that adds lines must know it.
  */
 const framedHeader = "Skep-Log-Framed";
-const brokenOff = "the way to the leader broke off: ask again for the lines that came since";
+const brokenOff = "the connection to the leader was lost: request the logs again to get newer lines";
 
 function logRoute(path: string, handle: (call: LeaderCall) => ApiResponse): RouteSpec {
   return { method: "GET", path, handler: { where: "leader", handle, finish: endingWithAWord } };

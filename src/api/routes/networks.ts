@@ -126,7 +126,7 @@ async function create(call: Call): Promise<Answer> {
   }
   const answer = await atLeader(call, swarmNetworks.create, { path: "/create" });
   if (answer.status !== 404) return answer;
-  throw new SwarmError("Unimplemented", "the manager that leads is too old for overlay networks: upgrade all managers");
+  throw new SwarmError("Unimplemented", "the leader's Skep is too old for overlay networks: upgrade all managers");
 }
 
 async function remove(call: Call): Promise<Answer> {
@@ -207,7 +207,7 @@ async function atLeader(
   const whole = `${swarmNetworksPath}${path ?? (id && `/${encodeURIComponent(id)}`)}`;
   const request = { ...call.request, path: whole, query };
   const answer = await callLeader({ ...call, id, query: new Query(query), request }, handler);
-  if ("passOn" in answer) throw new SwarmError("Internal", "a leader handed a request on to an engine");
+  if ("passOn" in answer) throw new SwarmError("Internal", "the leader does not forward requests to its engine");
   return answer;
 }
 

@@ -41,7 +41,7 @@ export interface Problem {
   readonly kind: "node" | "service";
   readonly id: string;
   readonly health: Health;
-  /** `web: 2 of 3 tasks run; 1 waits.` */
+  /** `web: 2 of 3 tasks running, 1 waiting.` */
   readonly title: string;
   /** Whole sentences, the most important first. */
   readonly reasons: readonly string[];

@@ -7,7 +7,7 @@ import type { DaemonModule } from "../world.js";
 export const daemon = verb({
   name: "daemon",
   use: "[OPTIONS]",
-  about: "Run the node process: worker always, manager when the cluster says so",
+  about: "Run the Skep daemon on this host",
   args: anyArguments,
   flags: {},
   raw: async (argv, world) => (await world.loadDaemon()).runDaemon(argv),

@@ -4,11 +4,11 @@ import { filesLine } from "./complete.js";
 
 /** For bash 3.2 and newer, without the package bash-completion. */
 const bash = `# Tab completion of skep in bash. For this shell: source <(skep completion bash)
-# For all: skep completion bash >/usr/share/bash-completion/completions/skep
+# For all users: skep completion bash >/usr/share/bash-completion/completions/skep
 _skep() {
   local line=\${COMP_LINE:0:COMP_POINT} piece word last kept
   local -a words
-  # Bash ends words at = and :, so what has no blank before it belongs to the word before.
+  # Bash ends words at = and :, so a piece without a leading space belongs to the previous word.
   for piece in "\${COMP_WORDS[@]:0:COMP_CWORD+1}"; do
     if [[ \${#words[@]} -eq 0 || $line == [[:space:]]* || -z $line ]]; then
       line=\${line#"\${line%%[![:space:]]*}"}
@@ -35,7 +35,7 @@ complete -F _skep skep
 
 const zsh = `#compdef skep
 # Tab completion of skep in zsh. For this shell, after compinit: source <(skep completion zsh)
-# For all: skep completion zsh >/usr/local/share/zsh/site-functions/_skep
+# For all users: skep completion zsh >/usr/local/share/zsh/site-functions/_skep
 compdef _skep skep
 
 _skep() {
@@ -61,7 +61,7 @@ if [[ $funcstack[1] == _skep ]]; then _skep; fi
 `;
 
 const fish = `# Tab completion of skep in fish. For this shell: skep completion fish | source
-# For all: skep completion fish >/etc/fish/completions/skep.fish
+# For all users: skep completion fish >/etc/fish/completions/skep.fish
 function __skep_complete
     set -l words (commandline -opc)
     set -l last (commandline -ct)

@@ -17,7 +17,7 @@ export function parseListenAddress(text: string): string {
   const [, bracketed, plain, port] = /^(?:(\[[0-9a-fA-F:.%]+\])|([^:[\]]*))(?::(\d{1,5}))?$/.exec(text) ?? [];
   const host = bracketed ?? plain;
   if (host === undefined || Number(port ?? 0) > 65_535) {
-    throw new Error(`invalid address ${JSON.stringify(text)}: wanted <ip|interface>[:port]`);
+    throw new Error(`invalid address ${JSON.stringify(text)}: expected <ip|interface>[:port]`);
   }
   return `${host === "" ? defaultListenHost : host}:${port ?? defaultListenPort}`;
 }

@@ -36,7 +36,7 @@ async function tlsOptions({ verify, ca, cert, key }: TlsFiles): Promise<Record<s
 
 function readPem(name: string, path: string): Promise<string> {
   return readTextFile(path, { openFile }, decodePem).catch((error: unknown) => {
-    const other = `--tls${name === "ca" ? "cacert" : name} names another`;
+    const other = `--tls${name === "ca" ? "cacert" : name} selects another file`;
     throw new CliError(`could not read the TLS ${name} file: ${fileFault(path, error)} (${other})`);
   });
 }

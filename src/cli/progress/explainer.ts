@@ -21,7 +21,11 @@ export class Explainer {
   private nextMs = explainAfterMs;
   private told = "";
 
-  constructor(id: string, parts: Parts, lastLine = "Ctrl-C leaves it to go on in the background.\n") {
+  constructor(
+    id: string,
+    parts: Parts,
+    lastLine = "Press Ctrl-C to stop waiting. The operation continues in the background.\n",
+  ) {
     this.lastLine = lastLine;
     this.id = id;
     this.parts = parts;

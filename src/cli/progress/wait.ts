@@ -100,7 +100,7 @@ async function lookOnce(
 
 function givenUp(name: string, ms: number): Verdict {
   const message =
-    `service ${name} has not converged, and nothing got further for ${humanDuration(ms)}.\n` +
+    `service ${name} has not converged, and has made no progress for ${humanDuration(ms)}.\n` +
     `Operation continuing in background.\nUse \`skep service explain ${name}\` to see why.`;
   return { kind: "failed", message };
 }

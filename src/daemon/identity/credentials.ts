@@ -47,9 +47,9 @@ export function heldFrom(
   const facts = inspected(() => pki.inspect(certificate, root), what);
   const { nodeId, clusterId } = facts;
   if (!inspected(() => pki.isKeyOf(key, certificate), what)) throw unfit(what, "it does not belong to the node's key");
-  if (expected.nodeId !== undefined && expected.nodeId !== nodeId) throw unfit(what, `it is of node ${nodeId}`);
+  if (expected.nodeId !== undefined && expected.nodeId !== nodeId) throw unfit(what, `it belongs to node ${nodeId}`);
   if (expected.clusterId !== undefined && expected.clusterId !== clusterId) {
-    throw unfit(what, `it is of swarm ${clusterId}`);
+    throw unfit(what, `it belongs to swarm ${clusterId}`);
   }
   return { ...facts, root, certificate, key, issuer: pki.rootOf(certificate, root) };
 }

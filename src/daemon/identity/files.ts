@@ -84,6 +84,6 @@ function there(text: string | undefined, name: keyof typeof paths): string {
   if (text !== undefined) return text;
   throw new SwarmError(
     "FailedPrecondition",
-    `the data folder has no ${paths[name]}: put it back from a backup, or leave the swarm and join again`,
+    `the data folder has no ${paths[name]}: restore it from a backup, or leave the swarm and join again`,
   );
 }

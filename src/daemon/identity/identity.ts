@@ -19,7 +19,8 @@ const renewalMs = 60_000;
 /** After this many rounds without a leader, a manager renews its certificate by itself: an election takes less. */
 const askedMin = 3;
 
-const clocksDiffer = "the new certificate is not in force here: compare this machine's clock with the managers'";
+const clocksDiffer =
+  "the new certificate is not valid at this machine's time: compare this machine's clock with the managers'";
 
 export class NodeIdentity implements CredentialSource {
   readonly #modules: IdentityModules;

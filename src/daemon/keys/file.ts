@@ -77,7 +77,7 @@ function parsed(path: string, bytes: Uint8Array): unknown {
 }
 
 function damaged(path: string): SwarmError {
-  return refused(path, "is damaged: put it back from a backup, or leave the swarm and join again");
+  return refused(path, "is damaged: restore it from a backup, or leave the swarm and join again");
 }
 
 function refused(path: string, why: string): SwarmError {

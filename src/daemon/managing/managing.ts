@@ -80,7 +80,7 @@ export class Managing {
     this.#modules = modules;
     const { record, identity, clock, log } = modules;
     const { raftId } = record.current;
-    if (raftId === undefined) throw new SwarmError("FailedPrecondition", "this node has no place in the consensus");
+    if (raftId === undefined) throw new SwarmError("FailedPrecondition", "this node is not a Raft member");
     this.#raftId = raftId;
     this.#leaderSeenMs = clock.monotonic();
     this.#links = this.#newLinks();

@@ -83,7 +83,7 @@ function frameLength(bytes: Uint8Array): number | undefined {
   const view = new DataView(bytes.buffer, bytes.byteOffset, headerBytes);
   const length = view.getUint32(4);
   if (view.getUint8(0) > errorStream || length > logLineBytesMax) {
-    throw new SwarmError("Unavailable", "the engine's log stream is broken: no frame header where one must be");
+    throw new SwarmError("Unavailable", "the engine's log stream is broken: a frame header is missing");
   }
   return headerBytes + length;
 }

@@ -71,7 +71,7 @@ export async function handleEmbedded(engine: EmbeddedEngine, request: EmbeddedRe
       const name = decodeURIComponent(match[1] ?? "");
       return await handler({ engine, query: new URLSearchParams(request.query), signal: request.signal, name });
     }
-    const why = `${request.method} ${path} is not something the embedded engine does; it needs a Docker Engine (--engine)`;
+    const why = `${request.method} ${path} is not supported by the embedded engine; it needs a Docker Engine (--engine)`;
     throw new SwarmError("Unimplemented", why);
   } catch (error) {
     return failure(error);

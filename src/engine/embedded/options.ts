@@ -39,7 +39,7 @@ export function parseEmbeddedOptions(query: string): EmbeddedOptions {
   let options: EmbeddedOptions = {};
   for (const [key, value] of new URLSearchParams(query)) {
     const reader = Object.hasOwn(readers, key) ? readers[key] : undefined;
-    if (!reader) throw bad(`unknown key ${key}; there are ${Object.keys(readers).join(", ")}`);
+    if (!reader) throw bad(`unknown key ${key}; valid keys are ${Object.keys(readers).join(", ")}`);
     options = { ...options, ...reader(value) };
   }
   return options;

@@ -96,7 +96,7 @@ function askedAddress(view: View, network: Network, spec: AttachmentSpec): strin
   const ip = spec.ip || behind || "";
   if (spec.ip6 !== "" && behind !== ip) {
     const rule = allocation.subnet6
-      ? `a container has the same host number in ${allocation.subnet6} and in ${allocation.subnet}`
+      ? `a container must have the same host number in ${allocation.subnet6} and in ${allocation.subnet}`
       : `network ${name} has no IPv6`;
     return new SwarmError("InvalidArgument", `invalid address ${spec.ip6}: ${rule}`);
   }

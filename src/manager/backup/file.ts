@@ -56,8 +56,8 @@ export async function* decodeBackupFile(bytes: AsyncIterable<Uint8Array>, newDig
     const at = reader.position;
     const { kind, payload, raw } = await readFrame(reader, newDigest);
     if (kind === "end") {
-      if (!same(payload, whole.end())) throw damaged(at, "the checksum of the whole is another one");
-      if (!(await reader.isAtEnd())) throw damaged(reader.position, "something follows its end");
+      if (!same(payload, whole.end())) throw damaged(at, "the file's checksum does not match");
+      if (!(await reader.isAtEnd())) throw damaged(reader.position, "there is data after its end");
       return;
     }
     for (const part of raw) whole.update(part);
@@ -97,10 +97,10 @@ async function readFrame(reader: ByteReader, newDigest: NewDigest): Promise<Read
   const head = Buffer.from(await taken(reader, frameHeadBytes));
   const length = head.readUInt32BE(1);
   const kind = (Object.keys(kinds) as FrameKind[]).find((each) => kinds[each] === head[0]);
-  if (kind === undefined || length > frameBytesMax) throw damaged(at, "a frame is bad");
+  if (kind === undefined || length > frameBytesMax) throw damaged(at, "a frame is invalid");
   const payload = await taken(reader, length);
   if (!same(head.subarray(5), checksum(head.subarray(0, 5), payload, newDigest))) {
-    throw damaged(at, "a checksum is another one");
+    throw damaged(at, "a checksum does not match");
   }
   return { kind, payload, raw: [head, payload] };
 }
@@ -110,7 +110,7 @@ async function taken(reader: ByteReader, count: number): Promise<Uint8Array> {
   if (bytes) return bytes;
   throw new SwarmError(
     "InvalidArgument",
-    `the backup ends at byte ${reader.position}, in the middle: get a whole copy of it`,
+    `the backup ends at byte ${reader.position} and is incomplete: use a complete copy`,
   );
 }
 
@@ -127,9 +127,9 @@ function same(a: Uint8Array, b: Uint8Array): boolean {
 
 /** The error for damage in the file: its position, and what is wrong there. */
 export function damaged(at: number, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `the backup is damaged at byte ${at}: ${why}; use another copy of it`);
+  return new SwarmError("InvalidArgument", `the backup is damaged at byte ${at}: ${why}; use another copy`);
 }
 
 function notBackup(): SwarmError {
-  return new SwarmError("InvalidArgument", "this is not a backup: 'skep system backup' makes them");
+  return new SwarmError("InvalidArgument", "this is not a backup: create a backup with 'skep system backup'");
 }

@@ -41,7 +41,7 @@ function headerOf(
   { store, sealer }: BackupModules,
 ): BackupHeader {
   const { cluster, version: revision } = store;
-  if (cluster === undefined) throw new SwarmError("Unavailable", "this manager has nothing of its swarm yet");
+  if (cluster === undefined) throw new SwarmError("Unavailable", "this manager has not received the swarm's state yet");
   const members = [...store.table("node").all()].flatMap(({ id, manager }) =>
     manager ? [{ raftId: manager.raftId, nodeId: id, addr: manager.addr }] : [],
   );

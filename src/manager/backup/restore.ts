@@ -54,7 +54,7 @@ export async function readBackup(bytes: AsyncIterable<Uint8Array>, modules: Read
   if (header.sealed && sealer === undefined) {
     throw new SwarmError(
       "FailedPrecondition",
-      "the backup is of a locked swarm: its unlock key, of when the backup was made, is needed to restore it (or its --key-file, if it was made with one)",
+      "the backup is encrypted: restoring it needs its unlock key (from the time of the backup) or its --key-file",
     );
   }
   const store = scratchStore(modules.clock);
@@ -62,7 +62,7 @@ export async function readBackup(bytes: AsyncIterable<Uint8Array>, modules: Read
   await read(store, jumped(sealer ? openedParts(head, chunks, sealer) : chunks));
   const { cluster } = store;
   const isWhole = cluster?.rootCa !== undefined && cluster.id === header.clusterId;
-  if (!isWhole || !store.table("node").get(header.nodeId)) throw damaged(0, "it is not of one swarm");
+  if (!isWhole || !store.table("node").get(header.nodeId)) throw damaged(0, "it does not contain exactly one swarm");
   return { header, cluster, store };
 }
 
@@ -105,7 +105,7 @@ function isManager({ role, spec, manager }: Node): boolean {
 
 async function headFrom(frames: AsyncIterator<Frame>): Promise<Uint8Array> {
   const { done, value } = await frames.next();
-  if (done || value.kind !== "header") throw damaged(0, "it does not say whose it is");
+  if (done || value.kind !== "header") throw damaged(0, "its header is missing");
   return value.payload;
 }
 

@@ -50,5 +50,5 @@ function unsealed(sealer: Sealer, part: Uint8Array): Uint8Array {
 }
 
 function unsound(): SwarmError {
-  return damaged(0, "its parts are not those that were sealed together");
+  return damaged(0, "its parts were not encrypted together");
 }

@@ -33,7 +33,8 @@ export async function issueAlone(
   const shown = pki.inspect(certificate, trustedRoots(root));
   if (shown.clusterId !== cluster.id || shown.nodeId !== nodeId) throw refusal("its certificate is another node's");
   if (cluster.removedNodes.some((removed) => removed.nodeId === nodeId)) throw refusal("it was removed from swarm");
-  if (store.table("node").get(nodeId)?.role !== NodeRole.MANAGER) throw refusal("it is no manager by its own log");
+  if (store.table("node").get(nodeId)?.role !== NodeRole.MANAGER)
+    throw refusal("its own log does not list it as a manager");
   const expiryMs = millis(certificateExpiry(cluster));
   const given = { nodeId, clusterId: cluster.id, role: NodeRole.MANAGER };
   const issued = await new Signer({ pki }).sign(

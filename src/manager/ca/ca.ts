@@ -156,7 +156,7 @@ export class Ca {
     const { pki, store } = this.#modules;
     const facts = pki.inspect(request.expiredCertificate, trustedRoots(rootOf(store)));
     if (facts.clusterId !== store.cluster?.id) {
-      throw new SwarmError("PermissionDenied", "Permission denied: the expired certificate is of another swarm");
+      throw new SwarmError("PermissionDenied", "Permission denied: the expired certificate belongs to another swarm");
     }
     if (!pki.isProof(request.expiredCertificate, request.csr, new Uint8Array(request.expiredProof))) {
       throw new SwarmError(
@@ -180,7 +180,8 @@ export class Ca {
       const issued = await this.#signer.sign(authorityOf(root, store.cluster), csr, profile);
       const isRecorded = await this.#record(shown, { grant, nodeId, issued, root }, request);
       if (isRecorded) return responseFor({ nodeId, clusterId, role: grant.role, issued, root: rootOf(store) });
-      if (tries >= idTriesMax) throw new SwarmError("Aborted", "the swarm changed while the certificate was made");
+      if (tries >= idTriesMax)
+        throw new SwarmError("Aborted", "the swarm changed while the certificate was being issued");
     }
   }
 
@@ -249,9 +250,13 @@ function isLeadershipLost(error: unknown): boolean {
 
 /** The caller may ask again safely. At worst a node row is left over, for which nobody has a certificate. */
 function leadershipLost(cause: unknown): SwarmError {
-  return new SwarmError("Unavailable", "the swarm changed its leader while the certificate was made; try again", {
-    cause,
-  });
+  return new SwarmError(
+    "Unavailable",
+    "the swarm changed its leader while the certificate was being issued; try again",
+    {
+      cause,
+    },
+  );
 }
 
 function rootOf(view: View): RootCa {

@@ -54,7 +54,7 @@ function lastHeldBy(node: Node, fingerprint: string): Node {
   if (node.certificate?.fingerprint === fingerprint) return node;
   throw new SwarmError(
     "PermissionDenied",
-    `Permission denied: the expired certificate is not the last one node ${node.id} was given`,
+    `Permission denied: the expired certificate is not the latest certificate of node ${node.id}`,
   );
 }
 

@@ -16,7 +16,7 @@ export class RootRotator implements ControlLoop {
 
   constructor(_options: Record<string, never>, modules: CaModules) {
     this.#modules = modules;
-    this.#isRotating = modules.metrics.gauge("skep_ca_rotating", "1 while the root certificate is rotated.");
+    this.#isRotating = modules.metrics.gauge("skep_ca_rotating", "1 while the root certificate is being rotated.");
   }
 
   run(signal: AbortSignal): Promise<void> {

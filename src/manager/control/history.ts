@@ -71,7 +71,7 @@ function rollBackTo(tx: Transaction, service: Service, to: number, now: WallTime
   if (target.spec.mode?.$case.endsWith("Job")) {
     throw rpcError(
       "FailedPrecondition",
-      `service ${service.name} is a job: there is nothing to roll back, start it anew`,
+      `service ${service.name} is a job: it cannot be rolled back, so run it again instead`,
     );
   }
   refuseRemovedPayloads(tx, target.spec);
@@ -88,7 +88,10 @@ function rollBackTo(tx: Transaction, service: Service, to: number, now: WallTime
 
 function notKept(view: View, service: Service, to: number): SwarmError {
   const kept = keptOf(view, service).map(({ number }) => number);
-  return new SwarmError("NotFound", `no revision ${to} of service ${service.name} is kept; kept: ${kept.join(", ")}`);
+  return new SwarmError(
+    "NotFound",
+    `no revision ${to} of service ${service.name} is stored; available revisions: ${kept.join(", ")}`,
+  );
 }
 
 /** Oldest first. */

@@ -75,10 +75,7 @@ function createNetwork(
   refuseName(tx, name);
   const others = [...tx.table("network").all()].filter((network) => !network.predefined && !network.removedAt);
   if (others.length >= networksMax) {
-    throw rpcError(
-      "FailedPrecondition",
-      `the swarm has ${others.length} networks, at most ${networksMax} are possible`,
-    );
+    throw rpcError("FailedPrecondition", `the swarm has ${others.length} networks, and the limit is ${networksMax}`);
   }
   if (driver === "overlay") refuseConflicts(tx, id, spec, others);
   else refuseUnknownDriver(tx, driver);
@@ -251,6 +248,6 @@ export function refuseRemovedNetworks(view: View, spec: ServiceSpec | undefined)
     const network = view.table("network").get(target);
     if (network !== undefined && !network.removedAt) continue;
     const name = network === undefined ? `with id ${target}` : network.name;
-    throw rpcError("FailedPrecondition", `the spec to go back to uses network ${name}, which was removed`);
+    throw rpcError("FailedPrecondition", `the spec to roll back to uses network ${name}, which was removed`);
   }
 }

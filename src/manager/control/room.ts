@@ -12,7 +12,7 @@ export function refuseFullSwarm(view: View, asked: ServiceSpec, current?: Servic
   if (more <= 0 || size + more <= tasksMax) return;
   throw rpcError(
     "FailedPrecondition",
-    `the service asks for ${more} more tasks, the swarm has ${size} with their history, and at most ${tasksMax} are possible`,
+    `the service asks for ${more} more tasks, the swarm has ${size} including task history, and the limit is ${tasksMax}`,
   );
 }
 

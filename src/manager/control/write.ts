@@ -67,7 +67,9 @@ function inDockersWords(error: unknown): Error {
 function outcomeText({ message, cause }: UnknownOutcome): string {
   const code = codeOf(cause);
   const disk = code === undefined ? undefined : (diskTexts[code] ?? `this manager's disk failed (${code})`);
-  return disk === undefined ? message : `${disk}: the change may or may not have happened, and no later one will`;
+  return disk === undefined
+    ? message
+    : `${disk}: the change may or may not have happened, and further changes will fail`;
 }
 
 const diskTexts: Readonly<Record<string, string>> = {

@@ -22,7 +22,7 @@ export function nodeRefusal(nodeId: string, view: View): Refusal | undefined {
 
 export const superseded = refusal(
   RefusalKind.SUPERSEDED,
-  "another session of this node took over: is the same node started twice?",
+  "another session of this node took over: is the same node running twice?",
 );
 
 export const notLeading = refusal(RefusalKind.NOT_LEADER, "this manager does not lead the swarm any more");

@@ -140,7 +140,12 @@ export class Session implements Speaker {
   /** Something in the task that its agent must know may have changed. */
   touch(taskId: string): void {
     if (!this.#tasks.touch(taskId)) {
-      this.fail(new SwarmError("ResourceExhausted", `more than ${touchedMax} tasks wait for the agent to listen`));
+      this.fail(
+        new SwarmError(
+          "ResourceExhausted",
+          `more than ${touchedMax} task changes are queued because the agent is not reading`,
+        ),
+      );
     }
     this.#bell.ring();
   }

@@ -85,7 +85,7 @@ export class Sessions {
     );
     this.#late = metrics.counter(
       "skep_dispatcher_heartbeats_late_total",
-      "Heartbeats that came a period late or more.",
+      "Heartbeats that arrived at least one period late.",
     );
   }
 
@@ -173,12 +173,12 @@ export class Sessions {
     const step = await this.#withinOpenMs(messages.next());
     const message = step.done ? undefined : step.value.message;
     if (message?.$case === "open") return message.value;
-    throw new SwarmError("InvalidArgument", "a session begins with what the agent holds");
+    throw new SwarmError("InvalidArgument", "a session must begin with the agent's list of tasks");
   }
 
   #withinOpenMs<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const late = new SwarmError("DeadlineExceeded", `the agent said nothing for ${openMs / 1000} s`);
+      const late = new SwarmError("DeadlineExceeded", `the agent sent nothing for ${openMs / 1000} s`);
       const timer = this.#modules.clock.after(openMs, () => reject(late));
       promise.finally(() => timer.cancel()).then(resolve, reject);
     });
@@ -240,7 +240,7 @@ export class Sessions {
     this.#modules.liveness.heard(session.nodeId, this.#modules.clock.monotonic());
     switch (message.$case) {
       case "open":
-        return session.fail(new SwarmError("InvalidArgument", "a session is opened once"));
+        return session.fail(new SwarmError("InvalidArgument", "the session is already open"));
       case "heartbeat":
         return this.#beat(session, message.value.number);
       case "statuses": {

@@ -34,7 +34,7 @@ export class StatusReports {
   constructor(modules: { readonly clock: Clock; readonly writer: Writer; readonly metrics: Metrics }) {
     this.#clock = modules.clock;
     this.#writer = modules.writer;
-    this.#statuses = modules.metrics.counter("skep_dispatcher_statuses_total", "Task statuses agents sent.", [
+    this.#statuses = modules.metrics.counter("skep_dispatcher_statuses_total", "Task statuses received from agents.", [
       "result",
     ]);
   }

@@ -28,7 +28,7 @@ export class ExecBroker implements Execs {
   create(request: ExecRequest): ExecHandle {
     const { store, random } = this.#modules;
     if (this.#relays.size >= execsMax) {
-      throw new SwarmError("ResourceExhausted", `${execsMax} commands run already: try again when one has ended`);
+      throw new SwarmError("ResourceExhausted", `${execsMax} commands are already running: try again later`);
     }
     const target = targetOf(store, request.serviceId, request.slot);
     const id = newId(random);

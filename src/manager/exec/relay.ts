@@ -75,7 +75,7 @@ export class Relay implements ExecHandle {
   async start(signal: AbortSignal): Promise<AsyncIterable<ExecOutput>> {
     const { nodeId, nodeName } = this.#options.target;
     signal.throwIfAborted();
-    if (this.#phase !== "created") throw new SwarmError("AlreadyExists", "this exec was started already");
+    if (this.#phase !== "created") throw new SwarmError("AlreadyExists", "this exec has already started");
     this.#phase = "offered";
     this.#logStart();
     signal.addEventListener("abort", () => this.fail("the client has gone"), { once: true });
@@ -115,7 +115,7 @@ export class Relay implements ExecHandle {
   attach(nodeId: string, reports: AsyncIterator<ExecReport>): AsyncIterable<ExecOrder> {
     const { target } = this.#options;
     if (this.#phase !== "offered" || nodeId !== target.nodeId) {
-      throw new SwarmError("PermissionDenied", "Permission denied: this exec does not wait for this node");
+      throw new SwarmError("PermissionDenied", "Permission denied: this exec is not waiting for this node");
     }
     this.#phase = "attached";
     this.#listen(reports).catch((error: unknown) =>

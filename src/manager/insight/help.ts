@@ -35,7 +35,7 @@ export function wouldHelp(view: View, asked: Asked, asker: Asker, nodes: readonl
   return [...new Set(nodes.length === 0 ? [noNodes] : texts)].slice(0, hintsMax);
 }
 
-const noNodes = "'skep swarm join-token worker' shows how a node joins";
+const noNodes = "'skep swarm join-token worker' shows how to add a node";
 
 interface Case {
   readonly view: View;
@@ -63,7 +63,7 @@ const remedies: Readonly<Record<FilterName, (each: Case, check: Check) => Hint>>
   }),
   plugin: ({ node }, { refusal }) => ({
     rank: 6,
-    text: `install on ${nodeName(node.info.node)} what is missing (${refusal?.detail ?? ""})`,
+    text: `install the missing plugin on ${nodeName(node.info.node)} (${refusal?.detail ?? ""})`,
   }),
   engine: ({ node, asked }) => ({
     rank: 6,
@@ -76,7 +76,7 @@ const remedies: Readonly<Record<FilterName, (each: Case, check: Check) => Hint>>
   }),
   network: ({ node }, { refusal }) => ({
     rank: 6,
-    text: `make ${nodeName(node.info.node)} fit for overlay networks (${refusal?.detail ?? ""})`,
+    text: `set up ${nodeName(node.info.node)} for overlay networks (${refusal?.detail ?? ""})`,
   }),
   encryption: ({ node }, { refusal }) => ({
     rank: 6,
@@ -84,7 +84,7 @@ const remedies: Readonly<Record<FilterName, (each: Case, check: Check) => Hint>>
   }),
   platform: ({ node }) => {
     const { os = "", architecture = "" } = node.info.node.description?.platform ?? {};
-    return { rank: 7, text: `an image for ${os}/${architecture}, or a node of the image's platform` };
+    return { rank: 7, text: `use an image for ${os}/${architecture}, or add a node with the image's platform` };
   },
 };
 
@@ -129,7 +129,7 @@ function hostPort({ view, asker }: Case, { refusal }: Check): Hint {
   const holder = serviceOfTask(view, refusal?.holderId ?? "");
   if (holder !== undefined && holder.name !== asker.serviceName)
     return { rank: 2, text: `'skep service rm ${holder.name}'` };
-  return { rank: 6, text: "another node: each takes one task with this port" };
+  return { rank: 6, text: "add a node, because each node can run only one task with this port" };
 }
 
 /** Suggests a reservation that fits into the node's free resources, or another node. */
@@ -141,7 +141,7 @@ function resource({ asked, asker, node }: Case): Hint {
     ...(freeMemory < needs.memory && freeMemory >= mib ? [`--reserve-memory ${Math.floor(freeMemory / mib)}m`] : []),
   ];
   if (flags.length > 0) return { rank: 4, text: `'skep service update ${flags.join(" ")} ${asker.serviceName}'` };
-  return { rank: 6, text: "a node with more to give" };
+  return { rank: 6, text: "add a node with more resources" };
 }
 
 const mib = 2 ** 20;

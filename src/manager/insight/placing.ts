@@ -129,16 +129,16 @@ function warnings(found: {
 }): readonly string[] {
   const { between, homeless, cramped, startFirst, asked } = found;
   return [
-    ...(asked > placedMax ? [`Only ${placedMax} of ${asked} new tasks were placed on trial.`] : []),
+    ...(asked > placedMax ? [`Only ${placedMax} of ${asked} new tasks were checked for placement.`] : []),
     ...(homeless > 0 ? [`${plural(homeless, "new task")} would find no node and wait.`] : []),
     ...(homeless > 0 && between.replaced.length > 0 && !startFirst
       ? [
-          "With order stop-first an old task is stopped before its successor has a node: with --update-order start-first it would run on.",
+          "With order stop-first an old task is stopped before its replacement has a node. With --update-order start-first the old task would keep running.",
         ]
       : []),
     ...(homeless === 0 && cramped > 0
       ? [
-          "There is no room for a new task beside the old ones: the update would wait for it. With --update-order stop-first it would not.",
+          "There is no room for a new task beside the old tasks, so the update would wait. Use --update-order stop-first to avoid this.",
         ]
       : []),
   ];

@@ -89,6 +89,6 @@ function serviceIn(view: View, id: string): Service {
 
 function warningsOf(previous: Service | undefined, spec: ServiceSpec): readonly string[] {
   return previous !== undefined && isJob(spec)
-    ? ["The job begins anew: what an earlier run has completed does not count."]
+    ? ["The job starts again. Completions from earlier runs do not count."]
     : [];
 }

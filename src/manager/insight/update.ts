@@ -38,16 +38,17 @@ function nextOf(
 ): string {
   switch (state) {
     case UpdateState.PAUSED: {
-      const back = service.previousRevision === undefined ? "" : `; 'skep service rollback ${service.name}' goes back`;
-      return `nothing until somebody acts: 'skep service update ${service.name}' goes on as it is, with flags it also changes the spec${back}`;
+      const back =
+        service.previousRevision === undefined ? "" : `; 'skep service rollback ${service.name}' rolls it back`;
+      return `it stays paused until 'skep service update ${service.name}' resumes it, with or without changes${back}`;
     }
     case UpdateState.ROLLBACK_PAUSED:
-      return `nothing until somebody acts: 'skep service update ${service.name}' goes on with it`;
+      return `it stays paused until 'skep service update ${service.name}' resumes it`;
     case UpdateState.ROLLBACK_COMPLETED:
-      return "it runs as before the update; a new update may be tried";
+      return "the service runs its previous spec, and you can try another update";
     default:
-      if (blocked !== undefined) return `it does not go on by itself: ${blocked}`;
-      return `it goes on by itself, ${paceOf(spec, state === UpdateState.ROLLBACK_STARTED)}`;
+      if (blocked !== undefined) return `it is blocked: ${blocked}`;
+      return `it continues automatically, ${paceOf(spec, state === UpdateState.ROLLBACK_STARTED)}`;
   }
 }
 

@@ -107,7 +107,7 @@ function blockerOf(view: View, service: Service, { tasks }: Group): string | und
   if (refusalOf(askedByTask(view, task), info) !== undefined) return undefined;
   const flag = isRollingBack(service) ? "--rollback-order" : "--update-order";
   const name = slotName(view, service.name, old.task);
-  return `'skep service update ${flag} stop-first ${service.name}', because ${name} on ${nodeName(old.node)} holds what the task that replaces it needs`;
+  return `'skep service update ${flag} stop-first ${service.name}', because ${name} on ${nodeName(old.node)} holds resources that its replacement needs`;
 }
 
 function told(view: View, service: Service, { stage, reason, untilMs, sinceMs, tasks }: Group): ExplainedWait {

@@ -64,7 +64,7 @@ export class LogBroker {
     if (this.#subscriptions.size >= subscriptionsMax) {
       throw new SwarmError(
         "ResourceExhausted",
-        `the leader serves ${subscriptionsMax} requests for logs already: end one`,
+        `the leader serves ${subscriptionsMax} log requests already: close a request first`,
       );
     }
     const id = newId(this.#modules.random);

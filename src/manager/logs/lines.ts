@@ -51,7 +51,7 @@ function ownerOf(taskId: string, { nodeId, taskOf }: PublishedOptions): string |
   if (task !== undefined && task.nodeId !== nodeId) {
     throw new SwarmError(
       "PermissionDenied",
-      `task ${taskId} is not one of node ${nodeId}: it may not publish its logs`,
+      `task ${taskId} is not assigned to node ${nodeId}: the node may not publish its logs`,
     );
   }
   return task?.desiredState === TaskState.REMOVE ? undefined : task?.serviceId;

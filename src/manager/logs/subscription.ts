@@ -168,7 +168,7 @@ export class Subscription {
 
   #stop(): void {
     if (this.#over.signal.aborted) return;
-    this.#over.abort(new SwarmError("Aborted", "the log subscription is over"));
+    this.#over.abort(new SwarmError("Aborted", "the log subscription has ended"));
     for (const nodeId of [...this.#nodes.keys()]) this.#drop(nodeId);
     this.#stream.finish();
   }

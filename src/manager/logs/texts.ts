@@ -7,7 +7,7 @@ export const texts = {
   unavailable: (nodeId: string) => `node ${nodeId} is not available`,
   disconnected: (nodeId: string) => `node ${nodeId} disconnected unexpectedly`,
   unscheduled: (taskId: string) => `task ${taskId} has not been scheduled`,
-  leaderChanged: "another manager leads the swarm now, or none does: ask again for the lines that came since",
+  leaderChanged: "the swarm changed or lost its leader: request the logs again to get newer lines",
 } as const;
 
 export function incomplete(reasons: readonly string[]): string {

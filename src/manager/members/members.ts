@@ -87,7 +87,7 @@ export class Members {
     while (!this.#isGone(nodeId)) {
       if (signal.aborted) throw new NotLeader();
       if (clock.monotonic() >= endMs) {
-        throw new SwarmError("DeadlineExceeded", "the other managers have not let this one go yet");
+        throw new SwarmError("DeadlineExceeded", "the other managers have not removed this manager yet");
       }
       await sleep(clock, leavePollMs);
     }
@@ -113,10 +113,10 @@ interface Joiner extends JoinMembersRequest {
 function joinRefusal({ nodeId, node, raftId, addr, level = 1 }: Joiner, view: View): SwarmError | undefined {
   if (node === undefined) return new SwarmError("PermissionDenied", `node ${nodeId} is not a node of this swarm`);
   if (!isDesired(node)) {
-    return new SwarmError("FailedPrecondition", `node ${nodeId} is to be a worker: it is promoted first`);
+    return new SwarmError("FailedPrecondition", `node ${nodeId} has the worker role: promote it first`);
   }
   if (!Number.isSafeInteger(raftId) || raftId < 1 || raftId > raftIdMax) {
-    return new SwarmError("InvalidArgument", `invalid raft id ${raftId}: 1 to 2^52`);
+    return new SwarmError("InvalidArgument", `invalid raft id ${raftId}: must be from 1 to 2^52`);
   }
   if (addr === "" || addr.startsWith(":")) {
     return new SwarmError("InvalidArgument", `invalid address "${addr}": other managers could not reach it`);
@@ -133,7 +133,7 @@ function idRefusal(nodeId: string, raftId: number, view: View): SwarmError | und
     );
   }
   const other = [...view.table("node").by("raft", String(raftId))].find(({ id }) => id !== nodeId);
-  return other && new SwarmError("AlreadyExists", `raft id ${raftId} is the one of node ${other.id}`);
+  return other && new SwarmError("AlreadyExists", `raft id ${raftId} belongs to node ${other.id}`);
 }
 
 function crowdRefusal(node: Node, view: View): SwarmError | undefined {
@@ -158,6 +158,6 @@ async function inTerm<T>(work: Promise<T>): Promise<T> {
     return await work;
   } catch (error) {
     if (!(error instanceof NotLeader) && !(error instanceof UnknownOutcome)) throw error;
-    throw new SwarmError("Unavailable", "the swarm changed its leader meanwhile; try again", { cause: error });
+    throw new SwarmError("Unavailable", "the swarm changed its leader during the request; try again", { cause: error });
   }
 }

@@ -37,7 +37,7 @@ export class QuorumWatch {
     this.#leaderSeenMs = modules.clock.monotonic();
     const { metrics } = modules;
     this.#leads = metrics.gauge("skep_manager_leads", "1 while this manager leads the swarm.");
-    this.#managersCount = metrics.gauge("skep_managers", "Managers as this one sees them.", ["state"]);
+    this.#managersCount = metrics.gauge("skep_managers", "Managers as seen by this manager.", ["state"]);
   }
 
   /** Checks whether there is a leader, now and then periodically. */

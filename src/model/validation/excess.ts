@@ -60,7 +60,7 @@ export function refuseExcess(spec: ServiceSpec, current?: ServiceSpec): void {
   for (const { field, max, of } of amounts) {
     const asked = of(spec) ?? 0;
     if (asked <= max || asked <= ((current && of(current)) ?? 0)) continue;
-    throw rpcError("InvalidArgument", `${field}: ${asked} is too many, at most ${max} are possible`);
+    throw rpcError("InvalidArgument", `${field}: ${asked} exceeds the limit of ${max}`);
   }
 }
 

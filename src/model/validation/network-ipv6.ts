@@ -19,7 +19,7 @@ export function ipv6Problem(spec: NetworkSpec, poolPrefix: number): string | und
   if (subnet === undefined) return "invalid CIDR block notation";
   if (parseV6(config.subnet.replace(/\/.*/, "")) !== subnet.first) return `it should be ${subnet6Text(subnet)}`;
   const taken = reserved.find((each) => subnets6Overlap(each, config.subnet));
-  if (taken) return `${taken} is not for networks`;
+  if (taken) return `${taken} is reserved`;
   const { prefix, gatewayHost } = ipv4Shape(spec, poolPrefix);
   if (subnet.prefix > 96 + prefix) return `it is smaller than the IPv4 subnet, use /${96 + prefix} or a larger subnet`;
   if (config.ipRange !== "" || Object.keys(config.auxiliaryAddresses).length > 0) {

@@ -103,7 +103,7 @@ export function vxlanIdAsked({ driverOptions }: NetworkSpec): number | undefined
   const id = /^\d{1,8}$/.test(text) ? Number(text) : 0;
   if (id >= 1 && id <= vxlanIdMax && id !== ingressVxlanId) return id;
   throw invalid(
-    `invalid vxlan id value "${shown(text)}" passed: one number from 1 to ${vxlanIdMax} is possible, but not ${ingressVxlanId}`,
+    `invalid vxlan id value "${shown(text)}" passed: use one number from 1 to ${vxlanIdMax}, except ${ingressVxlanId}`,
   );
 }
 
@@ -114,7 +114,7 @@ export function mtuAsked({ driverOptions, ipv6 }: NetworkSpec): number | undefin
   const mtu = /^\d{1,5}$/.test(text) ? Number(text) : 0;
   const least = ipv6 ? ipv6MtuMin : mtuMin;
   if (mtu >= least && mtu <= mtuMax) return mtu;
-  throw invalid(`invalid MTU value "${shown(text)}": a number from ${least} to ${mtuMax} is possible`);
+  throw invalid(`invalid MTU value "${shown(text)}": use a number from ${least} to ${mtuMax}`);
 }
 
 function validateIpam({ subnet: text, ipRange, gateway, auxiliaryAddresses }: IpamConfig): void {
@@ -122,10 +122,12 @@ function validateIpam({ subnet: text, ipRange, gateway, auxiliaryAddresses }: Ip
   if (subnet === undefined) throw wrong(`invalid subnet ${shown(text)}: invalid CIDR block notation`);
   if (subnetText(subnet) !== text) throw wrong(`invalid subnet ${text}: it should be ${subnetText(subnet)}`);
   if (subnet.prefix < prefixMin || subnet.prefix > prefixMax) {
-    throw wrong(`invalid subnet ${text}: an overlay network has between /${prefixMin} and /${prefixMax}`);
+    throw wrong(
+      `invalid subnet ${text}: the prefix of an overlay network must be between /${prefixMin} and /${prefixMax}`,
+    );
   }
   const taken = reserved.find((each) => subnetsOverlap(each, subnet));
-  if (taken) throw wrong(`invalid subnet ${text}: ${subnetText(taken)} is not for networks`);
+  if (taken) throw wrong(`invalid subnet ${text}: ${subnetText(taken)} is reserved`);
   if (ipRange !== "") validateRange(ipRange, subnet);
   if (gateway !== "") validateHost("gateway", gateway, gateway, subnet);
   for (const [name, address] of Object.entries(auxiliaryAddresses)) {
@@ -153,14 +155,14 @@ function validateHost(what: string, shownAs: string, text: string, subnet: Subne
     throw wrong(`invalid ${what} ${shown(shownAs)}: parent subnet ${subnetText(subnet)} doesn't contain this address`);
   }
   if (address === subnet.first || address === subnetLast(subnet)) {
-    throw wrong(`invalid ${what} ${shown(shownAs)}: the first and the last address of a subnet are for no host`);
+    throw wrong(`invalid ${what} ${shown(shownAs)}: the first and the last address of a subnet are reserved`);
   }
 }
 
 function refuseLongTexts(field: string, texts: Readonly<Record<string, string>>): void {
   const length = Object.entries(texts).reduce((sum, [key, value]) => sum + key.length + value.length, 0);
   if (length <= textsMax) return;
-  throw invalid(`${field}: ${length} characters are too many, at most ${textsMax} are possible`);
+  throw invalid(`${field}: ${length} characters exceed the limit of ${textsMax}`);
 }
 
 /** The beginning of the user's text: the rest would only fill the screen. */

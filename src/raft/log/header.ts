@@ -47,7 +47,7 @@ export function checkHeader(file: string, bytes: Uint8Array, kind: FileKind, num
   const isWhole = view.getUint32(crcAt, true) === crc32c(bytes.subarray(0, crcAt));
   if (!isWhole) throw new LogDamagedError(file, 0, "the header's checksum does not match");
   const format = view.getUint32(formatAt, true);
-  if (text(bytes, 0, formatAt) !== magics[kind]) throw new LogDamagedError(file, 0, `this is no ${kind}`);
+  if (text(bytes, 0, formatAt) !== magics[kind]) throw new LogDamagedError(file, 0, `this is not a ${kind}`);
   if (format > logFormat) throw new NewerFormatError(file, format, logFormat, text(bytes, versionAt, versionBytes));
   const found = Number(view.getBigUint64(numberAt, true));
   if (found !== number) throw new LogDamagedError(file, numberAt, `this is ${kind} ${found}, not ${number}`);

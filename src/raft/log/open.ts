@@ -137,7 +137,7 @@ class Reader {
     throw new LogDamagedError(
       bad.path,
       bad.at,
-      `the record is bad, and a good one follows in ${path} at ${end.goodAt}`,
+      `the record is invalid, but a valid record follows in ${path} at ${end.goodAt}`,
     );
   }
 }
@@ -156,7 +156,7 @@ async function numbersOf(disk: Disk, folder: string): Promise<readonly number[]>
   numbers.forEach((number, at) => {
     const before = numbers[at - 1];
     if (before !== undefined && number !== before + 1) {
-      throw new LogDamagedError(segmentPath(folder, before + 1), 0, `the file is missing, and ${number} is there`);
+      throw new LogDamagedError(segmentPath(folder, before + 1), 0, `the file is missing, but ${number} exists`);
     }
   });
   return numbers;

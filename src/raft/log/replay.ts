@@ -63,7 +63,8 @@ export class Replay {
     if (at < 0 || at > this.#entries.length) {
       throw new ReplayError(`entry ${entry.index} follows entry ${first + this.#entries.length - 1}`);
     }
-    if (before && before.term > entry.term) throw new ReplayError(`entry ${entry.index} goes back in term`);
+    if (before && before.term > entry.term)
+      throw new ReplayError(`entry ${entry.index} has a lower term than the previous entry`);
     if (entry.index <= this.#hardState.commit && at < this.#entries.length) {
       throw new ReplayError(`committed entry ${entry.index} is replaced`);
     }
@@ -73,7 +74,7 @@ export class Replay {
 
   #become(next: HardState): void {
     const now = this.#hardState;
-    if (next.term < now.term || next.commit < now.commit) throw new ReplayError("term or commit goes back");
+    if (next.term < now.term || next.commit < now.commit) throw new ReplayError("the term or commit index decreases");
     if (next.term === now.term && now.vote !== 0 && next.vote !== now.vote) throw new ReplayError("the vote changes");
     this.#hardState = next;
   }

@@ -84,12 +84,12 @@ export class SnapshotExchange {
 
   /** This member does not lead (any more). The next leader's snapshot must not wait for one that is not needed. */
   stopSending(): void {
-    this.#sending?.abort(new Error("this member does not lead any more"));
+    this.#sending?.abort(new Error("this member is no longer the leader"));
     this.#sending = undefined;
   }
 
   stop(): void {
     this.stopSending();
-    this.#abort.abort(new Error("the member stops"));
+    this.#abort.abort(new Error("the member is stopping"));
   }
 }

@@ -127,7 +127,7 @@ export class Snapshots {
     const first = await parts.next();
     if (first.done || first.value.kind !== "meta") {
       await parts.return(undefined);
-      throw new LogDamagedError(this.#path, fileHeaderBytes, "it does not say what it is of");
+      throw new LogDamagedError(this.#path, fileHeaderBytes, "its metadata is missing");
     }
     const close = async (): Promise<void> => void (await parts.return(undefined));
     return { meta: first.value.meta, chunks: this.#chunks(parts), close };

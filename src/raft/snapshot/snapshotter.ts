@@ -84,7 +84,7 @@ export class Snapshotter {
   /** Makes no more snapshots until `begin`, and gives up the present one. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#abort.abort(new Error("the member stops, or another snapshot comes in"));
+    this.#abort.abort(new Error("the member is stopping or receiving another snapshot"));
     await this.#writing;
   }
 

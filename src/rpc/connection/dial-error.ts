@@ -27,7 +27,10 @@ type Row = readonly [RegExp, (addr: string) => string];
 
 /** The first match counts: the text of a failed handshake may also mention the closed connection. */
 const connectionFailures: readonly Row[] = [
-  [/ECONNREFUSED/, (addr) => `cannot reach ${addr}: connection refused; is it a manager's address, and does Skep run?`],
+  [
+    /ECONNREFUSED/,
+    (addr) => `cannot reach ${addr}: connection refused; is it a manager's address, and is Skep running there?`,
+  ],
   [/EHOSTUNREACH|ENETUNREACH|EHOSTDOWN/, (addr) => `cannot reach ${addr}: no route to host`],
   [/ENOTFOUND|EAI_AGAIN|Name resolution failed/, (addr) => `cannot reach ${addr}: no such host`],
   [/certificate has expired/i, (addr) => `the certificate of the manager at ${addr} has expired`],
@@ -37,13 +40,13 @@ const connectionFailures: readonly Row[] = [
   ],
   [
     /self.signed certificate|unable to (verify|get)|signature failure|UNABLE_TO/i,
-    (addr) => `${addr} belongs to another swarm: its certificate is not of this swarm's certificate authority`,
+    (addr) => `${addr} belongs to another swarm: its certificate was not issued by this swarm's certificate authority`,
   ],
-  [/altnames|ALTNAME/i, (addr) => `${addr} is not a manager of this swarm: its certificate does not say so`],
+  [/altnames|ALTNAME/i, (addr) => `${addr} is not a manager of this swarm: it has no manager certificate`],
   [
     /no application protocol/i,
     (addr) =>
-      `${addr} does not speak what this version of Skep speaks: is it a manager's port, and what version runs there?`,
+      `${addr} does not support the protocol of this Skep version: is it a manager's port, and what version runs there?`,
   ],
   [
     /wrong version number|EPROTO|packet length|unexpected message|ssl3_|http2/i,

@@ -168,7 +168,7 @@ export class Line {
       case frames.pong:
         return;
       default:
-        this.destroy(new Error(`a frame of kind ${kind} is none of this version`));
+        this.destroy(new Error(`a frame of kind ${kind} is unknown to this version`));
     }
   }
 

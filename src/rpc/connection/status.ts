@@ -63,7 +63,7 @@ export function statusOf(error: unknown, log: Log): CallStatus {
   if (error instanceof NotTheLeader) metadata.set(leaderTrailer, error.leaderAddr);
   if (error instanceof SwarmError) return { code: codeByKind[error.kind], details: error.message, metadata };
   log.error("a call failed", { error: messageOf(error) });
-  return { code: status.INTERNAL, details: "internal error: the manager's log says more", metadata };
+  return { code: status.INTERNAL, details: "internal error: see the manager's log for details", metadata };
 }
 
 /** The kind of a failed call. */

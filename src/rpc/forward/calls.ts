@@ -24,5 +24,5 @@ export interface ForwardCalls {
 /** Throws PermissionDenied for a node that is no manager any more. */
 export function refuseWorker(nodeId: string, calls: ForwardCalls): void {
   if (!calls.isWorker(nodeId)) return;
-  throw new SwarmError("PermissionDenied", `Permission denied: node ${nodeId} is a manager no more`);
+  throw new SwarmError("PermissionDenied", `Permission denied: node ${nodeId} is no longer a manager`);
 }

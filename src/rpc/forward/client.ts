@@ -202,7 +202,7 @@ async function* rest(
     for (const chunk of gathered) if (chunk.length > 0) yield chunk;
     for await (const { body } of messages) yield body;
   } finally {
-    end(new SwarmError("Unavailable", "nobody reads the answer any more"));
+    end(new SwarmError("Unavailable", "the caller stopped reading the answer"));
   }
 }
 

@@ -89,7 +89,9 @@ class AnsweringExchange {
     }
     // A manager that sends requests and does not read the answers is over its limit, too.
     if (this.#open.size + this.#ready.length >= exchangedMax) {
-      return this.#fail(new SwarmError("ResourceExhausted", `more than ${exchangedMax} requests at once on one line`));
+      return this.#fail(
+        new SwarmError("ResourceExhausted", `more than ${exchangedMax} requests at once on one connection`),
+      );
     }
     if (this.#open.has(number)) {
       return this.#fail(new SwarmError("InvalidArgument", `malformed requests: number ${number} is taken`));
@@ -188,7 +190,7 @@ class AnsweringExchange {
   }
 }
 
-const gone = new SwarmError("Unavailable", "nobody waits for this answer any more");
+const gone = new SwarmError("Unavailable", "the caller stopped waiting for this answer");
 
 function bytesOf(what: NumberedAnswer["what"]): number {
   return what?.$case === "answer" ? what.value.body.length : 0;

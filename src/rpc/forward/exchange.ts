@@ -61,7 +61,7 @@ export class Exchange {
   constructor({ addr, credentials }: ExchangeOptions, { clock }: { readonly clock: Clock }) {
     this.#addr = addr;
     this.#line = dialLine({ protocol: requestsProtocol, addr, credentials, pingMs, pongMs }, { clock });
-    this.#late = clock.after(openMs, () => this.#line.destroy(new Error("ETIMEDOUT: not let in")));
+    this.#late = clock.after(openMs, () => this.#line.destroy(new Error("ETIMEDOUT: the connection was not accepted")));
     this.#line.start({
       opened: () => this.#late.cancel(),
       message: (bytes) => this.#take(bytes),
@@ -69,7 +69,8 @@ export class Exchange {
         this.#isFull = false;
         this.#flush();
       },
-      ended: (error) => this.#end(error ?? new SwarmError("Unavailable", `${addr} ended the line of requests`)),
+      ended: (error) =>
+        this.#end(error ?? new SwarmError("Unavailable", `${addr} closed the connection for forwarded requests`)),
     });
   }
 

@@ -67,7 +67,7 @@ export async function requestOf(messages: AsyncIterable<ForwardedRequest>): Prom
     first ??= message;
     bytesTotal += message.body.length;
     if (bytesTotal > forwardedBytesMax) {
-      throw new SwarmError("ResourceExhausted", `a forwarded request has at most ${forwardedBytesMax} bytes`);
+      throw new SwarmError("ResourceExhausted", `a forwarded request may have at most ${forwardedBytesMax} bytes`);
     }
     if (message.body.length > 0) chunks.push(message.body);
   }
@@ -79,7 +79,7 @@ export async function requestOf(messages: AsyncIterable<ForwardedRequest>): Prom
  */
 export function requestFrom(first: ForwardedRequest | undefined, chunks: readonly Uint8Array[]): ForwardRequest {
   if (first === undefined || first.method === "" || !first.path.startsWith("/") || first.requestId === "") {
-    throw new SwarmError("InvalidArgument", "a forwarded request has an id, a method and a path");
+    throw new SwarmError("InvalidArgument", "a forwarded request needs an id, a method and a path");
   }
   const { requestId: id, method, path, query, headers } = first;
   const body = chunks.length === 0 ? first.body : whole(chunks);

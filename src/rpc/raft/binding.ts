@@ -115,14 +115,14 @@ class IncomingLinks {
 
 function checkSameSender(batch: Batch, from: number | undefined): void {
   if (from === undefined || batch.from === from) return;
-  throw new SwarmError("InvalidArgument", "malformed raft message: a link is of one member");
+  throw new SwarmError("InvalidArgument", "malformed raft message: a link must have only one sender");
 }
 
 function batchOf(bytes: Uint8Array): Batch {
   try {
     return Batch.decode(bytes);
   } catch (error) {
-    throw new SwarmError("InvalidArgument", "malformed raft message: it is no batch", { cause: error });
+    throw new SwarmError("InvalidArgument", "malformed raft message: it is not a batch", { cause: error });
   }
 }
 
@@ -142,7 +142,7 @@ async function* takeSnapshot(
   const offer = first.done || first.value.part?.$case !== "offer" ? undefined : first.value.part.value;
   try {
     invariant(peer.node !== undefined, "a snapshot is of a member (R1)");
-    if (offer?.message === undefined) throw new SwarmError("InvalidArgument", "a snapshot begins with its offer");
+    if (offer?.message === undefined) throw new SwarmError("InvalidArgument", "a snapshot must begin with its offer");
     checkEnds(offer.message, peer.node, calls);
     checkSnapshot(offer.message);
   } catch (error) {

@@ -61,7 +61,7 @@ export class RaftDial {
     this.#line = dialLine({ protocol: raftProtocol, addr, credentials, pingMs, pongMs }, { clock });
     this.#late = clock.after(openMs, () => {
       this.#wasSilent = true;
-      this.#line.destroy(new Error("ETIMEDOUT: not let in"));
+      this.#line.destroy(new Error("ETIMEDOUT: the connection was not accepted"));
     });
     this.#line.start({
       message: () => {},

@@ -23,12 +23,11 @@ export interface Ends {
 
 /** Throws unless `node` may speak as `from` to this member. */
 export function checkEnds(ends: Ends, node: PeerNode, members: MemberDirectory): void {
-  if (members.raftId === undefined)
-    throw new SwarmError("Unavailable", "this manager is no member of the consensus yet");
+  if (members.raftId === undefined) throw new SwarmError("Unavailable", "this manager is not a Raft member yet");
   if (ends.to !== members.raftId) {
     throw new SwarmError("FailedPrecondition", `this is raft member ${members.raftId}, not ${ends.to}`);
   }
-  if (ends.from === 0 || ends.from === ends.to) throw malformed("its sender is nobody else");
+  if (ends.from === 0 || ends.from === ends.to) throw malformed("its sender is not another member");
   if (members.isRemoved?.(ends.from)) {
     throw new SwarmError("AlreadyExists", `raft member ${ends.from} was removed for good`);
   }
@@ -40,9 +39,10 @@ export function checkEnds(ends: Ends, node: PeerNode, members: MemberDirectory):
 
 /** Throws unless the message may travel on a link, and has the link's sender and receiver. */
 export function checkMessage(message: Message, ends: Ends): void {
-  if (message.from !== ends.from || message.to !== ends.to) throw malformed("it is of others than its batch");
-  if (message.body === undefined) throw malformed("it has no body this version knows");
-  if (message.body.$case === "snapshot") throw malformed("snapshots have a connection of their own");
+  if (message.from !== ends.from || message.to !== ends.to)
+    throw malformed("its sender or receiver does not match its batch");
+  if (message.body === undefined) throw malformed("its body is unknown to this version");
+  if (message.body.$case === "snapshot") throw malformed("snapshots need a separate connection");
   if (message.body.$case === "append") checkAppend(message.body.value, message.term);
 }
 
@@ -51,7 +51,8 @@ function checkAppend({ prevIndex, prevTerm, entries }: Append, messageTerm: numb
   let [index, term] = [prevIndex, prevTerm];
   for (const entry of entries) {
     if (entry.index !== index + 1) throw malformed("its entries are not consecutive");
-    if (entry.term < term || entry.term > messageTerm) throw malformed("the terms of its entries go back, or ahead");
+    if (entry.term < term || entry.term > messageTerm)
+      throw malformed("the terms of its entries decrease or exceed its own term");
     index = entry.index;
     term = entry.term;
   }

@@ -58,7 +58,7 @@ export class PieceSource {
 
   /** A new connection continues after this many pieces. */
   goOnAfter(pieces: number): void {
-    invariantOfPeer(pieces >= this.#confirmed && pieces <= this.cut, "has forgotten what it had taken");
+    invariantOfPeer(pieces >= this.#confirmed && pieces <= this.cut, "has lost pieces that it had confirmed");
     this.#next = pieces;
     this.confirm(pieces);
   }
@@ -132,7 +132,7 @@ export class PieceSink implements AsyncIterable<Uint8Array> {
     return {
       next: () => this.#nextChunk(),
       return: async () => {
-        this.end(new SwarmError("Aborted", "the snapshot is not wanted any more"));
+        this.end(new SwarmError("Aborted", "the snapshot is no longer needed"));
         return { done: true, value: undefined };
       },
     };

@@ -73,7 +73,7 @@ export class SnapshotReceiver {
         return await outcome;
       case "offer":
       case undefined:
-        throw new SwarmError("InvalidArgument", "a snapshot has one offer, then pieces");
+        throw new SwarmError("InvalidArgument", "a snapshot must have one offer, followed by pieces");
       default:
         return part satisfies never;
     }

@@ -149,7 +149,7 @@ class Connection {
   /** There was progress, so the wait begins again. */
   #progressed(): void {
     this.#stall?.cancel();
-    this.#stall = this.#modules.clock.after(stallMs, () => this.#breakOff("nothing was taken for a while"));
+    this.#stall = this.#modules.clock.after(stallMs, () => this.#breakOff("the receiver stopped confirming pieces"));
   }
 
   /** Ends everything that still runs. The first reason is the one that counts. */

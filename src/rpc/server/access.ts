@@ -40,7 +40,7 @@ export function refusalFor(peer: Peer, access: Access, context: AccessContext): 
   const { node } = peer;
   if (node === undefined) return access === "anyone" ? undefined : strangerText(peer.problem);
   if (node.clusterId !== context.clusterId) {
-    return `Permission denied: the certificate is of swarm ${node.clusterId}, this is swarm ${context.clusterId}`;
+    return `Permission denied: the certificate belongs to swarm ${node.clusterId}, but this is swarm ${context.clusterId}`;
   }
   if (context.isRemoved(node.nodeId)) return removedText(node.nodeId);
   if (node.notAfterMs <= context.nowMs) return access === "anyone" ? undefined : expiredText;
@@ -61,7 +61,7 @@ export function strangerText(problem: string | undefined): string {
   if (problem === "CERT_HAS_EXPIRED") return expiredText;
   if (problem === "CERT_NOT_YET_VALID")
     return "Permission denied: the certificate is not valid yet: compare the clocks";
-  return `Permission denied: the certificate is not of this swarm (${problem})`;
+  return `Permission denied: the certificate does not belong to this swarm (${problem})`;
 }
 
 function nameOf(role: NodeRole): string {

@@ -91,4 +91,4 @@ export class Lines {
   }
 }
 
-const crowded = { code: status.RESOURCE_EXHAUSTED, details: `more than ${linesMax} lines of one node` };
+const crowded = { code: status.RESOURCE_EXHAUSTED, details: `more than ${linesMax} connections from one node` };

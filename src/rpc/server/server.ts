@@ -146,7 +146,7 @@ export class RpcServer {
 
   #measure(): void {
     const { clock, metrics } = this.#modules;
-    const gauge = metrics.gauge("skep_rpc_connections", "Connections of other nodes to this manager.", ["kind"]);
+    const gauge = metrics.gauge("skep_rpc_connections", "Connections from other nodes to this manager.", ["kind"]);
     const update = (): void => {
       const { all, handshakes, strangers } = this.#front.counts;
       gauge.set(all - handshakes - strangers, { kind: "member" });

@@ -40,7 +40,7 @@ export async function publishLogs(
 }
 
 /** The manager ended the stream. */
-const enough = new SwarmError("Aborted", "the manager wants no more");
+const enough = new SwarmError("Aborted", "the manager closed the log stream");
 
 async function sendAll(
   stream: ClientDuplexStream<LogBatch, LogPublished>,

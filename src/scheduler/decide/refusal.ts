@@ -59,7 +59,9 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, asked: Asked) => Det
   platform: (info, { needs }) => {
     const offered = info.node.description?.platform;
     const wanted = needs.platforms.map((each) => platformText(each.os, each.architecture));
-    return { detail: `it runs ${platformText(offered?.os, offered?.architecture)}, the image ${wanted.join(" or ")}` };
+    return {
+      detail: `it runs ${platformText(offered?.os, offered?.architecture)}, but the image needs ${wanted.join(" or ")}`,
+    };
   },
   "host port": heldPort,
   "max replicas": (info, { serviceId, needs }) => ({
@@ -84,7 +86,7 @@ function unready({ status, spec }: Node): string {
   const availability = spec?.availability ?? NodeAvailability.ACTIVE;
   if (status?.state !== NodeState.READY) return `it is ${nameOf(NodeState, status?.state ?? NodeState.UNKNOWN)}`;
   if (availability !== NodeAvailability.ACTIVE) return `its availability is ${nameOf(NodeAvailability, availability)}`;
-  return status.message === "" ? "its daemon or its engine is away" : status.message;
+  return status.message === "" ? "its daemon or its engine is unavailable" : status.message;
 }
 
 function shortages(info: NodeInfo, needs: Needs): readonly string[] {
@@ -109,7 +111,7 @@ function unmet(node: Node, { constraints }: Needs): readonly string[] {
     .filter((constraint) => !satisfies(node, constraint))
     .map(({ key, equal, value }) => {
       const actual = readerOf(key)?.(node);
-      if (actual === undefined) return `there is no such thing as ${key}`;
+      if (actual === undefined) return `${key} is not a known attribute`;
       const is = actual === "" ? `${key} is not set` : `${key} is "${actual}"`;
       return equal ? `${is}, wanted "${value}"` : `${is}, wanted anything but "${value}"`;
     });

@@ -70,7 +70,7 @@ export class LevelState implements LocalState {
 
   /** Opening LevelDB again begins a new log. */
   async #openAgain(): Promise<void> {
-    if (this.#isClosed) throw new Error("the node's memory is closed");
+    if (this.#isClosed) throw new Error("the node's local store is closed");
     await this.#db.close();
     await this.#db.open();
     this.#isTorn = false;

@@ -77,7 +77,7 @@ async function* withSigns(
   }
 }
 
-const silent: LogFailure = { taskId: "", message: `the engine gave no more lines for ${engineSilentMs / 1000} s` };
+const silent: LogFailure = { taskId: "", message: `the engine sent no log lines for ${engineSilentMs / 1000} s` };
 
 function within<T>(clock: Clock, ms: number, promise: Promise<T>): Promise<T | undefined> {
   return new Promise((resolve, reject) => {

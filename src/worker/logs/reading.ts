@@ -174,5 +174,5 @@ export class Reading {
 }
 
 function tooMany(): SwarmError {
-  return new SwarmError("ResourceExhausted", `the node reads the logs of ${containersMax} containers already`);
+  return new SwarmError("ResourceExhausted", `the node is already reading the logs of ${containersMax} containers`);
 }

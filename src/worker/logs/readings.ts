@@ -66,7 +66,7 @@ export class LogReadings {
   }
 
   #end(id: string): void {
-    this.#running.get(id)?.life.abort(new Error("the log subscription is over"));
+    this.#running.get(id)?.life.abort(new Error("the log subscription has ended"));
     this.#running.delete(id);
   }
 

@@ -33,8 +33,12 @@ describe("a client that says no more is not waited for", () => {
     ["nothing at all", "", /^(HTTP\/1.1 408 |$)/],
     ["half a head", "GET /_ping HTTP/1.1\r\nHost:", /^HTTP\/1.1 408 /],
     ["a request and no other", "GET /_ping HTTP/1.1\r\nHost: x\r\n\r\n", /^HTTP\/1.1 200 /],
-    ["half a body", `${head}Content-Length: 100\r\n\r\n{"Name":`, /408 [^]*did not come within 0.3 s/],
-    ["a chunk and no end", `${head}Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n`, /408 [^]*did not come within 0.3 s/],
+    ["half a body", `${head}Content-Length: 100\r\n\r\n{"Name":`, /408 [^]*did not arrive within 0.3 s/],
+    [
+      "a chunk and no end",
+      `${head}Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n`,
+      /408 [^]*did not arrive within 0.3 s/,
+    ],
   ])("%s", async (_, text, expected) => {
     const { answer, tookMs } = await say(text);
     expect(answer).toMatch(expected);

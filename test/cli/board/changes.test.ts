@@ -41,7 +41,7 @@ test("a warning about the image is part of the plan", async () => {
 test.each([
   ["scale", "3x", "invalid replicas value 3x"],
   ["scale", "", "invalid replicas value"],
-  ["scale", "99999999999", "is too many"],
+  ["scale", "99999999999", "exceeds the limit"],
   ["image", " ", "the image is empty"],
   ["rollback", "", "does not have a previous spec"],
 ] as const)("%s %j is refused", async (kind, value, message) => {

@@ -57,7 +57,11 @@ test("a lost node and a stuck task are problems and events within 200 ms", async
   await clock.advance(200);
   expect(problemsOf(feed.board)).toMatchObject([
     { health: "failed", title: "h2 is down." },
-    { health: "failed", title: "web: 0 of 2 tasks run; 1 waits.", reasons: [expect.stringContaining("no suitable")] },
+    {
+      health: "failed",
+      title: "web: 0 of 2 tasks running, 1 waiting.",
+      reasons: [expect.stringContaining("no suitable")],
+    },
   ]);
   expect(feed.board.events.slice(0, 2).map(({ name, text }) => `${name} ${text}`)).toEqual([
     "web task web.1 must wait: no suitable node",

@@ -68,11 +68,15 @@ describe("a service that cannot converge", () => {
     async (...args) => {
       const world = play(stuck);
       expect(await runCli(["service", ...args], world)).toBe(1);
-      const [told = "", ended] = world.err().split("Ctrl-C leaves it to go on in the background.\n");
-      expect(told).toContain(`web: 2 of 3 tasks run; 1 waits.\nweb.3 waits in the scheduler since 12:00:00 UTC`);
-      expect(told).toContain(`${port}.\nWould help: 'skep service scale web=2'.\n`);
+      const [told = "", ended] = world
+        .err()
+        .split("Press Ctrl-C to stop waiting. The operation continues in the background.\n");
+      expect(told).toContain(
+        `web: 2 of 3 tasks running, 1 waiting.\nweb.3 has been waiting in the scheduler since 12:00:00 UTC`,
+      );
+      expect(told).toContain(`${port}.\nPossible fix: 'skep service scale web=2'.\n`);
       expect(ended).toMatch(
-        /^(?:web: )?service (web|service1) has not converged, and nothing got further for 5 minutes\.\nOperation continuing in background\.\nUse `skep service explain (web|service1)` to see why\.\n$/,
+        /^(?:web: )?service (web|service1) has not converged, and has made no progress for 5 minutes\.\nOperation continuing in background\.\nUse `skep service explain (web|service1)` to see why\.\n$/,
       );
       expect(world.elapsedMs()).toBeGreaterThanOrEqual(standstillMaxMs);
       expect(world.elapsedMs()).toBeLessThan(standstillMaxMs + 2000);

@@ -108,7 +108,7 @@ describe("joining", () => {
       title: "an address where nobody is",
       with: () => ({ remoteAddrs: ["127.0.0.1:1"] }),
       kind: "Unavailable",
-      says: "cannot reach 127.0.0.1:1: connection refused; is it a manager's address, and does Skep run?",
+      says: "cannot reach 127.0.0.1:1: connection refused; is it a manager's address, and is Skep running there?",
     },
   ];
 
@@ -216,7 +216,7 @@ describe("renewing", () => {
       managers: () => [],
     };
     await expect(identity.renew(wrong, signal)).rejects.toThrow(
-      `the renewed certificate cannot be used: it is of node ${other.identity.nodeId}`,
+      `the renewed certificate cannot be used: it belongs to node ${other.identity.nodeId}`,
     );
   });
 

@@ -185,7 +185,7 @@ describe("a manager's keys", () => {
     const disk = new SimDisk();
     await disk.replaceFile("raft.key", Buffer.from(content));
     await expect(NodeKeys.load(modulesOn(disk))).rejects.toThrow(
-      /^raft.key is damaged: put it back from a backup, or leave the swarm and join again$/,
+      /^raft.key is damaged: restore it from a backup, or leave the swarm and join again$/,
     );
   });
 

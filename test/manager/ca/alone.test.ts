@@ -48,7 +48,7 @@ test("nothing for one that was removed, a worker, or one whose log is empty", as
   const { nodeId } = created;
   const { writer, store } = memory;
   await writer.update((tx) => tx.put("node", aNode({ id: nodeId, node: { role: NodeRole.WORKER } })));
-  await expect(issued()).rejects.toThrow("it is no manager by its own log");
+  await expect(issued()).rejects.toThrow("its own log does not list it as a manager");
   await writer.update((tx) => {
     const cluster = Cluster.fromPartial({ ...store.cluster });
     tx.put("cluster", withRemovedNode(cluster, aNode({ id: nodeId }), clock.now()));

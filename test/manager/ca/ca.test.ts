@@ -262,7 +262,7 @@ describe("a renewal", () => {
     });
     await expect(slow.issue(stranger, joining())).rejects.toMatchObject({
       kind: "Unavailable",
-      message: "the swarm changed its leader while the certificate was made; try again",
+      message: "the swarm changed its leader while the certificate was being issued; try again",
     });
   });
 });
@@ -332,7 +332,7 @@ describe("a node whose certificate ran out while it was away", () => {
         return { expiredCertificate: (await pki.issue(created.rootCa, request.csr, profile)).certificate };
       },
       kind: "PermissionDenied",
-      says: "Permission denied: the expired certificate is of another swarm",
+      says: "Permission denied: the expired certificate belongs to another swarm",
     },
     {
       title: "with a certificate that is not its last",
@@ -341,7 +341,7 @@ describe("a node whose certificate ran out while it was away", () => {
         return {};
       },
       kind: "PermissionDenied",
-      says: /^Permission denied: the expired certificate is not the last one node [0-9a-z]{25} was given$/,
+      says: /^Permission denied: the expired certificate is not the latest certificate of node [0-9a-z]{25}$/,
     },
     {
       title: "that was removed",

@@ -168,7 +168,7 @@ describe("a certificate that is not ours", () => {
     {
       title: "the root itself",
       certificate: () => root.certificate,
-      says: "the certificate is an authority's, not a node's",
+      says: "the certificate belongs to a CA, not to a node",
     },
     {
       title: "without a role",

@@ -77,7 +77,7 @@ describe("rollback to a kept revision", () => {
   });
 
   test.each([
-    { to: 7, message: "no revision 7 of service web is kept; kept: 1, 2, 3" },
+    { to: 7, message: "no revision 7 of service web is stored; available revisions: 1, 2, 3" },
     { to: 3, message: "revision 3 of service web is the current one" },
   ])("to $to: $message", async ({ to, message }) => {
     await expect(c.control.history.rollBackTo(c.request(), "web", to, undefined)).rejects.toThrow(message);

@@ -51,11 +51,7 @@ describe("R-1101 create", () => {
     ["one of Docker's own", { name: "host" }, "network with name host already exists"],
     ["the name of the mesh's", { name: "ingress" }, "network with name ingress already exists"],
     ["the label of Docker's own", { labels: { "com.docker.swarm.predefined": "" } }, "cannot be applied by users"],
-    [
-      "labels without end",
-      { labels: { a: "b".repeat(70_000) } },
-      "Labels: 70001 characters are too many, at most 65536",
-    ],
+    ["labels without end", { labels: { a: "b".repeat(70_000) } }, "Labels: 70001 characters exceed the limit of 65536"],
     ["a mistyped driver", { driver: "macvan" }, 'plugin "macvan" not found'],
     ["a second host network", { driver: "host" }, 'only one instance of "host" network'],
     ["a node-local ingress network", { driver: "bridge", spec: { ingress: true } }, "needs the driver overlay"],
@@ -72,8 +68,8 @@ describe("R-1101 create", () => {
     ["only a gateway", withSubnet("", { gateway: "10.1.0.1" }), "invalid subnet : invalid CIDR block notation"],
     ["an IPv6 subnet", withSubnet("fd00::/64"), "IPv6 has not been enabled for this network"],
     ["host bits", withSubnet("10.1.0.5/24"), "invalid subnet 10.1.0.5/24: it should be 10.1.0.0/24"],
-    ["a tiny subnet", withSubnet("10.1.0.0/30"), "an overlay network has between /8 and /29"],
-    ["the hosts' own", withSubnet("169.254.202.0/24"), "169.254.0.0/16 is not for networks"],
+    ["a tiny subnet", withSubnet("10.1.0.0/30"), "the prefix of an overlay network must be between /8 and /29"],
+    ["the hosts' own", withSubnet("169.254.202.0/24"), "169.254.0.0/16 is reserved"],
     [
       "a wide range",
       withSubnet("10.1.0.0/24", { ipRange: "10.1.0.0/16" }),
@@ -81,7 +77,7 @@ describe("R-1101 create", () => {
     ],
     ["a range elsewhere", withSubnet("10.1.0.0/24", { ipRange: "10.2.0.0/25" }), "doesn't contain ip-range"],
     ["a gateway elsewhere", withSubnet("10.1.0.0/24", { gateway: "10.2.0.1" }), "doesn't contain this address"],
-    ["a gateway for all", withSubnet("10.1.0.0/24", { gateway: "10.1.0.255" }), "are for no host"],
+    ["a gateway for all", withSubnet("10.1.0.0/24", { gateway: "10.1.0.255" }), "are reserved"],
     [
       "a wrong reserved address",
       withSubnet("10.1.0.0/24", { auxiliaryAddresses: { a: "x" } }),
@@ -216,7 +212,7 @@ describe("services", () => {
     };
     await update();
     await remove(id);
-    const text = "the spec to go back to uses network web, which was removed";
+    const text = "the spec to roll back to uses network web, which was removed";
     await expect(update({ ...plain, rollback: true })).rejects.toThrow(text);
     await expect(c.control.history.rollBackTo(c.request(), service, 1, undefined)).rejects.toThrow(text);
   });

@@ -177,14 +177,16 @@ describe("remove", () => {
 describe("a number beyond real use", () => {
   const most = 200_000;
   const replicas = (count: number): ServiceSpec => aServiceSpec({ replicas: count });
-  const tooMany = "Mode.Replicated.Replicas: 1000000000 is too many, at most 200000 are possible";
+  const tooMany = "Mode.Replicated.Replicas: 1000000000 exceeds the limit of 200000";
 
   test("is refused by name, and nothing is stored", async () => {
     await expect(create(replicas(1e9))).rejects.toThrow(tooMany);
     const constraints = Array.from({ length: 1_001 }, (_, at) => `node.labels.l${at}==a`);
-    await expect(create(aServiceSpec({ constraints }))).rejects.toThrow("TaskTemplate.Placement.Constraints: 1001 is");
+    await expect(create(aServiceSpec({ constraints }))).rejects.toThrow(
+      "TaskTemplate.Placement.Constraints: 1001 exceeds",
+    );
     const job = { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1e9 } } as const;
-    await expect(create(aServiceSpec({ spec: { mode: job } }))).rejects.toThrow("TotalCompletions: 1000000000 is");
+    await expect(create(aServiceSpec({ spec: { mode: job } }))).rejects.toThrow("TotalCompletions: 1000000000 exceeds");
     expect(c.store.table("service").size).toBe(0);
     const id = await create(replicas(most));
     await expect(update(id, replicas(1e9))).rejects.toThrow(tooMany);
@@ -194,7 +196,7 @@ describe("a number beyond real use", () => {
     const id = await create(replicas(1));
     await c.writer.update((tx) => putRevision(tx, id, replicas(1e9)));
     await update(id, aServiceSpec({ replicas: 1e9, image: "b" }));
-    await expect(update(id, replicas(2e9))).rejects.toThrow("2000000000 is too many");
+    await expect(update(id, replicas(2e9))).rejects.toThrow("2000000000 exceeds the limit");
     await update(id, replicas(3));
     await expect(update(id, replicas(1e9))).rejects.toThrow(tooMany);
   });

@@ -192,7 +192,7 @@ describe("a session", () => {
     const second = only(await join(leader, "n"));
     await leader.clock.advance(10_000);
     expect(first.lastRefusal).toBe(
-      "SUPERSEDED: another session of this node took over: is the same node started twice?",
+      "SUPERSEDED: another session of this node took over: is the same node running twice?",
     );
     expect(second.over).toBeUndefined();
     expect(leader.statusOf("n")).toBe("READY");
@@ -256,9 +256,9 @@ describe("a session", () => {
     const says = new Queue<AgentMessage>("says", 1);
     says.push({ message: { $case: "heartbeat", value: { number: 1 } } });
     const wrong = dispatcher.session(peer, says, new AbortController().signal).next();
-    await expect(wrong).rejects.toThrow("a session begins with what the agent holds");
+    await expect(wrong).rejects.toThrow("a session must begin with the agent's list of tasks");
     const waiting = dispatcher.session(peer, new Queue("silence", 1), new AbortController().signal).next();
-    await expect(clock.finish(waiting, 6_000)).rejects.toThrow("the agent said nothing for 5 s");
+    await expect(clock.finish(waiting, 6_000)).rejects.toThrow("the agent sent nothing for 5 s");
     await leader.stop();
   });
 });

@@ -94,7 +94,7 @@ test.each([
 
 test("repeated requests start nothing twice, and pass no byte twice (X1)", async () => {
   const { exec, reports, orders } = await running();
-  await expect(exec.start(signal)).rejects.toThrow("started already");
+  await expect(exec.start(signal)).rejects.toThrow("already started");
   expect(await exec.write(0, Buffer.from("ab"), signal)).toBe(2);
   reports.push({ report: { $case: "inputTaken", value: true } });
   await expect(exec.write(3, Buffer.from("d"), signal)).rejects.toThrow("next byte of input is 2");
@@ -121,7 +121,7 @@ test("input is not taken while the command does not read (X4)", async () => {
 
 test("commands that nobody starts give their places back", async () => {
   for (let count = 0; count < 100; count++) create();
-  expect(create).toThrow("100 commands run already");
+  expect(create).toThrow("100 commands are already running");
   await clock.advance(20_000);
   expect(create).not.toThrow();
 });

@@ -106,7 +106,7 @@ describe("a task that finds no node", () => {
     ],
     ["too little memory", { memoryBytes: 9 * gib }, {}, "'skep service update --reserve-memory 8192m web'"],
     ["too few CPUs", { nanoCpus: 5e9 }, {}, "'skep service update --reserve-cpu 4 web'"],
-    ["nothing to give", { memoryBytes: gib }, { memoryBytes: 0 }, "a node with more to give"],
+    ["nothing to give", { memoryBytes: gib }, { memoryBytes: 0 }, "add a node with more resources"],
     [
       "a label too many",
       { constraints: ["node.labels.a!=b"] },
@@ -134,7 +134,7 @@ describe("a task that finds no node", () => {
 
   test("no node at all", async () => {
     const answer = await explained({}, [], [pending(1)]);
-    expect(answer.WouldHelp).toEqual(["'skep swarm join-token worker' shows how a node joins"]);
+    expect(answer.WouldHelp).toEqual(["'skep swarm join-token worker' shows how to add a node"]);
   });
 
   test("of many nodes a hundred are listed, those first that could most easily take it, and the rest counted", async () => {
@@ -221,9 +221,9 @@ describe("a task that replaces another on the only node with its port", () => {
       updating,
     );
     const help =
-      "'skep service update --update-order stop-first web', because web.1 on h1 holds what the task that replaces it needs";
+      "'skep service update --update-order stop-first web', because web.1 on h1 holds resources that its replacement needs";
     expect(answer.WouldHelp).toEqual([help]);
-    expect(answer.Update?.Next).toBe(`it does not go on by itself: ${help}`);
+    expect(answer.Update?.Next).toBe(`it is blocked: ${help}`);
   });
 
   test("stop-first: it waits for that one to stop, and nothing has to be done", async () => {
@@ -233,7 +233,7 @@ describe("a task that replaces another on the only node with its port", () => {
       { Stage: "predecessor", Reason: "the task it replaces, old on h1, is stopping" },
     ]);
     expect(answer.WouldHelp).toEqual([]);
-    expect(answer.Update?.Next).toContain("it goes on by itself");
+    expect(answer.Update?.Next).toContain("it continues automatically");
   });
 });
 
@@ -338,10 +338,10 @@ describe("an update, a job, a global service", () => {
     [
       "PAUSED",
       "paused",
-      /^nothing until somebody acts: 'skep service update web'.*'skep service rollback web' goes back$/,
+      /^it stays paused until 'skep service update web'.*'skep service rollback web' rolls it back$/,
     ],
-    ["ROLLBACK_PAUSED", "rollback_paused", /^nothing until somebody acts/],
-    ["UPDATING", "updating", /^it goes on by itself, 1 task at a time, each watched for 5 s$/],
+    ["ROLLBACK_PAUSED", "rollback_paused", /^it stays paused/],
+    ["UPDATING", "updating", /^it continues automatically, 1 task at a time, each watched for 5 s$/],
   ] as const)("an update that is %s says what comes next", async (state, word, next) => {
     const answer = await explained({}, [], [], (tx) => {
       const service = tx.table("service").get("web");

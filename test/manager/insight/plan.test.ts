@@ -142,7 +142,7 @@ describe("how they are replaced", () => {
     const answer = await planned(c, { memoryBytes: 6 * gib, image: "nginx:2", update: startFirst });
     expect(answer).toMatchObject({ Unplaced: 0, Rollout: { Room: [] } });
     expect(answer.Warnings).toEqual([
-      "There is no room for a new task beside the old ones: the update would wait for it. With --update-order stop-first it would not.",
+      "There is no room for a new task beside the old tasks, so the update would wait. Use --update-order stop-first to avoid this.",
     ]);
   });
 });

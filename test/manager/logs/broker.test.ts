@@ -157,9 +157,9 @@ describe("a request that follows", () => {
     await swarm.unlead();
     await reader.over;
     expect(reader.said[0]).toBe("a 1");
-    expect(reader.said[1]).toMatch(/another manager leads the swarm now/);
+    expect(reader.said[1]).toMatch(/changed or lost its leader/);
     await a.over;
-    expect(() => swarm.subscribe()).toThrow(/another manager leads/);
+    expect(() => swarm.subscribe()).toThrow(/changed or lost its leader/);
   });
 });
 
@@ -183,7 +183,7 @@ describe("bounds", () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const readers = Array.from({ length: subscriptionsMax }, () => swarm.subscribe({ follow: true }));
-    expect(() => swarm.subscribe()).toThrow(/serves 100 requests for logs already/);
+    expect(() => swarm.subscribe()).toThrow(/serves 100 log requests already/);
     readers[0]?.leave();
     await readers[0]?.over;
     expect(swarm.subscribe().isOver).toBe(false);

@@ -135,7 +135,7 @@ describe("refused, saying what is wrong and where", () => {
     [
       "a snapshot's file",
       (disk: SimDisk) => disk.replaceFile("log/segment-0000000001", encodeHeader("snapshot", 1)),
-      /this is no segment/,
+      /this is not a segment/,
     ],
   ])("%s", async (_, harm, why) => {
     const { disk } = await aWrittenDisk(40);

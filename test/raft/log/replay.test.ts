@@ -105,10 +105,10 @@ describe("what no member can have written is refused", () => {
       none,
       /begins at entry 5, and the snapshot ends at 0/,
     ],
-    ["a term that goes back", [entries(2, 1), entries(1, 2)], none, /goes back in term/],
+    ["a term that goes back", [entries(2, 1), entries(1, 2)], none, /has a lower term than the previous entry/],
     ["a committed entry replaced", [entries(1, 1, 2), state(1, 1, 2), entries(2, 2)], none, /committed entry 2/],
     ["a lost end", [entries(1, 1), state(1, 1, 3)], none, /up to 3 were committed, and the log ends at 1/],
-    ["a commit that goes back", [entries(1, 1, 2), state(1, 1, 2), state(1, 1, 1)], none, /goes back/],
+    ["a commit that goes back", [entries(1, 1, 2), state(1, 1, 2), state(1, 1, 1)], none, /decreases/],
     ["two votes in one term", [state(1, 1, 0), state(1, 2, 0)], none, /vote changes/],
     ["a gap between snapshot and log", [entries(1, 9)], { index: 6, term: 1 }, /begins at entry 10/],
   ] as const)("%s", (_, batches, snapshot, why) => {

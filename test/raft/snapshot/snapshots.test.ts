@@ -142,10 +142,10 @@ test("writing that is called off leaves the old one", async () => {
   const abort = new AbortController();
   function* some(): Generator<Uint8Array> {
     yield new Uint8Array(1);
-    abort.abort(new Error("the member stops"));
+    abort.abort(new Error("the member is stopping"));
     yield new Uint8Array(1);
   }
-  await expect(on(disk).write(meta(9), some(), abort.signal)).rejects.toThrow("the member stops");
+  await expect(on(disk).write(meta(9), some(), abort.signal)).rejects.toThrow("the member is stopping");
   expect(await read(disk)).toEqual([5, 3]);
 });
 

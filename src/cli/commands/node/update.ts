@@ -48,7 +48,7 @@ function accessKinds(usage: string): Flag<readonly string[]> {
   const parse = (text: string, before: readonly string[] = []): readonly string[] => {
     const kinds = text.split(",").map((kind) => kind.trim().replace("_", "-"));
     const unknown = kinds.find((kind) => !words.includes(kind));
-    if (unknown !== undefined) throw new Error(`"${unknown}" is none of ${words.join(", ")}`);
+    if (unknown !== undefined) throw new Error(`"${unknown}" is not one of ${words.join(", ")}`);
     return [...before, ...(kinds.includes("all") ? allowances : kinds)];
   };
   return flag({ label: "list", parse }, usage, { offers: { words } });

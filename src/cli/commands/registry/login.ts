@@ -53,7 +53,7 @@ async function readPassword(stdin: Input, isPiped: boolean): Promise<string> {
   if (!isPiped) throw new CliError("cannot ask for the password without a terminal: use --password-stdin");
   const piped = await readText(stdin.bytes()).catch((error: unknown) => {
     throw error instanceof TextError
-      ? new CliError("--password-stdin: the input is too long, or is no UTF-8 or UTF-16 text")
+      ? new CliError("--password-stdin: the input is too long, or is not UTF-8 or UTF-16 text")
       : error;
   });
   return piped.replace(/\r?\n$/, "");

@@ -39,7 +39,7 @@ export async function runExec({ path, hasInput, hasTty }: CreatedExec, parts: Pa
     const cause: unknown = signal.aborted ? signal.reason : error;
     const reason =
       cause instanceof CliError || signal.aborted ? messageOf(cause) : "the connection to the leader was lost";
-    throw new CliError(`exec broke off: ${reason}\nThe command may still be running.`, brokenOffCode);
+    throw new CliError(`exec was interrupted: ${reason}\nThe command may still be running.`, brokenOffCode);
   } finally {
     over.abort();
   }

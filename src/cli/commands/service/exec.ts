@@ -50,6 +50,6 @@ function commandOf(words: readonly string[]): readonly string[] {
   const [first = "", ...rest] = words;
   if (first === "--") return rest;
   if (first.startsWith("-"))
-    throw new CliError(`${first} is no command: options go before the name of the service`, 125);
+    throw new CliError(`${first} is not a command: options go before the name of the service`, 125);
   return words;
 }

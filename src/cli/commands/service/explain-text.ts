@@ -17,9 +17,9 @@ export function explanationText(explanation: Explanation, paint: Paint): string 
     headline(explanation),
     ...(Update === undefined ? [] : updateLines(Update)),
     ...explanation.Waits.flatMap((wait) => waitLines(wait, nowMs, paint)),
-    ...more(LeftOut.Waits, "task waits", "tasks wait"),
+    ...more(LeftOut.Waits, "task is waiting", "tasks are waiting"),
     ...explanation.Failures.map((failure) => failureLine(failure, explanation.Name, nowMs)),
-    ...more(LeftOut.Failures, "slot fails", "slots fail"),
+    ...more(LeftOut.Failures, "slot is failing", "slots are failing"),
     ...explanation.Lacking.map(lackingLine),
     ...helpLines(WouldHelp),
   ];
@@ -41,15 +41,15 @@ export function headline({
   const of = Job?.Total === undefined ? `${Job?.Completed} completed` : `${Job.Completed} of ${Job.Total} completed`;
   const counts =
     Job === undefined
-      ? [`${Running} of ${plural(Desired, "task")} ${Running === 1 || Desired === 1 ? "runs" : "run"}`]
-      : [`run ${Job.Iteration + 1} of the ${Mode}`, of, `${Running} ${Running === 1 ? "runs" : "run"}`];
+      ? [`${Running} of ${plural(Desired, "task")} running`]
+      : [`run ${Job.Iteration + 1} of the ${Mode}`, of, `${Running} running`];
   const parts = [
     ...counts,
-    ...(waiting === 0 ? [] : [`${waiting} ${waiting === 1 ? "waits" : "wait"}`]),
-    ...(failing === 0 ? [] : [`${failing} ${failing === 1 ? "fails" : "fail"}`]),
+    ...(waiting === 0 ? [] : [`${waiting} waiting`]),
+    ...(failing === 0 ? [] : [`${failing} failing`]),
   ];
   const isWell = waiting + failing === 0 && (Job !== undefined || Running >= Desired);
-  return `${Name}: ${parts.join("; ")}.${isWell ? " Nothing waits." : ""}`;
+  return `${Name}: ${parts.join(", ")}.${isWell ? " Nothing is waiting." : ""}`;
 }
 
 export function updateLines({ State, Message, Total, Done, Failed, Next }: UpdateExplanation): readonly string[] {
@@ -78,7 +78,7 @@ export function waitLines(wait: ExplainedWait, nowMs: number, paint: Paint): rea
   const where = Stage === "node" && Node !== undefined ? `at ${Node} (${State})` : places[Stage];
   const until = Until === undefined ? "" : `, until ${moment(Until, nowMs)} at the latest`;
   return [
-    `${namesText(wait.Tasks, TaskCount)} ${TaskCount === 1 ? "waits" : "wait"} ${where} since ${moment(Since, nowMs)}${until}: ${Reason}.`,
+    `${namesText(wait.Tasks, TaskCount)} ${TaskCount === 1 ? "has" : "have"} been waiting ${where} since ${moment(Since, nowMs)}${until}: ${Reason}.`,
     ...nodeTable(wait, paint),
   ];
 }
@@ -88,10 +88,10 @@ export function failureLine(failure: ExplainedFailure, service: string, nowMs: n
   const code = ExitCode === undefined || Error.includes(String(ExitCode)) ? "" : `, exit code ${ExitCode}`;
   const where = Ended === 1 ? `on ${Node}` : `${Ended} times, last on ${Node}`;
   const next = GivenUp
-    ? `Its restart policy asks for no other: 'skep service update --force ${service}' starts it anew.`
+    ? `Its restart policy allows no more restarts: 'skep service update --force ${service}' starts it again.`
     : NextAt === undefined
       ? "It was started again."
-      : `It is started again at ${moment(NextAt, nowMs)}.`;
+      : `It will be started again at ${moment(NextAt, nowMs)}.`;
   const words = State === "rejected" ? "was rejected" : State;
   const left = AttemptsLeft === undefined || GivenUp ? "" : ` ${plural(AttemptsLeft, "attempt")} left.`;
   return `${Task} ${words} ${where} at ${moment(At, nowMs)}: ${Error}${code}. ${next}${left}`;
@@ -104,7 +104,7 @@ function lackingLine({ Reason, Nodes, NodeCount }: LackingNodes): string {
 export function helpLines(hints: readonly string[]): readonly string[] {
   const [first, ...others] = hints;
   if (first === undefined) return [];
-  return [`Would help: ${[first, ...others.map((hint) => `or ${hint}`)].join(", ")}.`];
+  return [`Possible fix: ${[first, ...others.map((hint) => `or ${hint}`)].join(", ")}.`];
 }
 
 /** `web.1, web.2 and 7 more` */

@@ -13,7 +13,7 @@ import { explanationText } from "./explain-text.js";
 export const explain = verb({
   name: "explain",
   use: "[OPTIONS] SERVICE",
-  about: "Tell why a service is not as asked, and what would help",
+  about: "Explain why a service has not converged, and suggest fixes",
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { format: inspectFormat },

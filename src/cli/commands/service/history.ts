@@ -9,7 +9,7 @@ import { humanDuration, timeOf } from "../../words.js";
 export const history = verb({
   name: "history",
   use: "[OPTIONS] SERVICE",
-  about: "Show the kept revisions of a service's configuration",
+  about: "Show the stored revisions of a service's configuration",
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { format: listFormat },

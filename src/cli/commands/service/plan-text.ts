@@ -33,9 +33,8 @@ function tasksText({ Action, Name, Tasks, Changes }: Plan): readonly string[] {
   const { Added, Removed, Replaced, Kept, Running } = Tasks;
   const none = Added + Removed + Replaced === 0;
   if (none && Changes.length === 0)
-    return [`Nothing would change: ${Name} is as asked, ${plural(Running, "task")} running.`];
-  if (none)
-    return [`No task would be replaced: ${plural(Kept, "task")} would go on as ${Kept === 1 ? "it is" : "they are"}.`];
+    return [`Nothing would change: ${Name} is up to date, ${plural(Running, "task")} running.`];
+  if (none) return [`No task would be replaced: ${plural(Kept, "task")} would stay unchanged.`];
   return [
     ...(Added === 0 ? [] : [`${plural(Added, "task")} would be added.`]),
     ...(Removed === 0 ? [] : [`${plural(Removed, "task")} would be removed.`]),
@@ -47,7 +46,9 @@ function rolloutText({ Order, Parallelism, Delay, KeepsRunning, Room, ...rollout
   const pace = Parallelism >= Slots ? (Slots === 1 ? "" : ", all at once") : `, ${countWord(Parallelism)} at a time`;
   const delay = Delay === 0 || Parallelism >= Slots ? "" : `, ${showDuration(Delay)} apart`;
   const how =
-    Order === "start-first" ? "each new one before the old one stops" : "each old one before the new one starts";
+    Order === "start-first"
+      ? "each new task starting before the old task stops"
+      : "each old task stopping before the new task starts";
   return [
     `${plural(Slots, "task")} would be replaced${pace}${delay}, ${how}; at least ${KeepsRunning} stay running.`,
     ...(Room === undefined ? [] : [roomText(Room)]),
@@ -60,11 +61,11 @@ function countWord(count: number): string {
 
 function roomText(room: readonly NodeRoom[]): string {
   const [first, ...others] = room;
-  if (first === undefined) return "No node has room for an extra one.";
+  if (first === undefined) return "No node has room for an extra task.";
   const shown = others.slice(0, roomShown).map(({ Hostname }) => Hostname);
   const more = others.length > roomShown ? " and more" : "";
   const too = shown.length === 0 ? "" : `; ${shown.join(", ")}${more} too`;
-  return `${first.Hostname} has room for the extra one (${first.Says})${too}.`;
+  return `${first.Hostname} has room for the extra task (${first.Says})${too}.`;
 }
 
 const roomShown = 3;
@@ -74,7 +75,7 @@ function placedLines({ Placed, PlacedLeftOut, Tasks }: Plan): readonly string[] 
   const shown = Placed.slice(0, placedShown).map((place) => `${place.Tasks} on ${place.Hostname}`);
   const left = Placed.length - shown.length + PlacedLeftOut;
   const more = left > 0 ? ` and ${left} more` : "";
-  const what = Tasks.Added + Tasks.Replaced === 1 ? "The new task would go" : "The new tasks would go";
+  const what = Tasks.Added + Tasks.Replaced === 1 ? "The new task would be placed" : "The new tasks would be placed";
   return [`${what}: ${shown.join(", ")}${more}.`];
 }
 
@@ -91,15 +92,15 @@ function failureText({ FailureAction, MaxFailureRatio, Monitor }: PlannedRollout
   const monitor = showDuration(Monitor);
   const within =
     share === 0
-      ? `if one fails within ${monitor} of its start.`
+      ? `if a task fails within ${monitor} of its start.`
       : `if more than ${share} % fail within ${monitor} of their start.`;
   switch (FailureAction) {
     case "rollback":
-      return `Rolls back by itself ${within}`;
+      return `Rolls back automatically ${within}`;
     case "pause":
       return `Pauses ${within}`;
     case "continue":
-      return "Goes on whatever fails.";
+      return "Continues even if tasks fail.";
     default:
       return FailureAction satisfies never;
   }

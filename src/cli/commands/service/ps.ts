@@ -38,7 +38,7 @@ function pointToExplain(tasks: readonly Task[], [name = "SERVICE", ...others]: r
   const waits = tasks.some(({ Wait }) => Wait !== undefined && world.now() - timeOf(Wait.Since) > waitsLongMs);
   if (!world.stdout.isTerminal || !waits) return;
   world.stderr.write(
-    `\n'skep service explain ${others.length === 0 ? name : "SERVICE"}' says why tasks wait, and what would help.\n`,
+    `\n'skep service explain ${others.length === 0 ? name : "SERVICE"}' shows why tasks are waiting, and suggests fixes.\n`,
   );
 }
 

@@ -109,7 +109,7 @@ async function readConfig(file: string, world: World): Promise<DockerConfig> {
   } catch (error) {
     const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
     // The parser's error quotes the text, which contains passwords.
-    const why = error instanceof SyntaxError ? `${file} is no JSON` : fileFault(file, error);
+    const why = error instanceof SyntaxError ? `${file} is not valid JSON` : fileFault(file, error);
     if (!isAbsent) world.stderr.write(`WARNING: Error loading config file: ${why}; no login is sent\n`);
     return {};
   }

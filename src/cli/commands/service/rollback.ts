@@ -6,7 +6,7 @@ import { uint } from "../../flags/basic.js";
 import { detach, quietProgress } from "../../flags/shared.js";
 import { waitOnService } from "../../progress/wait.js";
 
-const to = uint("Revision to go back to, as 'skep service history' shows them (default the one before)");
+const to = uint("Revision to roll back to, from 'skep service history' (default the previous revision)");
 
 export const rollback = verb({
   name: "rollback",

@@ -39,7 +39,7 @@ export const backup = verb({
     world.stderr.write(
       keyFile !== undefined
         ? `Only the key in ${keyFile} opens it. Keep a copy of the key in another place.\n`
-        : "It holds the swarm's keys: whoever reads it can become a manager.\n",
+        : "It holds the swarm's keys: anyone who can read it can become a manager.\n",
     );
     return undefined;
   },
@@ -50,7 +50,7 @@ async function* whole(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arra
     yield* body;
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    throw new CliError(`the backup broke off (${why}): nothing was written, try again`);
+    throw new CliError(`the backup was interrupted (${why}): nothing was written, try again`);
   }
 }
 
@@ -64,7 +64,7 @@ const restoreFlags = {
 export const restore = verb({
   name: "restore",
   use: "[OPTIONS] FILE",
-  about: "Make this node the only manager of the swarm a backup is of",
+  about: "Restore a swarm from a backup, with this node as its only manager",
   args: oneArgument,
   offers: "files",
   flags: restoreFlags,
@@ -83,7 +83,7 @@ export const restore = verb({
     });
     world.stdout.write(
       `Swarm restored: current node (${nodeId}) is now its only manager.\n\n` +
-        "Workers of the swarm find it if it has the address of a manager they know; others join anew.\n" +
+        "Workers reconnect if this node has the address of a former manager. Otherwise they must join again.\n" +
         "To add a manager, run 'skep swarm join-token manager' and follow the instructions.\n",
     );
     return undefined;

@@ -47,7 +47,7 @@ export function statusText(status: SystemStatus, nowMs: number): string {
 function placeText({ Swarm, Member, Node }: SystemStatus): string {
   if (Swarm !== undefined) return swarmText(Swarm);
   if (Member !== undefined) return memberText(Member);
-  return `this node is in no cluster (${Node.State})`;
+  return `this node is not part of a swarm (${Node.State})`;
 }
 
 function memberText({ ClusterID, Managers, Leader }: MemberStatus): string {

@@ -14,7 +14,7 @@ const certificateLengthMax = 64 * 1024;
 export function inspect(certificate: string, roots: string): CertificateFacts {
   const leaf = parse(certificate);
   rootOf(certificate, roots);
-  if (leaf.ca) throw new SwarmError("InvalidArgument", "the certificate is an authority's, not a node's");
+  if (leaf.ca) throw new SwarmError("InvalidArgument", "the certificate belongs to a CA, not to a node");
   return { ...subjectFacts(leaf.subject), ...validity(leaf), fingerprint: fingerprintOf(leaf) };
 }
 
