@@ -1,6 +1,6 @@
 // Gives the swarm's logins to this node's engine, which has the certificates and proxies for reaching a registry.
 
-import { authConfigOf, messageOf, SwarmError } from "../base/index.js";
+import { authConfigOf, messageOf, redactAuthConfig, SwarmError } from "../base/index.js";
 import { splitVersion } from "../docker/index.js";
 import type { AskedLogin } from "../manager/control/index.js";
 import { loginAuthFor, loginServer } from "../model/index.js";
@@ -13,7 +13,8 @@ const verifyMs = 10_000;
 
 /** Rejects unless the registry accepts the login. A wrong login would break the pulls of all its services. */
 export async function verifyLogin(login: AskedLogin, { engine, clock }: ApiModules): Promise<void> {
-  const json = JSON.stringify(authConfigOf(login, loginServer(login.id)));
+  const config = authConfigOf(login, loginServer(login.id));
+  const json = JSON.stringify(config);
   const refusal = await within(clock, verifyMs, async (signal) => {
     const { status, body } = await engine.fetch({ method: "POST", path: "/auth", query: "", json, signal });
     const text = await collect({ kind: "stream", stream: body });
@@ -24,13 +25,8 @@ export async function verifyLogin(login: AskedLogin, { engine, clock }: ApiModul
   if (refusal === undefined) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `login to ${login.id} failed, and nothing was stored: ${redacted(refusal, login)}`,
+    `login to ${login.id} failed, and nothing was stored: ${redactAuthConfig(refusal, config)}`,
   );
-}
-
-/** A registry may quote the request in its error. */
-function redacted(text: string, { username, secret }: AskedLogin): string {
-  return text.replaceAll(Buffer.from(`${username}:${secret}`).toString("base64"), "***").replaceAll(secret, "***");
 }
 
 /** X-Registry-Auth for a request that looks up an image's digest. So a client without a login can pin the digest. */

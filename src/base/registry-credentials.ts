@@ -35,3 +35,16 @@ export function authConfigOf(
 export function encodeAuthConfig(config: object): string {
   return Buffer.from(JSON.stringify(config)).toString("base64").replaceAll("+", "-").replaceAll("/", "_");
 }
+
+/** Replaces the secrets of an AuthConfig with `***`, because a registry may quote the request in its error. */
+export function redactAuthConfig(text: string, config: Readonly<Record<string, unknown>>): string {
+  const field = (key: string) => (typeof config[key] === "string" ? config[key] : "");
+  const basic = field("password") && Buffer.from(`${field("username")}:${field("password")}`).toString("base64");
+  const passwordInAuth = /:(.*)/s.exec(Buffer.from(field("auth"), "base64").toString())?.[1] ?? "";
+  const secrets = [basic, passwordInAuth, ...["password", "auth", "identitytoken", "registrytoken"].map(field)];
+  // The longest secret goes first, because it may contain a shorter secret.
+  return secrets
+    .filter((secret) => secret !== "")
+    .toSorted((a, b) => b.length - a.length)
+    .reduce((redacted, secret) => redacted.replaceAll(secret, "***"), text);
+}

@@ -25,7 +25,7 @@ import { attachedOf, candidatesIn } from "./attached.js";
 import { withCreatingBinds } from "./binds.js";
 import { containerOf, eventNames, eventOf, summaryOf } from "./container.js";
 import { refuseIgnored } from "./create.js";
-import { pullFailure, unreachable } from "./errors.js";
+import { pullFailure, unreachable, withoutCredentials } from "./errors.js";
 import { type ExecCalls, startExec } from "./exec.js";
 import { type Answer, type Call, EngineHttp, path, type Query } from "./http.js";
 import { infoOf } from "./info.js";
@@ -84,9 +84,9 @@ export class DockerEngine implements Engine {
     try {
       await followPull(image, this.#clock, open, onProgress);
     } catch (error) {
+      if (!(error instanceof SwarmError)) throw error;
       // An error status (404, 500) before the stream is a refusal of the registry, too.
-      if (error instanceof SwarmError && pullRefusals.has(error.kind)) throw pullFailure(error.message);
-      throw error;
+      throw withoutCredentials(pullRefusals.has(error.kind) ? pullFailure(error.message) : error, registryAuth);
     }
   }
 

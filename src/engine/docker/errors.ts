@@ -1,6 +1,6 @@
 // Turns an engine's failures into SwarmErrors: error statuses, and the different ways of not answering.
 
-import { type ErrorKind, messageOf, SwarmError } from "../../base/index.js";
+import { type ErrorKind, messageOf, redactAuthConfig, SwarmError } from "../../base/index.js";
 import { engineAddressText, type SocketAddress } from "../address.js";
 import { object, parseJson, text } from "./json.js";
 
@@ -54,6 +54,13 @@ export function tooLong(what: string, boundMs: number): SwarmError {
  */
 export function pullFailure(message: string): SwarmError {
   return new SwarmError(pullKinds.find(([words]) => words.test(message))?.[1] ?? "Unknown", message);
+}
+
+/** Removes the credentials of X-Registry-Auth from a pull's error, which ends up in the task's status. */
+export function withoutCredentials(error: SwarmError, registryAuth: string): SwarmError {
+  const config = object(parseJson(Buffer.from(registryAuth, "base64url").toString()));
+  const message = redactAuthConfig(error.message, config);
+  return message === error.message ? error : new SwarmError(error.kind, message);
 }
 
 const pullKinds: readonly (readonly [RegExp, ErrorKind])[] = [

@@ -218,6 +218,22 @@ describe("pull", () => {
     expect(seen).toEqual(["e30=", undefined]);
   });
 
+  test.each([
+    [{ username: "me", password: "hush" }, "hush, Basic bWU6aHVzaA==", "***, Basic ***"],
+    [{ auth: "bWU6aHVzaA==" }, "hush, Basic bWU6aHVzaA==", "***, Basic ***"],
+    [{ identitytoken: "hush", registrytoken: "hush2" }, "hush, Bearer hush2", "***, Bearer ***"],
+    [{ username: "me", password: "" }, "me", "me"],
+  ])("redacts the secrets of %j when the registry echoes them", async (config, echo, shown) => {
+    const auth = Buffer.from(JSON.stringify(config)).toString("base64url");
+    const message = `unauthorized: ${echo}`;
+    for (const status of [200, 400, 500]) {
+      fake.answers["POST /images/create"] = (_, response) => {
+        response.writeHead(status).end(`${JSON.stringify(status === 200 ? { error: message } : { message })}\n`);
+      };
+      expect((await failure(pull("nginx", auth))).message).toBe(`unauthorized: ${shown}`);
+    }
+  });
+
   test("reports progress, of all layers together", async () => {
     fake.answers["POST /images/create"] = lines(
       [
