@@ -75,7 +75,7 @@ describe("a command or flag that is not there", () => {
     ["scale web=3", ["(Did you mean service scale?)"]],
     ["run nginx", [docker("run")]],
     ["images", [docker("images")]],
-    ["exec -it web sh", [docker("exec")]],
+    ["exec -it web sh", ["(Did you mean service exec?)", docker("exec")]],
     ["system df", [docker("system df")]],
     [
       "-H tcp://h1:2375 ps",
