@@ -2,6 +2,7 @@
 
 import {
   decodeService,
+  differences,
   encodeServiceSpec,
   forClient,
   keepService,
@@ -15,7 +16,6 @@ import { findService, type ServiceWish, specOf } from "../../manager/control/ind
 import { withDefaults } from "../../model/index.js";
 import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
 import { readBody } from "../decode/body.js";
-import { differences } from "../encode/differences.js";
 import { type ApiResponse, jsonText } from "../http.js";
 
 export const insightRoutes: readonly RouteSpec[] = [

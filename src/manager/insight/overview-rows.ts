@@ -11,6 +11,7 @@ import {
   type NodeOverview,
   type Service as ServiceJson,
   type ServiceOverview,
+  stackLabel,
   type TaskOverview,
 } from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
@@ -19,7 +20,6 @@ import { networkIdsOf, revisionOf, taskSpecOf, type View } from "../../store/ind
 import type { ManagerStatus } from "../control/index.js";
 import { explain } from "./explain.js";
 
-const stackLabel = "com.docker.stack.namespace";
 /** The most waits, failures and nodes of a wait in the explanation of one service. */
 const listedMax = 5;
 

@@ -1,6 +1,6 @@
 // The fields in which two JSON values differ, by path. A list is compared as a whole.
 
-import type { PlannedChange } from "../../docker/index.js";
+import type { PlannedChange } from "./insight.js";
 
 /** The most fields listed: two specs written by people never differ in so many. */
 export const differencesMax = 200;
