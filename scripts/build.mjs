@@ -40,7 +40,20 @@ const cli = await build({
   minifySyntax: true,
 });
 
-// One file for the daemon, too: Node spends most of a start finding, reading and scanning the many small files of its
+// The files that `skep ui` serves.
+const ui = await build({
+  ...shared,
+  platform: "browser",
+  target: "es2022",
+  entryPoints: ["main.tsx", "main.css", "index.html", "icon.svg"].map((name) => `src/cli/ui/web/${name}`),
+  loader: { ".html": "copy", ".svg": "copy" },
+  tsconfigRaw: { compilerOptions: { jsx: "react-jsx", jsxImportSource: "preact" } },
+  outdir: "dist/ui",
+  splitting: true,
+  minify: true,
+});
+
+// One file for the daemon: Node spends most of a start finding, reading and scanning the many small files of its
 // packages. What is CommonJS inside asks for `require` and `__dirname`, which ES modules do not have.
 const daemon = await build({
   ...shared,
@@ -63,7 +76,7 @@ for (const name of ["build/Release", "prebuilds"]) {
     cpSync(`${root}${native}/${name}`, `${root}dist/${name}`, { recursive: true, filter: isForHosts });
 }
 
-const inputs = [cli, daemon].flatMap(({ metafile }) => Object.keys(metafile.inputs));
+const inputs = [cli, ui, daemon].flatMap(({ metafile }) => Object.keys(metafile.inputs));
 writeFileSync(`${root}dist/THIRD-PARTY-NOTICES.txt`, noticesOf(root, inputs, [native]));
 // stage-image.mjs finds the packages that a build needs in this list.
 writeFileSync(`${root}dist/inputs.json`, JSON.stringify(inputs));

@@ -16,6 +16,7 @@ const bin = (name) => `node_modules/.bin/${name}`;
 const reading = [
   { name: "lint", command: ["node", "scripts/lint.mjs"] },
   { name: "types", command: [bin("tsc"), "-p", ".", "--diagnostics"], proof: /^Files:\s+(\d+)/m },
+  { name: "browser types", command: [bin("tsc"), "-p", "src/cli/ui/web", "--diagnostics"], proof: /^Files:\s+(\d+)/m },
   { name: "dead code", command: ["node", "scripts/dead-code.mjs"] },
   { name: "generated", command: ["scripts/generate.sh", "--check"] },
   { name: "build", command: ["node", "scripts/build.mjs"] },

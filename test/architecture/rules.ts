@@ -165,7 +165,7 @@ function circles(files: readonly SourceFile[]): Violation[] {
     foreign(file).flatMap(({ target, isTypeOnly }) => (isTypeOnly ? [] : [areaOf(target)])),
   ]);
   const imports = graphOf(files, (file) => [
-    file.path,
+    file.path.replace(/\.tsx$/, ".ts"),
     file.imports.flatMap(({ target, isOurs }) => (isOurs && target !== file.path ? [target] : [])),
   ]);
   return [

@@ -20,11 +20,11 @@ export interface SourceFile {
   readonly imports: readonly Import[];
 }
 
-/** All `.ts` files below `root`. */
+/** All `.ts` and `.tsx` files below `root`. */
 export function readSources(root: string): SourceFile[] {
   return readdirSync(root, { recursive: true, encoding: "utf8" })
     .map((path) => path.split(sep).join("/"))
-    .filter((path) => path.endsWith(".ts"))
+    .filter((path) => /\.tsx?$/.test(path))
     .sort()
     .map((path) => sourceFile(path, readFileSync(join(root, path), "utf8")));
 }

@@ -26,7 +26,7 @@ describe("the package that npm pack makes", () => {
   }, installMs);
 
   test("holds what a host needs and nothing of the workshop, and needs no other package", () => {
-    expect(filesBelow(installation.file("")).filter((path) => !/^dist\/(prebuilds|cli)\//.test(path))).toEqual([
+    expect(filesBelow(installation.file("")).filter((path) => !/^dist\/(prebuilds|cli|ui)\//.test(path))).toEqual([
       ...[
         "LICENSE",
         "README.md",
@@ -42,6 +42,10 @@ describe("the package that npm pack makes", () => {
     expect(Object.keys(manifest)).not.toContain("dependencies");
   });
 
+  test.each(["dist/cli", "dist/ui"])("holds all of %s", (path) => {
+    expect(readdirSync(installation.file(path))).toEqual(readdirSync(path));
+  });
+
   test("has the licence notice of each package that is bundled", () => {
     const bundles = ["dist/cli.js", "dist/daemon.js"].map((path) => readFileSync(installation.file(path), "utf8"));
     // esbuild writes each file's name above its code.
@@ -53,7 +57,7 @@ describe("the package that npm pack makes", () => {
     const notices = readFileSync(installation.file("dist/THIRD-PARTY-NOTICES.txt"), "utf8");
     const sections = notices.split(/\n={80}\n/).slice(1);
     const noticed = sections.map((section) => /^(\S+) \d/.exec(section)?.[1]);
-    expect([...names].filter((name) => !noticed.includes(name))).toEqual([]);
+    expect([...names, "preact", "uplot"].filter((name) => !noticed.includes(name))).toEqual([]);
     expect(sections.filter((section) => !/copyright|licen[cs]e/i.test(section.slice(section.indexOf("\n"))))).toEqual(
       [],
     );

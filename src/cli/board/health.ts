@@ -2,7 +2,7 @@
 
 import type { NodeOverview, ServiceOverview, TaskOverview } from "../../docker/index.js";
 import { plain } from "../colour.js";
-import { failureLine, headline, updateLines, waitLines } from "../commands/service/explain-text.js";
+import { failureLine, headline, lackingLine, updateLines, waitLines } from "../commands/service/explain-text.js";
 import { timeOf } from "../words.js";
 import type { Board, Health, Tables } from "./board.js";
 import { byName, hasEnded, isWanted } from "./select.js";
@@ -60,7 +60,7 @@ export function problemsOf({ nodes, services, atMs }: Board): readonly Problem[]
   return ["failed", "warning", "busy"].flatMap((wanted) => all.filter(({ health }) => health === wanted));
 }
 
-function nodeProblem(node: NodeOverview): Problem {
+export function nodeProblem(node: NodeOverview): Problem {
   const { ID, Name, State, Message, Manager, Role } = node;
   const removal = `${Role === "manager" ? `'skep node demote ${Name}' and ` : ""}'skep node rm ${Name}'`;
   return {
@@ -76,8 +76,8 @@ function nodeProblem(node: NodeOverview): Problem {
   };
 }
 
-function serviceProblem(service: ServiceOverview, nowMs: number): Problem {
-  const { Name, Update, Waits, Failures, WouldHelp } = service.Explanation;
+export function serviceProblem(service: ServiceOverview, nowMs: number): Problem {
+  const { Name, Update, Waits, Failures, Lacking, WouldHelp } = service.Explanation;
   const isRolling = Update !== undefined && Update.State !== "rollback_completed";
   return {
     kind: "service",
@@ -88,6 +88,7 @@ function serviceProblem(service: ServiceOverview, nowMs: number): Problem {
       ...(isRolling ? [updateLines(Update).join("").replace("  Next", " Next")] : []),
       ...Failures.map((failure) => failureLine(failure, Name, nowMs)),
       ...Waits.flatMap((wait) => waitLines(wait, nowMs, plain).slice(0, 1)),
+      ...Lacking.map(lackingLine),
     ],
     wouldHelp: WouldHelp,
   };

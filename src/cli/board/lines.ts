@@ -1,4 +1,4 @@
-// Splits a stream of UTF-8 into lines. This file also runs in the browser.
+// Splits a stream of UTF-8 into lines.
 
 const lineLengthMax = 128 * 1024 * 1024;
 

@@ -15,6 +15,7 @@ import { system } from "./system/index.js";
 import { info } from "./system/info.js";
 import { version } from "./system/version.js";
 import { top } from "./top.js";
+import { ui } from "./ui.js";
 
 export const nouns: readonly Noun[] = [
   completion,
@@ -30,4 +31,4 @@ export const nouns: readonly Noun[] = [
   ...laterNouns,
 ];
 
-export const topVerbs: readonly Verb[] = [daemon, info, top, version];
+export const topVerbs: readonly Verb[] = [daemon, info, top, ui, version];

@@ -11,6 +11,25 @@ export function changeLines(changes: readonly PlannedChange[], paint: Paint): re
   return named.map(({ name, show, Old, New }) => `  ${name.padEnd(width)}   ${betweenText(Old, New, show, paint)}`);
 }
 
+export interface ChangedValues {
+  readonly name: string;
+  readonly removed: readonly string[];
+  readonly added: readonly string[];
+}
+
+/** A list that only changed its order is removed and added as a whole. */
+export function changedValues({ Field, Old, New }: PlannedChange): ChangedValues {
+  const { name, show } = shapeOf(Field);
+  const [was, is] = [[Old ?? []].flat().map(show), [New ?? []].flat().map(show)];
+  const [removed, added] = [without(was, is), without(is, was)];
+  return removed.length + added.length > 0 ? { name, removed, added } : { name, removed: was, added: is };
+}
+
+function without(values: readonly string[], others: readonly string[]): readonly string[] {
+  const known = new Set(others);
+  return values.filter((value) => !known.has(value));
+}
+
 type Show = (value: unknown) => string;
 
 /** A list shows added and removed entries, and any other value `old → new`. */
@@ -18,8 +37,8 @@ function betweenText(old: unknown, now: unknown, show: Show, paint: Paint): stri
   const [before, after] = [old ?? [], now ?? []];
   if ((Array.isArray(old) || Array.isArray(now)) && Array.isArray(before) && Array.isArray(after)) {
     const [was, is] = [before.map(show), after.map(show)];
-    const gone = was.filter((each) => !is.includes(each)).map((each) => paint.bad(`-${each}`));
-    const come = is.filter((each) => !was.includes(each)).map((each) => paint.good(`+${each}`));
+    const gone = without(was, is).map((each) => paint.bad(`-${each}`));
+    const come = without(is, was).map((each) => paint.good(`+${each}`));
     if (gone.length + come.length > 0) return [...gone, ...come].join(" ");
     return `${was.join(" ")} → ${is.join(" ")}`;
   }

@@ -97,7 +97,7 @@ export function failureLine(failure: ExplainedFailure, service: string, nowMs: n
   return `${Task} ${words} ${where} at ${moment(At, nowMs)}: ${Error}${code}. ${next}${left}`;
 }
 
-function lackingLine({ Reason, Nodes, NodeCount }: LackingNodes): string {
+export function lackingLine({ Reason, Nodes, NodeCount }: LackingNodes): string {
   return `No task on ${namesText(Nodes, NodeCount)}: ${Reason}.`;
 }
 

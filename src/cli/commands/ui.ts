@@ -1,0 +1,25 @@
+// `skep ui`. Its code is loaded only here.
+import { noArguments, verb } from "../command.js";
+import { toggle } from "../flags/basic.js";
+import { flag } from "../flags/flag.js";
+
+export const ui = verb({
+  name: "ui",
+  use: "[OPTIONS]",
+  about: "Show the live board of the swarm in a browser",
+  args: noArguments,
+  flags: {
+    "allow-changes": toggle("Offer to scale, update, roll back and drain, each after its plan"),
+    port: flag({ label: "port", parse: parsePort }, "Port on 127.0.0.1 (default a free port)", { short: "p" }),
+  },
+  async run({ flags, client, world }) {
+    const { runUi } = await import("../ui/run.js");
+    await runUi({ port: flags.port ?? 0, allowsChanges: flags["allow-changes"] ?? false }, { client, world });
+    return undefined;
+  },
+});
+
+function parsePort(text: string): number {
+  if (/^\d{1,5}$/.test(text) && Number(text) <= 65535) return Number(text);
+  throw new Error("must be a number from 0 to 65535");
+}

@@ -1,0 +1,21 @@
+// Reads the built files of the pages. No path from a request reaches the file system.
+
+import { readdir, readFile } from "node:fs/promises";
+import { extname } from "node:path";
+
+export type Files = ReadonlyMap<string, { readonly type: string; readonly bytes: Uint8Array }>;
+
+const types: Readonly<Record<string, string>> = {
+  ".css": "text/css",
+  ".html": "text/html; charset=utf-8",
+  ".js": "text/javascript",
+  ".svg": "image/svg+xml",
+};
+
+export async function readFiles(): Promise<Files> {
+  // This code runs from a chunk in dist/cli/.
+  const folder = new URL("../ui/", import.meta.url);
+  const read = async (name: string) =>
+    [name, { type: types[extname(name)] ?? "text/plain", bytes: await readFile(new URL(name, folder)) }] as const;
+  return new Map(await Promise.all((await readdir(folder)).map(read)));
+}

@@ -1,0 +1,65 @@
+// Decides which requests the board answers. A browser trades a one-time token for a cookie.
+//
+// Browsers send a cookie to every port of a host. The board therefore lives below a random path, and the cookie is
+// bound to that path. Another server on loopback does not get the cookie, and the path alone opens nothing.
+
+import { randomBytes, timingSafeEqual } from "node:crypto";
+import type { IncomingMessage } from "node:http";
+
+export type Verdict =
+  | { readonly kind: "refused"; readonly reason: string }
+  /** The token was right, and is now used. The headers redirect to the board. */
+  | { readonly kind: "login"; readonly headers: { readonly Location: string; readonly "Set-Cookie": string } }
+  /** `path` is relative to the board. */
+  | { readonly kind: "allowed"; readonly path: string };
+
+type Request = Pick<IncomingMessage, "method" | "url" | "headers">;
+
+export class Gate {
+  readonly #port: number;
+  readonly #base = `/${newSecret()}/`;
+  readonly #cookie = `skep=${newSecret()}`;
+  #token = newSecret();
+
+  constructor(port: number) {
+    this.#port = port;
+  }
+
+  /** The address with the token that works next. */
+  get address(): string {
+    return `http://127.0.0.1:${this.#port}/?token=${this.#token}`;
+  }
+
+  check(request: Request): Verdict {
+    const { method, url = "", headers } = request;
+    const reason = this.#whyForeign(request);
+    if (reason !== undefined) return { kind: "refused", reason };
+    // A browser may load an address ahead of time and throw the answer away. That must not use the token.
+    if (method === "GET" && headers["sec-purpose"] === undefined && isSame(url, `/?token=${this.#token}`)) {
+      this.#token = newSecret();
+      const cookie = `${this.#cookie}; Path=${this.#base}; HttpOnly; SameSite=Strict`;
+      return { kind: "login", headers: { Location: this.#base, "Set-Cookie": cookie } };
+    }
+    const hasCookie = headers.cookie?.split("; ").some((cookie) => isSame(cookie, this.#cookie));
+    if (hasCookie && url.startsWith(this.#base)) return { kind: "allowed", path: url.slice(this.#base.length) };
+    return { kind: "refused", reason: "The token is missing or used. Open the last address that 'skep ui' printed." };
+  }
+
+  #whyForeign({ method, headers }: Request): string | undefined {
+    const { host = "", origin, "sec-fetch-site": site = "none" } = headers;
+    const hosts = ["127.0.0.1", "localhost"].map((name) => new URL(`http://${name}:${this.#port}`).host);
+    if (!hosts.includes(host)) return `The board answers only as ${hosts.join(" and ")}.`;
+    const isOwnOrigin = origin === undefined ? method === "GET" : origin === `http://${host}`;
+    if (isOwnOrigin && (site === "none" || site === "same-origin")) return undefined;
+    return "The board does not answer other sites. Paste its address into the address bar.";
+  }
+}
+
+function newSecret(): string {
+  return randomBytes(16).toString("hex");
+}
+
+function isSame(given: string, secret: string): boolean {
+  const [a, b] = [Buffer.from(given), Buffer.from(secret)];
+  return a.length === b.length && timingSafeEqual(a, b);
+}

@@ -1,0 +1,122 @@
+// Answers the requests of the pages. It is no proxy: a page can make only the calls in this file.
+
+import { randomUUID } from "node:crypto";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { messageOf } from "../../base/index.js";
+import { differences, type ServiceHistory, type UsageHistory } from "../../docker/index.js";
+import { snapshotOf } from "../board/board.js";
+import { type Change, changeKinds, type PreparedChange, prepareChange } from "../board/changes.js";
+import type { BoardFeed } from "../board/feed.js";
+import type { Client } from "../client.js";
+import { changedValues } from "../commands/service/change-lines.js";
+import { CliError, DaemonError } from "../errors.js";
+import type { World } from "../world.js";
+import type { Files } from "./files.js";
+import { openEvents, readJson, sendJson, sendText } from "./http.js";
+import { LogStreams } from "./log-stream.js";
+import type { BoardMessage, PlanMessage, ServiceDetails } from "./messages.js";
+
+/** The most plans that wait for a confirmation. A further plan replaces the oldest. */
+const plansMax = 16;
+
+interface Options {
+  readonly allowsChanges: boolean;
+  readonly files: Files;
+}
+
+interface Modules {
+  readonly client: Client;
+  readonly world: World;
+  readonly feed: BoardFeed;
+}
+
+export class Routes {
+  readonly #options: Options;
+  readonly #modules: Modules;
+  readonly #logs: LogStreams;
+  readonly #plans = new Map<string, PreparedChange>();
+
+  constructor(options: Options, modules: Modules) {
+    this.#options = options;
+    this.#modules = modules;
+    this.#logs = new LogStreams(modules.client);
+  }
+
+  /** Never rejects. */
+  async answer(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const file = this.#options.files.get(path || "index.html");
+    try {
+      if (request.method !== "GET" && !this.#options.allowsChanges) {
+        sendText(response, 403, "The board is read-only. Start it with 'skep ui --allow-changes'.");
+      } else if (file) response.writeHead(200, { "Content-Type": file.type }).end(file.bytes);
+      else await this.#call(path, request, response);
+    } catch (error) {
+      if (response.headersSent) response.destroy();
+      else sendText(response, error instanceof DaemonError ? error.status : 400, messageOf(error));
+    }
+  }
+
+  async #call(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const [, noun = "", id = "", verb] = /^(\w+)\/([\w-]+)\/(\w+)$/.exec(path) ?? [];
+    switch (`${request.method} ${id === "" ? path : `${noun}/{id}/${verb}`}`) {
+      case "GET board":
+        return this.#streamBoard(response);
+      case "GET services/{id}/log":
+        return this.#logs.serve(response, id, this.#modules.feed.board.services.get(id)?.Explanation.Desired ?? 0);
+      case "GET services/{id}/details":
+        return sendJson(response, await this.#details(id));
+      case "GET services/{id}/usage":
+      case "GET nodes/{id}/usage":
+        return sendJson(response, await this.#modules.client.getOwn<UsageHistory>(`/skep/v1/${noun}/${id}/usage`));
+      case "POST plans":
+        return sendJson(response, await this.#plan(changeOf(await readJson(request))));
+      case "POST plans/{id}/apply":
+        return sendJson(response, await this.#apply(id));
+      default:
+        return sendText(response, 404, "page not found");
+    }
+  }
+
+  #streamBoard(response: ServerResponse): void {
+    const { feed } = this.#modules;
+    const send = openEvents<BoardMessage>(response);
+    send({ start: { allowsChanges: this.#options.allowsChanges }, update: snapshotOf(feed.board) });
+    const unsubscribe = feed.subscribe((update) => send({ update }));
+    response.once("close", unsubscribe);
+  }
+
+  async #details(id: string): Promise<ServiceDetails> {
+    const { Revisions } = await this.#modules.client.getOwn<ServiceHistory>(`/skep/v1/services/${id}/history`);
+    return {
+      spec: Revisions.find(({ Current }) => Current)?.Spec,
+      revisions: Revisions.map(({ Spec, ...revision }, at) => ({
+        ...revision,
+        changes: differences(Revisions[at + 1]?.Spec ?? Spec, Spec).map(changedValues),
+      })),
+    };
+  }
+
+  async #plan(change: Change): Promise<PlanMessage> {
+    const prepared = await prepareChange(change, this.#modules);
+    const id = randomUUID();
+    const [oldest = ""] = this.#plans.set(id, prepared).keys();
+    if (this.#plans.size > plansMax) this.#plans.delete(oldest);
+    return { id, plan: prepared.plan };
+  }
+
+  #apply(id: string): Promise<readonly string[]> {
+    const prepared = this.#plans.get(id);
+    if (prepared === undefined) throw new CliError("This plan was applied already, or is too old. Make a new plan.");
+    this.#plans.delete(id);
+    return prepared.apply();
+  }
+}
+
+function changeOf(body: unknown): Change {
+  const { kind: asked, id, value = "" } = Object(body) as Readonly<Record<string, unknown>>;
+  const kind = changeKinds.find((each) => each === asked);
+  if (kind === undefined) throw new CliError(`kind must be one of ${changeKinds.join(", ")}`);
+  if (typeof id !== "string" || !/^\w+$/.test(id)) throw new CliError("id must be the id of a service or node");
+  if (typeof value !== "string") throw new CliError("value must be a string");
+  return { kind, id, value };
+}

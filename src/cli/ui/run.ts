@@ -1,0 +1,58 @@
+// Serves the board on loopback until Ctrl-C. gate.ts checks each request, routes.ts answers, and web/ has the pages.
+
+import { once } from "node:events";
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { messageOf } from "../../base/index.js";
+import { BoardFeed } from "../board/feed.js";
+import type { Client } from "../client.js";
+import { CliError } from "../errors.js";
+import type { World } from "../world.js";
+import { readFiles } from "./files.js";
+import { Gate } from "./gate.js";
+import { protect, sendText } from "./http.js";
+import { Routes } from "./routes.js";
+
+const connectionsMax = 128;
+
+export async function runUi(
+  { port, allowsChanges }: { readonly port: number; readonly allowsChanges: boolean },
+  { client, world }: { readonly client: Client; readonly world: World },
+): Promise<void> {
+  const stop = new AbortController();
+  const server = createServer();
+  server.maxConnections = connectionsMax;
+  try {
+    const [feed, files] = await Promise.all([BoardFeed.open({ client, world }, stop.signal), readFiles()]);
+    const routes = new Routes({ allowsChanges, files }, { client: client.until(stop.signal), world, feed });
+    const gate = new Gate(await listen(server, port));
+    server.on("request", (request, response) => {
+      protect(response);
+      const verdict = gate.check(request);
+      if (verdict.kind === "refused") sendText(response, 403, verdict.reason);
+      else if (verdict.kind === "allowed") void routes.answer(verdict.path, request, response);
+      else {
+        response.writeHead(303, verdict.headers).end();
+        world.stdout.write(`A browser has opened the board. For another browser use ${gate.address}\n`);
+      }
+    });
+    const rights = allowsChanges ? "The board can change the swarm." : "The board is read-only.";
+    world.stdout.write(`Open this address. It works once.\n\n    ${gate.address}\n\n${rights} Ctrl-C stops it.\n`);
+    const forget = world.onInterrupt(() => stop.abort());
+    await once(stop.signal, "abort");
+    forget();
+  } finally {
+    stop.abort();
+    server.close();
+    server.closeAllConnections();
+  }
+}
+
+async function listen(server: Server, port: number): Promise<number> {
+  try {
+    await once(server.listen(port, "127.0.0.1"), "listening");
+  } catch (error) {
+    throw new CliError(`${messageOf(error)}. Choose another --port, or leave the flag out.`);
+  }
+  return (server.address() as AddressInfo).port;
+}

@@ -1,0 +1,65 @@
+// Numbers, times and states as the pages show them.
+
+import type { NodeOverview, ServiceOverview } from "../../../docker/index.js";
+import type { Health } from "../../board/board.js";
+import { capital, humanDuration } from "../../words.js";
+
+const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+
+export function bytes(size: number): string {
+  const power = Math.min(Math.floor(Math.log2(Math.max(size, 1)) / 10), units.length - 1);
+  const value = size / 1024 ** power;
+  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${units[power]}`;
+}
+
+export function rate(bytesPerSecond: number): string {
+  return `${bytes(bytesPerSecond)}/s`;
+}
+
+export function cores(nanoCpus: number): string {
+  const count = Number((nanoCpus / 1e9).toFixed(2));
+  return `${count} ${count === 1 ? "core" : "cores"}`;
+}
+
+/** 100% is one busy core, as in `docker stats`. */
+export function cpuPercent(nanoCpus: number): string {
+  return `${Number((nanoCpus / 1e7).toFixed(1))}%`;
+}
+
+export function ago(atMs: number, nowMs: number): string {
+  return nowMs - atMs < 2_000 ? "just now" : `${humanDuration(nowMs - atMs).replace("About ", "")} ago`;
+}
+
+/** In the browser's time zone. */
+export function clockTime(atMs: number): string {
+  const time = new Date(atMs);
+  return [time.getHours(), time.getMinutes(), time.getSeconds()].map((part) => `${part}`.padStart(2, "0")).join(":");
+}
+
+export function nodeState({ State, Availability, Manager }: NodeOverview): string {
+  if (State !== "ready") return capital(State);
+  if (Manager === "unreachable") return "Unreachable";
+  return Availability === "active" ? "Ready" : capital(Availability);
+}
+
+export function nodeRole({ Manager, Role }: NodeOverview): string {
+  return Manager === "leader" ? "Leader" : capital(Role);
+}
+
+export const updateStates: Readonly<Record<string, string>> = {
+  updating: "Updating",
+  paused: "Update paused",
+  rollback_started: "Rolling back",
+  rollback_paused: "Rollback paused",
+};
+
+export function serviceState({ Update, Explanation }: ServiceOverview, health: Health): string {
+  const idle = Explanation.Job ? "Complete" : "No tasks";
+  const words = { ok: "Running", idle, busy: "Starting", warning: "Degraded", failed: "Not running" };
+  return updateStates[Update?.State ?? ""] ?? words[health];
+}
+
+/** A job counts its completions. */
+export function replicas({ Explanation: { Running, Desired, Job } }: ServiceOverview): string {
+  return Job ? `${Job.Completed}/${Job.Total ?? Job.Completed + Desired}` : `${Running}/${Desired}`;
+}

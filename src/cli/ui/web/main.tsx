@@ -1,0 +1,88 @@
+// The frame around the pages: navigation, the state of the connection, and the keys.
+
+import { render } from "preact";
+import { useEffect } from "preact/hooks";
+import { clockTime } from "./format.js";
+import { ClusterPage } from "./pages/cluster.js";
+import { EventsPage } from "./pages/events.js";
+import { NodePage } from "./pages/node.js";
+import { ServicePage } from "./pages/service.js";
+import { ServicesPage } from "./pages/services.js";
+import { StacksPage } from "./pages/stacks.js";
+import { Empty, PageHead, Status } from "./parts/basics.js";
+import { type Route, useRoute } from "./route.js";
+import { type Session, useSession } from "./server.js";
+
+const sections = [
+  { title: "Cluster", pages: ["", "node"] },
+  { title: "Services", pages: ["services", "service"] },
+  { title: "Stacks", pages: ["stacks"] },
+  { title: "Events", pages: ["events"] },
+];
+
+function App() {
+  const session = useSession();
+  const route = useRoute();
+  const { atMs, stale } = session.board;
+  useEffect(() => {
+    scrollTo(0, 0);
+    document.querySelector("main")?.focus({ preventScroll: true });
+  }, [route.page, route.id]);
+  return (
+    <>
+      <header class="top">
+        <a class="brand" href="#/" aria-label="Skep">
+          <img src="icon.svg" alt="" width="24" height="24" />
+          <span>Skep</span>
+        </a>
+        <nav class="tabs" aria-label="Pages">
+          {sections.map(({ title, pages }, at) => (
+            <a href={`#/${pages[0]}`} aria-current={pages.includes(route.page)} title={`Key ${at + 1}`}>
+              {title}
+            </a>
+          ))}
+        </nav>
+        {atMs > 0 && <span class="tag wide">{session.allowsChanges ? "Changes allowed" : "Read-only"}</span>}
+        {atMs > 0 && <Status health={stale ? "warning" : "ok"}>{stale ? "Stale" : "Live"}</Status>}
+      </header>
+      {stale && (
+        <p class="banner warning" role="alert">
+          <b>This view may be out of date.</b> {stale} {atMs > 0 && `The last answer came at ${clockTime(atMs)}.`}
+        </p>
+      )}
+      <main tabIndex={-1} class={stale && "stale"}>
+        {atMs > 0 && <Page key={route.id} session={session} route={route} />}
+      </main>
+    </>
+  );
+}
+
+function Page({ session, route: { page, id, tab } }: { session: Session; route: Route }) {
+  const { board } = session;
+  const [service, node] = [board.services.get(id), board.nodes.get(id)];
+  if (page === "") return <ClusterPage board={board} />;
+  if (page === "services") return <ServicesPage board={board} />;
+  if (page === "stacks") return <StacksPage board={board} />;
+  if (page === "events") return <EventsPage board={board} />;
+  if (page === "service" && service) return <ServicePage {...session} service={service} tab={tab} />;
+  if (page === "node" && node) return <NodePage {...session} node={node} />;
+  return (
+    <>
+      <PageHead title="Not found" />
+      <Empty>The swarm has nothing at this address. It may have been removed.</Empty>
+    </>
+  );
+}
+
+function onKey(event: KeyboardEvent): void {
+  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (document.querySelector("input:not([type=checkbox]):focus, dialog[open]")) return;
+  const section = sections[Number(event.key) - 1];
+  if (section) location.hash = `#/${section.pages[0]}`;
+  if (event.key !== "/") return;
+  event.preventDefault();
+  document.querySelector<HTMLElement>("input[type=search]")?.focus();
+}
+
+addEventListener("keydown", onKey);
+render(<App />, document.body);

@@ -1,0 +1,161 @@
+// The first page: whether all is well, what is not, and where the tasks run.
+
+import type { Capacity } from "../../../../docker/index.js";
+import type { Board } from "../../../board/board.js";
+import { problemsOf, serviceHealth } from "../../../board/health.js";
+import { byName, waitingOf } from "../../../board/select.js";
+import { plural } from "../../../commands/service/explain-text.js";
+import { replicas, serviceState } from "../format.js";
+import { Mark, PageHead, Section } from "../parts/basics.js";
+import { EventList } from "../parts/event-list.js";
+import { useLimit } from "../parts/lists.js";
+import { NodeGrid } from "../parts/node-grid.js";
+import { ProblemCard } from "../parts/problem.js";
+import { ResourceTiles, Share } from "../parts/resources.js";
+import { Rollout, rolloutOf } from "../parts/rollout.js";
+import { linkTo } from "../route.js";
+import { NoServices } from "./services.js";
+
+export function ClusterPage({ board }: { board: Board }) {
+  const problems = problemsOf(board);
+  const [shown, more] = useLimit(problems, 3);
+  const serious = problems.filter(({ health }) => health !== "busy").length;
+  return (
+    <>
+      <PageHead title={board.stale ? "Last known state" : verdict(serious, problems.length)} />
+      {shown.length > 0 && (
+        <section aria-label="Problems">
+          <div class="problems">
+            {shown.map((problem) => {
+              const service = board.services.get(problem.id);
+              if (service && rolloutOf(service) && problem.health === "busy")
+                return <Rollout key={problem.id} service={service} />;
+              return <ProblemCard key={problem.id} problem={problem} isShort />;
+            })}
+          </div>
+          {more}
+        </section>
+      )}
+      <Totals board={board} />
+      <div class="columns">
+        <NodeGrid board={board} />
+        <aside>
+          <ServiceList board={board} />
+          <Section
+            title="Recent events"
+            aside={
+              <a class="muted" href="#/events">
+                All events
+              </a>
+            }
+          >
+            <EventList board={board} events={board.events.slice(0, 3)} />
+          </Section>
+        </aside>
+      </div>
+    </>
+  );
+}
+
+function verdict(serious: number, all: number): string {
+  if (serious > 0) return `${plural(serious, "problem")} ${serious === 1 ? "needs" : "need"} attention`;
+  return all > 0 ? `${plural(all, "service")} ${all === 1 ? "is" : "are"} changing` : "Everything runs as asked";
+}
+
+function Totals({ board }: { board: Board }) {
+  const nodes = [...board.nodes.values()];
+  const ready = nodes.filter(({ State }) => State === "ready");
+  const active = ready.filter(({ Availability }) => Availability !== "drain");
+  const managers = nodes.filter(({ Manager }) => Manager !== undefined);
+  const reachable = managers.filter(({ Manager }) => Manager === "leader" || Manager === "reachable");
+  const services = [...board.services.values()];
+  const running = sum(services, ({ Explanation }) => Explanation.Running);
+  const desired = sum(services, ({ Explanation: { Job, Running, Desired } }) => (Job ? Running : Desired));
+  const used = active.flatMap(({ ID }) => board.usage.Nodes[ID] ?? []);
+  return (
+    <div class="tiles">
+      <Count
+        title="Nodes"
+        part={ready.length}
+        whole={nodes.length}
+        state="ready"
+        note={`${reachable.length} of ${plural(managers.length, "manager")} reachable`}
+      />
+      <Count
+        title="Tasks"
+        part={running}
+        whole={desired}
+        state="running"
+        note={`${sum(services, waitingOf)} waiting`}
+      />
+      <ResourceTiles
+        capacity={total(active.map((node) => node.Capacity))}
+        reserved={total(active.map((node) => node.Reserved))}
+        used={used.length > 0 ? total(used) : undefined}
+      />
+    </div>
+  );
+}
+
+function Count(props: { title: string; part: number; whole: number; state: string; note: string }) {
+  const { title, part, whole, state, note } = props;
+  return (
+    <div class="card tile">
+      <h3>{title}</h3>
+      <p>
+        <strong>{part}</strong>{" "}
+        <span class="muted">
+          of {whole} {state}
+        </span>
+      </p>
+      <div class="meter">
+        <Share kind="ok" part={part} whole={whole} />
+      </div>
+      <p class="muted">{note}</p>
+    </div>
+  );
+}
+
+function ServiceList({ board }: { board: Board }) {
+  const services = byName(board.services.values());
+  return (
+    <Section
+      title="Services"
+      aside={
+        services.length > 0 && (
+          <a class="muted" href="#/services">
+            All {services.length}
+          </a>
+        )
+      }
+    >
+      {services.length === 0 ? (
+        <NoServices />
+      ) : (
+        <ul class="card list">
+          {services.slice(0, 10).map((service) => {
+            const health = serviceHealth(service, board.atMs);
+            return (
+              <li key={service.ID}>
+                <Mark health={health} />
+                <a class="name clip grow" href={linkTo("service", service.ID)}>
+                  {service.Name}
+                </a>
+                {health !== "ok" && <span class={`status ${health}`}>{serviceState(service, health)}</span>}
+                <span class="number">{replicas(service)}</span>
+              </li>
+            );
+          })}
+        </ul>
+      )}
+    </Section>
+  );
+}
+
+function total(all: readonly Capacity[]): Capacity {
+  return { NanoCPUs: sum(all, (each) => each.NanoCPUs), MemoryBytes: sum(all, (each) => each.MemoryBytes) };
+}
+
+function sum<Row>(rows: readonly Row[], amountOf: (row: Row) => number): number {
+  return rows.reduce((amount, row) => amount + amountOf(row), 0);
+}

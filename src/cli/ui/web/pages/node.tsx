@@ -1,0 +1,31 @@
+// One node: its state, its resources and its tasks.
+
+import type { NodeOverview } from "../../../../docker/index.js";
+import { nodeHealth, nodeProblem } from "../../../board/health.js";
+import { nodeRole, nodeState } from "../format.js";
+import { Facts, PageHead, Status } from "../parts/basics.js";
+import { ChangeButton } from "../parts/change.js";
+import { ProblemCard } from "../parts/problem.js";
+import { ResourceTiles } from "../parts/resources.js";
+import { TaskTable } from "../parts/task-table.js";
+import { UsageCharts } from "../parts/usage-charts.js";
+import type { Session } from "../server.js";
+
+export function NodePage({ board, allowsChanges, node }: Session & { node: NodeOverview }) {
+  const health = nodeHealth(node);
+  const about = [nodeRole(node), node.Addr, `engine ${node.EngineVersion || "unknown"}`, node.ID];
+  return (
+    <>
+      <PageHead title={node.Name} status={<Status health={health}>{nodeState(node)}</Status>} about={about.join(" · ")}>
+        {allowsChanges && <ChangeButton kind={node.Availability === "active" ? "drain" : "activate"} of={node} />}
+      </PageHead>
+      {(health === "failed" || health === "warning") && <ProblemCard problem={nodeProblem(node)} />}
+      <div class="tiles">
+        <ResourceTiles capacity={node.Capacity} reserved={node.Reserved} used={board.usage.Nodes[node.ID]} />
+      </div>
+      <UsageCharts board={board} path={`nodes/${node.ID}`} />
+      <TaskTable board={board} owner={node.ID} />
+      <Facts title="Labels" facts={Object.entries(node.Labels)} />
+    </>
+  );
+}

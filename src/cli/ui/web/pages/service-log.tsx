@@ -1,0 +1,72 @@
+// The merged log of a service. It follows new lines, and stands still while the reader has scrolled up.
+
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { Board } from "../../../board/board.js";
+import type { LogEntry } from "../../../board/log.js";
+import { taskNameOf } from "../../../board/select.js";
+import { shortId } from "../../../words.js";
+import { type LogMessage, logLinesMax } from "../../messages.js";
+import { clockTime } from "../format.js";
+import { Section } from "../parts/basics.js";
+import { useFilter } from "../parts/lists.js";
+import { useEvents } from "../server.js";
+
+export function ServiceLog({ board, id }: { board: Board; id: string }) {
+  const [log, setLog] = useState<LogMessage>({ entries: [] });
+  const [paused, setPaused] = useState<readonly LogEntry[]>();
+  const { query, matches, input } = useFilter("Filter lines");
+  const box = useRef<HTMLDivElement>(null);
+  const lastTop = useRef(0);
+  useEvents<LogMessage>(`services/${id}/log`, {
+    onOpen: () => setLog({ entries: [] }),
+    onMessage: (next) =>
+      setLog(({ entries }) => ({ ...next, entries: [...entries, ...next.entries].slice(-logLinesMax) })),
+  });
+  const entries = paused ?? log.entries;
+  const lines = useMemo(
+    () =>
+      entries.flatMap((entry) => {
+        const task = board.tasks.get(entry.taskId);
+        const name = task ? taskNameOf(board, task) : shortId(entry.taskId);
+        if (!matches(name, entry.text)) return [];
+        return (
+          <p key={entry} class={entry.isStderr ? "stderr" : undefined}>
+            <time class="muted">{clockTime(entry.atMs)}</time>
+            <span class={`clip source line-${(task?.Slot ?? 0) % 4}`}>{name}</span>
+            <span class="long">{entry.text}</span>
+          </p>
+        );
+      }),
+    [entries, query],
+  );
+  useLayoutEffect(() => {
+    if (!paused) box.current?.scrollTo(0, box.current.scrollHeight);
+  }, [lines, paused]);
+  const onScroll = ({ scrollHeight, scrollTop, clientHeight }: HTMLElement): void => {
+    if (scrollHeight - scrollTop - clientHeight < 20) setPaused(undefined);
+    else if (scrollTop < lastTop.current) setPaused(entries);
+    lastTop.current = scrollTop;
+  };
+  const controls = (
+    <div class="actions">
+      {paused && (
+        <button type="button" onClick={() => setPaused(undefined)}>
+          Follow
+        </button>
+      )}
+      {input}
+    </div>
+  );
+  return (
+    <Section title={paused ? "Log (paused)" : "Log"} aside={controls}>
+      {log.error && <p class="note warning">{log.error}</p>}
+      <div ref={box} class="card log mono" role="log" tabIndex={0} onScroll={(event) => onScroll(event.currentTarget)}>
+        {lines.length > 0 ? (
+          lines
+        ) : (
+          <div class="empty">{query ? "No line matches the filter." : "Waiting for lines…"}</div>
+        )}
+      </div>
+    </Section>
+  );
+}

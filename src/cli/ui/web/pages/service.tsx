@@ -1,0 +1,114 @@
+// One service: its rollout, the reasons why tasks wait, and tabs for the details.
+
+import type { ExplainedWait, ServiceOverview } from "../../../../docker/index.js";
+import { serviceHealth, serviceProblem } from "../../../board/health.js";
+import { familiarImage } from "../../../commands/image.js";
+import { portRanges } from "../../../commands/ports.js";
+import { capital } from "../../../words.js";
+import { replicas, serviceState } from "../format.js";
+import { PageHead, Status } from "../parts/basics.js";
+import { ChangeButton } from "../parts/change.js";
+import { ProblemCard } from "../parts/problem.js";
+import { Rollout, rolloutOf } from "../parts/rollout.js";
+import { TaskTable } from "../parts/task-table.js";
+import { UsageCharts } from "../parts/usage-charts.js";
+import { linkTo } from "../route.js";
+import type { Session } from "../server.js";
+import { ServiceLog } from "./service-log.js";
+import { ServiceSpecs } from "./service-specs.js";
+
+const tabs = ["", "history", "log", "configuration"];
+
+export function ServicePage({
+  board,
+  allowsChanges,
+  service,
+  tab,
+}: Session & { service: ServiceOverview; tab: string }) {
+  const { ID, Name, Image, Mode, Revision, Ports, Update } = service;
+  const health = serviceHealth(service, board.atMs);
+  const about = [
+    familiarImage(Image),
+    `${replicas(service)} tasks`,
+    Mode,
+    `revision ${Revision}`,
+    ...portRanges(Ports),
+  ];
+  return (
+    <>
+      <PageHead
+        title={Name}
+        status={<Status health={health}>{serviceState(service, health)}</Status>}
+        about={about.join(" · ")}
+      >
+        {allowsChanges && <Changes service={service} />}
+      </PageHead>
+      <Rollout service={service} />
+      {Update?.State === "rollback_completed" && (
+        <p class="note idle">
+          Rolled back to revision {Revision}: {Update.Message}.
+        </p>
+      )}
+      <Reasons service={service} nowMs={board.atMs} />
+      <nav class="tabs" aria-label="Service">
+        {tabs.map((each) => (
+          <a href={`${linkTo("service", ID)}/${each}`} aria-current={each === tab}>
+            {capital(each || "overview")}
+          </a>
+        ))}
+      </nav>
+      {tab === "" && <UsageCharts board={board} path={`services/${ID}`} />}
+      {tab === "" && <TaskTable board={board} owner={ID} />}
+      {tab === "log" && <ServiceLog board={board} id={ID} />}
+      {(tab === "history" || tab === "configuration") && <ServiceSpecs board={board} service={service} tab={tab} />}
+    </>
+  );
+}
+
+function Changes({ service }: { service: ServiceOverview }) {
+  const { Job, Desired } = service.Explanation;
+  return (
+    <>
+      {service.Mode.startsWith("replicated") && (
+        <ChangeButton kind="scale" of={service} value={`${Job?.Total ?? Desired}`} />
+      )}
+      <ChangeButton kind="image" of={service} value={familiarImage(service.Image)} />
+      <ChangeButton kind="restart" of={service} />
+      {service.PreviousRevision !== undefined && !Job && <ChangeButton kind="rollback" of={service} />}
+    </>
+  );
+}
+
+/** The short waits of a healthy rollout are left out, because the page would jump with each task. */
+function Reasons({ service, nowMs }: { service: ServiceOverview; nowMs: number }) {
+  const { Update: _, ...Explanation } = service.Explanation;
+  const problem = serviceProblem({ ...service, Explanation }, nowMs);
+  if (problem.reasons.length === 0 || (rolloutOf(service) && problem.health === "busy")) return null;
+  return (
+    <ProblemCard problem={problem}>
+      {Explanation.Waits.map((wait) => (
+        <Refusals wait={wait} />
+      ))}
+    </ProblemCard>
+  );
+}
+
+function Refusals({ wait: { Nodes = [], NodesLeftOut = 0 } }: { wait: ExplainedWait }) {
+  if (Nodes.length === 0) return null;
+  return (
+    <ul class="card list refusals">
+      {Nodes.map(({ ID, Hostname, Checks }) => {
+        const refusals = Checks.filter(({ Passes }) => !Passes).map(({ Filter, Says }) => `${Filter}: ${Says}`);
+        return (
+          <li key={ID}>
+            <a class="name clip" href={linkTo("node", ID)}>
+              {Hostname}
+            </a>
+            <span class="long grow">{refusals.join(" · ") || "can take the task"}</span>
+          </li>
+        );
+      })}
+      {NodesLeftOut > 0 && <li class="muted">and {NodesLeftOut} more</li>}
+    </ul>
+  );
+}

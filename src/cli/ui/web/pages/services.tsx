@@ -1,0 +1,80 @@
+// All services in a table.
+
+import type { ServiceOverview } from "../../../../docker/index.js";
+import type { Board } from "../../../board/board.js";
+import { serviceHealth } from "../../../board/health.js";
+import { byName, waitingOf } from "../../../board/select.js";
+import { familiarImage } from "../../../commands/image.js";
+import { portRanges } from "../../../commands/ports.js";
+import { replicas, serviceState } from "../format.js";
+import { Empty, PageHead, Status } from "../parts/basics.js";
+import { useFilter, useLimit } from "../parts/lists.js";
+import { UsageCells, UsageHeads } from "../parts/task-table.js";
+import { linkTo } from "../route.js";
+
+export function ServicesPage({ board }: { board: Board }) {
+  const { matches, input } = useFilter("Filter services");
+  const found = [...board.services.values()].filter((service) =>
+    matches(service.Name, service.Image, serviceState(service, serviceHealth(service, board.atMs))),
+  );
+  const [rows, more] = useLimit(byName(found), 100);
+  const none = board.services.size === 0 ? <NoServices /> : <Empty>Nothing matches the filter.</Empty>;
+  return (
+    <>
+      <PageHead title="Services">{input}</PageHead>
+      {rows.length === 0 ? (
+        none
+      ) : (
+        <table class="card">
+          <thead>
+            <tr>
+              <th class="broad">Service</th>
+              <th>State</th>
+              <th class="wide">Ports</th>
+              <th class="number">Tasks</th>
+              <th class="wide number">Waiting</th>
+              <UsageHeads />
+            </tr>
+          </thead>
+          <tbody>
+            {rows.map((service) => (
+              <ServiceRow key={service.ID} board={board} service={service} />
+            ))}
+          </tbody>
+        </table>
+      )}
+      {more}
+    </>
+  );
+}
+
+function ServiceRow({ board, service }: { board: Board; service: ServiceOverview }) {
+  const health = serviceHealth(service, board.atMs);
+  return (
+    <tr>
+      <td class="clip">
+        <a class="name" href={linkTo("service", service.ID)}>
+          {service.Name}
+        </a>
+        <p class="muted clip">
+          {familiarImage(service.Image)} · {service.Mode}
+        </p>
+      </td>
+      <td>
+        <Status health={health}>{serviceState(service, health)}</Status>
+      </td>
+      <td class="wide clip mono">{portRanges(service.Ports).join(", ")}</td>
+      <td class="number">{replicas(service)}</td>
+      <td class="wide number">{waitingOf(service) || "–"}</td>
+      <UsageCells usage={board.usage.Services[service.ID]} />
+    </tr>
+  );
+}
+
+export function NoServices() {
+  return (
+    <Empty>
+      There are no services yet. Start one with <code>skep service create</code>.
+    </Empty>
+  );
+}

@@ -1,0 +1,115 @@
+// Each stack as a wiring diagram. A network is a vertical line, and a dot connects a service to it.
+
+import type { NetworkOverview, ServiceOverview } from "../../../../docker/index.js";
+import type { Board } from "../../../board/board.js";
+import { serviceHealth } from "../../../board/health.js";
+import { byName, type Stack, stacksOf } from "../../../board/select.js";
+import { portRanges } from "../../../commands/ports.js";
+import { plural } from "../../../commands/service/explain-text.js";
+import { replicas } from "../format.js";
+import { Empty, Mark, PageHead, Section } from "../parts/basics.js";
+import { useFilter, useLimit } from "../parts/lists.js";
+import { linkTo } from "../route.js";
+import { NoServices } from "./services.js";
+
+export function StacksPage({ board }: { board: Board }) {
+  const { matches, input } = useFilter("Filter stacks");
+  const found = stacksOf(board).filter(({ name, services, networks }) =>
+    matches(name, ...[...services, ...networks].map(({ Name }) => Name)),
+  );
+  const [stacks, more] = useLimit(found, 20);
+  const colours = new Map(byName(board.networks.values()).map(({ ID }, at) => [ID, `line-${at % 4}`]));
+  return (
+    <>
+      <PageHead title="Stacks" about="Services and the overlay networks that connect them">
+        {input}
+      </PageHead>
+      {found.length === 0 && (board.services.size === 0 ? <NoServices /> : <Empty>Nothing matches the filter.</Empty>)}
+      <div class="stacks">
+        {stacks.map((stack) => (
+          <Diagram key={stack.name} stack={stack} colours={colours} nowMs={board.atMs} />
+        ))}
+      </div>
+      {more}
+    </>
+  );
+}
+
+/** The class of each network by its id. A network has the same colour in all stacks. */
+type Colours = ReadonlyMap<string, string>;
+
+function Diagram({ stack, colours, nowMs }: { stack: Stack; colours: Colours; nowMs: number }) {
+  const { name, services, networks } = stack;
+  const [rows, more] = useLimit(services, 30);
+  const lastRows = networks.map(({ ID }) => services.findLastIndex(({ NetworkIDs }) => NetworkIDs.includes(ID)));
+  const counts = `${plural(services.length, "service")}, ${plural(networks.length, "network")}`;
+  return (
+    <Section title={name || "Outside of stacks"} aside={<span class="muted">{counts}</span>}>
+      <div class="card diagram">
+        <table>
+          <thead>
+            <tr>
+              <td />
+              {networks.map(({ ID, Name, Stack, Subnet }) => (
+                <th key={ID} scope="col" class={colours.get(ID)} title={Name}>
+                  <div class="network">
+                    <p class="clip">{name && Stack === name ? Name.replace(`${name}_`, "") : Name}</p>
+                    <p class="muted wide">{Subnet}</p>
+                  </div>
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {rows.map((service, row) => (
+              <tr key={service.ID}>
+                <th scope="row">
+                  <ServiceBox service={service} nowMs={nowMs} />
+                </th>
+                <Crossings
+                  colours={colours}
+                  service={service}
+                  networks={networks}
+                  rowsLeft={lastRows.map((last) => last - row)}
+                />
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      {more}
+    </Section>
+  );
+}
+
+function ServiceBox({ service, nowMs }: { service: ServiceOverview; nowMs: number }) {
+  return (
+    <a class="box" href={linkTo("service", service.ID)}>
+      <span class="row">
+        <Mark health={serviceHealth(service, nowMs)} />
+        <b class="clip grow">{service.Name}</b>
+        <span class="muted wide">{replicas(service)}</span>
+      </span>
+      <p class="muted mono clip">{portRanges(service.Ports).join(", ")}</p>
+    </a>
+  );
+}
+
+/** `rowsLeft`: for each network, the number of rows down to its last service. */
+function Crossings(props: {
+  service: ServiceOverview;
+  networks: readonly NetworkOverview[];
+  colours: Colours;
+  rowsLeft: readonly number[];
+}) {
+  const joined = props.networks.map(({ ID }) => props.service.NetworkIDs.includes(ID));
+  const reach = (left = -1): string => (left > 0 ? "100%" : left === 0 ? "50%" : "0");
+  return props.networks.map(({ ID }, at) => (
+    <td
+      class={`crossing ${props.colours.get(ID)}`}
+      style={{ "--down": reach(props.rowsLeft[at]), "--across": reach(joined.lastIndexOf(true) - at) }}
+    >
+      {joined[at] && <i role="img" aria-label="connected" />}
+    </td>
+  ));
+}

@@ -1,0 +1,147 @@
+// Draws tasks as the cells of a honeycomb. All cells of one health share a path, so thousands of tasks stay cheap.
+
+import { useState } from "preact/hooks";
+import type { TaskOverview } from "../../../../docker/index.js";
+import type { Board, Health } from "../../../board/board.js";
+import { taskHealth } from "../../../board/health.js";
+import { groupBy, taskNameOf } from "../../../board/select.js";
+import { linkTo } from "../route.js";
+
+const healthWords: Readonly<Record<Health, string>> = {
+  ok: "running",
+  busy: "starting",
+  warning: "waiting",
+  failed: "lost",
+  idle: "stopping",
+};
+
+/** Of more tasks, the running tasks are left out first. */
+const cellsMax = 600;
+const [cellWidth, rowHeight] = [24, 21];
+const hexagon = "m0-11 9.5 5.5v11l-9.5 5.5-9.5-5.5v-11z";
+const signs: Partial<Record<Health, string>> = { warning: "m0-5v6m0 4v.1", failed: "m-3.5-3.5 7 7m0-7-7 7" };
+
+/** With so few columns a cell has room for some letters. */
+const labelledColumns = 6;
+
+/** The cells get smaller as the fullest node has more tasks. */
+export function columnsFor(tasks: number): number {
+  if (tasks <= 18) return labelledColumns;
+  return tasks <= 120 ? 18 : 30;
+}
+
+export function Honeycomb({
+  board,
+  tasks,
+  columns,
+}: {
+  board: Board;
+  tasks: readonly TaskOverview[];
+  columns: number;
+}) {
+  const [pointed, setPointed] = useState(-1);
+  const cells = shown(board, tasks).map((task, at) => {
+    const row = Math.floor(at / columns);
+    return { task, x: ((at % columns) + 0.5 + (row % 2) / 2) * cellWidth, y: row * rowHeight + 13 };
+  });
+  const width = (columns + 0.5) * cellWidth;
+  const groups = [...groupBy(cells, ({ task }) => taskHealth(board, task))] as [Health, typeof cells][];
+  const cellAt = ({ currentTarget, clientX, clientY }: MouseEvent): number => {
+    const box = (currentTarget as Element).getBoundingClientRect();
+    const [atX, atY] = [((clientX - box.x) * width) / box.width, ((clientY - box.y) * width) / box.width];
+    return cells.findIndex(({ x, y }) => Math.hypot(x - atX, y - atY) < 13);
+  };
+  const open = (event: MouseEvent): void => {
+    const clicked = cells[cellAt(event)];
+    if (clicked) location.hash = linkTo("service", clicked.task.ServiceID);
+  };
+  const cell = cells[pointed];
+  return (
+    <figure class="honeycomb">
+      <svg
+        class="cells"
+        viewBox={`0 0 ${width} ${(cells.at(-1)?.y ?? 13) + 13}`}
+        role="img"
+        aria-label={groups.map(([health, { length }]) => `${length} ${healthWords[health]}`).join(", ")}
+        onPointerMove={(event) => setPointed(cellAt(event))}
+        onPointerLeave={() => setPointed(-1)}
+        onClick={open}
+      >
+        {groups.map(([health, some]) => (
+          <Cells key={health} health={health} at={some} />
+        ))}
+        {columns === labelledColumns &&
+          cells.map(
+            ({ task, x, y }) =>
+              taskHealth(board, task) === "ok" && (
+                <text x={x} y={y}>
+                  {label(board, task)}
+                </text>
+              ),
+          )}
+        {cell && <path class="pointed" d={pathOf([cell], hexagon)} />}
+      </svg>
+      <figcaption class="clip muted">
+        {cell ? (
+          <b>
+            {taskNameOf(board, cell.task)} · {cell.task.State}
+          </b>
+        ) : (
+          caption(board, tasks)
+        )}
+      </figcaption>
+    </figure>
+  );
+}
+
+export function CellLegend() {
+  return Object.entries(healthWords).map(([health, word]) => (
+    <span>
+      <svg class="cells" viewBox="-13 -13 26 26" width="15" aria-hidden="true">
+        <Cells health={health as Health} at={[{ x: 0, y: 0 }]} />
+      </svg>
+      {word}
+    </span>
+  ));
+}
+
+type Points = readonly { readonly x: number; readonly y: number }[];
+
+function Cells({ health, at }: { health: Health; at: Points }) {
+  return (
+    <>
+      <path class={health} d={pathOf(at, hexagon)} />
+      {signs[health] && <path class="sign" d={pathOf(at, signs[health])} />}
+    </>
+  );
+}
+
+function pathOf(points: Points, shape: string): string {
+  return points.map(({ x, y }) => `M${x} ${y}${shape}`).join("");
+}
+
+/** The first letters of the service's name, without its stack. */
+function label({ services }: Board, task: TaskOverview): string {
+  const { Name = "", Stack = "" } = services.get(task.ServiceID) ?? {};
+  const name = Name.startsWith(`${Stack}_`) ? Name.slice(Stack.length + 1) : Name;
+  return name.length <= 5 ? name : `${name.slice(0, 4)}.`;
+}
+
+function shown(board: Board, tasks: readonly TaskOverview[]): readonly TaskOverview[] {
+  const rank = (task: TaskOverview): number => Number(taskHealth(board, task) === "ok");
+  const kept = tasks.length > cellsMax ? tasks.toSorted((a, b) => rank(a) - rank(b)).slice(0, cellsMax) : tasks;
+  return kept.toSorted((a, b) => {
+    if (a.ServiceID === b.ServiceID) return (a.Slot ?? 0) - (b.Slot ?? 0);
+    return a.ServiceID < b.ServiceID ? -1 : 1;
+  });
+}
+
+function caption({ services }: Board, tasks: readonly TaskOverview[]): string {
+  if (tasks.length === 0) return "No tasks";
+  const ids = [...new Set(tasks.map(({ ServiceID }) => ServiceID))];
+  const names =
+    ids.length > 2
+      ? `${ids.length} services`
+      : ids.map((id) => services.get(id)?.Name ?? "a removed service").join(" and ");
+  return `${tasks.length} ${tasks.length === 1 ? "task" : "tasks"} of ${names}`;
+}

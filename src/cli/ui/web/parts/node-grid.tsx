@@ -1,0 +1,106 @@
+// All nodes with their tasks.
+
+import { useMemo } from "preact/hooks";
+import type { NodeOverview, TaskOverview } from "../../../../docker/index.js";
+import type { Board } from "../../../board/board.js";
+import { nodeHealth } from "../../../board/health.js";
+import { byName, groupBy, hasEnded } from "../../../board/select.js";
+import { nodeRole, nodeState } from "../format.js";
+import { linkTo } from "../route.js";
+import { Empty, Section, Status } from "./basics.js";
+import { CellLegend, columnsFor, Honeycomb } from "./honeycomb.js";
+import { useFilter, useLimit } from "./lists.js";
+import { useNearScreen } from "./near-screen.js";
+import { ResourceRows } from "./resources.js";
+
+/** These cards are drawn at once. The others are drawn when they come near the screen. */
+const firstCards = 12;
+
+export function NodeGrid({ board }: { board: Board }) {
+  const { query, matches, input } = useFilter("Filter by node or service");
+  const byNode = useMemo(() => {
+    const named = [...board.nodes.values(), ...board.services.values()].filter(({ Name }) => matches(Name));
+    const ids = new Set(named.map(({ ID }) => ID));
+    const isShown = (task: TaskOverview) =>
+      !hasEnded(task) && (query === "" || ids.has(task.NodeID) || ids.has(task.ServiceID));
+    return groupBy([...board.tasks.values()].filter(isShown), ({ NodeID }) => NodeID);
+  }, [board.tasks, query]);
+  const sorted = useMemo(() => byName(board.nodes.values()), [board.nodes]);
+  const [nodes, more] = useLimit(
+    sorted.filter(({ ID, Name }) => byNode.has(ID) || matches(Name)),
+    200,
+  );
+  const most = Math.max(0, ...nodes.map(({ ID }) => byNode.get(ID)?.length ?? 0));
+  const columns = columnsFor(most);
+  const unplaced = byNode.get("");
+  return (
+    <Section title="Nodes" aside={input}>
+      <div class="nodes">
+        {nodes.map((node, at) => (
+          <NodeCard
+            key={node.ID}
+            board={board}
+            node={node}
+            tasks={byNode.get(node.ID) ?? []}
+            columns={columns}
+            isFirst={at < firstCards}
+          />
+        ))}
+        {unplaced && (
+          <article class="card node unplaced">
+            <b>Without a node</b>
+            <Honeycomb board={board} tasks={unplaced} columns={columns} />
+          </article>
+        )}
+      </div>
+      {nodes.length === 0 && !unplaced && <Empty>Nothing matches the filter.</Empty>}
+      {more}
+      <Legend />
+    </Section>
+  );
+}
+
+function NodeCard(props: {
+  board: Board;
+  node: NodeOverview;
+  tasks: readonly TaskOverview[];
+  columns: number;
+  isFirst: boolean;
+}) {
+  const { board, node, tasks, columns, isFirst } = props;
+  const [element, isNear] = useNearScreen();
+  const health = nodeHealth(node);
+  return (
+    <article ref={element} class={`card node ${health}`}>
+      <div class="row">
+        <a class="clip name" href={linkTo("node", node.ID)}>
+          {node.Name}
+        </a>
+        {node.Role === "manager" && <span class="tag">{nodeRole(node)}</span>}
+        <Status health={health}>{nodeState(node)}</Status>
+      </div>
+      {(isFirst || isNear) && (
+        <>
+          <Honeycomb board={board} tasks={tasks} columns={columns} />
+          {node.State !== "down" && (
+            <ResourceRows capacity={node.Capacity} reserved={node.Reserved} used={board.usage.Nodes[node.ID]} />
+          )}
+        </>
+      )}
+    </article>
+  );
+}
+
+function Legend() {
+  return (
+    <p class="legend muted">
+      <CellLegend />
+      {["used", "reserved"].map((kind) => (
+        <span>
+          <i class={`swatch ${kind}`} />
+          {kind}
+        </span>
+      ))}
+    </p>
+  );
+}

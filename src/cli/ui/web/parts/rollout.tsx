@@ -1,0 +1,39 @@
+// The progress of an update or a rollback.
+
+import type { ServiceOverview, UpdateExplanation } from "../../../../docker/index.js";
+import { capital } from "../../../words.js";
+import { updateStates } from "../format.js";
+import { linkTo } from "../route.js";
+import { Mark, Sentence } from "./basics.js";
+import { Share } from "./resources.js";
+
+/** Undefined unless an update or a rollback is under way or paused. */
+export function rolloutOf({ Explanation: { Update } }: ServiceOverview): UpdateExplanation | undefined {
+  return Update && Update.State in updateStates ? Update : undefined;
+}
+
+export function Rollout({ service }: { service: ServiceOverview }) {
+  const rollout = rolloutOf(service);
+  if (rollout === undefined) return null;
+  const { State, Message, Total, Done, Failed, Next } = rollout;
+  const health = State.endsWith("paused") ? "warning" : "busy";
+  return (
+    <article class="card tile">
+      <div class="row">
+        <Mark health={health} />
+        <a class="name clamp grow" href={linkTo("service", service.ID)}>
+          {service.Name}: {updateStates[State]?.toLowerCase()} (revision {service.Revision})
+        </a>
+        <span class="muted">
+          {Done} of {Total} done{Failed > 0 && `, ${Failed} failed`}
+        </span>
+      </div>
+      <div class="meter">
+        <Share kind={health} part={Done} whole={Total} />
+      </div>
+      <p class="muted long">
+        <Sentence text={`${capital(Message)}. Next: ${Next}.`} />
+      </p>
+    </article>
+  );
+}

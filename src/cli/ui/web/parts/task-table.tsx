@@ -1,0 +1,103 @@
+// The tasks of a service or a node.
+
+import { useMemo, useState } from "preact/hooks";
+import type { TaskOverview, UsageSample } from "../../../../docker/index.js";
+import type { Board } from "../../../board/board.js";
+import { taskHealth } from "../../../board/health.js";
+import { byName, hasEnded, isWanted, nodeNameOf, taskNameOf } from "../../../board/select.js";
+import { capital } from "../../../words.js";
+import { ago, bytes, cpuPercent, rate } from "../format.js";
+import { linkTo } from "../route.js";
+import { Empty, Section, Status } from "./basics.js";
+import { useFilter, useLimit } from "./lists.js";
+
+/** `owner`: the id of a service or a node. */
+export function TaskTable({ board, owner }: { board: Board; owner: string }) {
+  const { query, matches, input } = useFilter("Filter tasks");
+  const [showsEnded, setShowsEnded] = useState(false);
+  const tasks = useMemo(() => {
+    const named = [...board.tasks.values()]
+      .filter(
+        (task) =>
+          (task.ServiceID === owner || task.NodeID === owner) && (showsEnded || isWanted(task) || !hasEnded(task)),
+      )
+      .map((task) => ({ ID: task.ID, Name: taskNameOf(board, task), task }));
+    return byName(
+      named.filter(({ Name, task }) => matches(Name, stateOf(board, task), nodeNameOf(board, task.NodeID))),
+    );
+  }, [board.tasks, board.nodes, owner, query, showsEnded]);
+  const [rows, more] = useLimit(tasks, 30);
+  const controls = (
+    <div class="actions">
+      <label class="check">
+        <input type="checkbox" checked={showsEnded} onChange={() => setShowsEnded(!showsEnded)} /> Ended tasks
+      </label>
+      {input}
+    </div>
+  );
+  return (
+    <Section title="Tasks" aside={controls}>
+      {rows.length === 0 ? (
+        <Empty>No tasks.</Empty>
+      ) : (
+        <table class="card tasks">
+          <thead>
+            <tr>
+              <th>Task</th>
+              <th class="broad">State</th>
+              <th>Node</th>
+              <th class="wide">Since</th>
+              <th class="wide number">Revision</th>
+              <UsageHeads />
+            </tr>
+          </thead>
+          <tbody>
+            {rows.map(({ task }) => (
+              <TaskRow key={task.ID} board={board} task={task} />
+            ))}
+          </tbody>
+        </table>
+      )}
+      {more}
+    </Section>
+  );
+}
+
+function TaskRow({ board, task }: { board: Board; task: TaskOverview }) {
+  return (
+    <tr>
+      <td class="clip">
+        <a class="name" href={linkTo("service", task.ServiceID)} title={task.ID}>
+          {taskNameOf(board, task)}
+        </a>
+      </td>
+      <td>
+        <Status health={taskHealth(board, task)}>{stateOf(board, task)}</Status>
+        {task.Error && <p class="muted long">{task.Error}</p>}
+      </td>
+      <td class="clip">
+        {task.NodeID ? <a href={linkTo("node", task.NodeID)}>{nodeNameOf(board, task.NodeID)}</a> : "–"}
+      </td>
+      <td class="wide muted clip">{ago(task.Since, board.atMs)}</td>
+      <td class="wide number">{task.Revision}</td>
+      <UsageCells usage={board.usage.Tasks[task.ID]} />
+    </tr>
+  );
+}
+
+function stateOf({ nodes }: Board, task: TaskOverview): string {
+  if (hasEnded(task)) return capital(task.State);
+  if (nodes.get(task.NodeID)?.State === "down") return "Node is down";
+  return isWanted(task) ? capital(task.State) : "Stopping";
+}
+
+export function UsageHeads() {
+  return ["CPU", "Memory", "Net in", "Net out"].map((title) => <th class="wide number">{title}</th>);
+}
+
+export function UsageCells({ usage }: { usage: UsageSample | undefined }) {
+  const texts = usage
+    ? [cpuPercent(usage.NanoCPUs), bytes(usage.MemoryBytes), rate(usage.RxBytesPerSecond), rate(usage.TxBytesPerSecond)]
+    : ["–", "–", "–", "–"];
+  return texts.map((text) => <td class="wide number">{text}</td>);
+}

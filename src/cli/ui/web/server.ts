@@ -1,0 +1,80 @@
+// All calls from the pages to `skep ui`.
+
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
+import { messageOf } from "../../../base/index.js";
+import { applyUpdate, type Board, emptyBoard } from "../../board/board.js";
+import type { BoardMessage } from "../messages.js";
+
+export interface Session {
+  readonly board: Board;
+  readonly allowsChanges: boolean;
+}
+
+const stopped = "'skep ui' does not answer. Start it again, and open its new address.";
+/** The command passes on the leader's heartbeat. A longer silence shows a suspended command or a broken tunnel. */
+const silenceMaxMs = 5_000;
+
+export function useSession(): Session {
+  const [session, setSession] = useState<Session>({ board: emptyBoard, allowsChanges: false });
+  const onError = (): void => setSession((old) => ({ ...old, board: { ...old.board, stale: stopped } }));
+  useEvents<BoardMessage>("board", {
+    onMessage: ({ start, update }) =>
+      setSession((old) => ({ ...old, ...start, board: applyUpdate(start ? emptyBoard : old.board, update) })),
+    onError,
+  });
+  useEffect(() => {
+    const timer = setTimeout(() => session.board.stale || document.hidden || onError(), silenceMaxMs);
+    return () => clearTimeout(timer);
+  }, [session]);
+  return session;
+}
+
+interface Handlers<T> {
+  readonly onMessage: (message: T) => void;
+  readonly onOpen?: () => void;
+  readonly onError?: () => void;
+}
+
+/** Follows a stream while the tab is visible, because all tabs share six connections. Keeps the first handlers. */
+export function useEvents<T>(path: string, { onMessage, onOpen, onError }: Handlers<T>): void {
+  useLayoutEffect(() => {
+    let source: EventSource | undefined;
+    const connect = (): void => {
+      source?.close();
+      if (document.hidden) return;
+      source = new EventSource(path);
+      source.onmessage = ({ data }) => onMessage(JSON.parse(data) as T);
+      source.onopen = onOpen ?? null;
+      source.onerror = onError ?? null;
+    };
+    connect();
+    document.addEventListener("visibilitychange", connect);
+    return () => {
+      document.removeEventListener("visibilitychange", connect);
+      source?.close();
+    };
+  }, [path]);
+}
+
+/** Asks again whenever `version` changes. The last answer stays until the next answer comes. */
+export function useAnswer<T>(path: string, version: unknown): { readonly value?: T; readonly error?: string } {
+  const [answer, setAnswer] = useState<{ value?: T; error?: string }>({});
+  useEffect(() => {
+    let isCurrent = true;
+    call<T>(path).then(
+      (value) => isCurrent && setAnswer({ value }),
+      (error: unknown) => isCurrent && setAnswer((old) => ({ ...old, error: messageOf(error) })),
+    );
+    return () => {
+      isCurrent = false;
+    };
+  }, [path, version]);
+  return answer;
+}
+
+/** A call with a body is a POST. */
+export async function call<T>(path: string, body?: object): Promise<T> {
+  const response = await fetch(path, body && { method: "POST", body: JSON.stringify(body) }).catch(() => undefined);
+  if (!response?.ok) throw new Error((await response?.text()) ?? stopped);
+  return (await response.json()) as T;
+}
