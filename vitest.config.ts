@@ -12,7 +12,7 @@ const hangsMs = 300_000;
 const integration = ["test/{daemon,rpc,api/host}/**/*.test.ts", "test/api/{cli,modes}.test.ts"];
 
 /** These tests on real hosts build dist/ again or measure short times, so nothing runs beside them. */
-const alone = ["test/e2e/{compose,demo,failover,hosts,pack,passthrough,systemd}.test.ts"];
+const alone = ["test/e2e/{compose,demo,failover,hosts,pack,passthrough,systemd,ui}.test.ts"];
 
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000 };
 

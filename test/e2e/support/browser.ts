@@ -1,0 +1,63 @@
+// Starts `skep ui`, and the installed Chromium for it.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { type Browser, type BrowserContextOptions, chromium } from "playwright-core";
+import { skepProgram } from "./daemon.js";
+import { which } from "./detect.js";
+import { eventually } from "./eventually.js";
+
+const hangsMs = 90_000;
+
+/** The browser reaches only loopback, so its background services send nothing either. */
+export function startBrowser(): Promise<Browser> {
+  const executablePath = which("chromium");
+  if (executablePath === undefined) throw new Error("chromium is not installed: apt-get install chromium");
+  const offline = [
+    "--disable-background-networking",
+    "--no-proxy-server",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+  ];
+  return chromium.launch({ executablePath, args: [...offline, "--disable-gpu", "--font-render-hinting=none"] });
+}
+
+/** `errors` collects the errors and warnings of the console, and the requests to other hosts. */
+export async function newPage(browser: Browser, options: BrowserContextOptions = {}) {
+  const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, locale: "en-US", ...options });
+  page.setDefaultTimeout(hangsMs);
+  const errors: string[] = [];
+  page.on("pageerror", (error) => errors.push(String(error)));
+  page.on("console", (message) => ["error", "warning"].includes(message.type()) && errors.push(message.text()));
+  page.on("request", (request) => request.url().startsWith("http://127.0.0.1:") || errors.push(request.url()));
+  return { page, errors };
+}
+
+export interface Ui {
+  readonly pid: number;
+  /** The next address that the command prints. */
+  nextAddress(): Promise<string>;
+  /** Presses Ctrl-C, and resolves with the exit code. */
+  stop(): Promise<unknown>;
+}
+
+export function startUi(socketPath: string, flags: readonly string[] = [], program = skepProgram): Ui {
+  const [command = "", ...args] = [...program, "-H", `unix://${socketPath}`, "ui", ...flags];
+  const child = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] });
+  process.once("exit", () => child.kill());
+  const exited = once(child, "exit");
+  let output = "";
+  let taken = 0;
+  child.stdout.on("data", (chunk) => (output += String(chunk)));
+  return {
+    pid: child.pid ?? 0,
+    async nextAddress() {
+      const at = taken++;
+      const look = () => output.match(/http:\S+(?=\n)/g)?.[at];
+      return (await eventually(look, { what: "skep ui prints an address", withinMs: hangsMs })).value;
+    },
+    async stop() {
+      child.kill("SIGINT");
+      return (await exited)[0] as unknown;
+    },
+  };
+}
