@@ -16,7 +16,8 @@ export interface Transport {
    */
   sendSnapshot(message: Message, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>;
   /**
-   * Connects to the member's address (see docs/raft.md). Refused means "gone"; accepted and still open means "alive".
+   * Connects to the member's address (see docs/internals/raft.md). Refused means "gone"; accepted and still open
+   * means "alive".
    */
   probe(member: number): Promise<ProbeOutcome>;
 }

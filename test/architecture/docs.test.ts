@@ -14,6 +14,8 @@ describe("docs/limits.md", () => {
 
   test("has a row with a number and a constant for each bound", () => {
     expect(rows.length).toBeGreaterThan(50);
+    const tableRows = read("docs/limits.md").match(/^\| (?!limit \|)/gm) ?? [];
+    expect(rows).toHaveLength(tableRows.length);
   });
 
   test.each(rows)("$what: $said is $name in $file", ({ said, file, name }) => {
@@ -30,15 +32,21 @@ describe("docs/limits.md", () => {
   });
 });
 
-describe("docs/behaviour.md", () => {
+describe("docs/rules.md", () => {
   test("every rule is cited by a test", () => {
-    const rules = foundIn([read("docs/behaviour.md")], /^- \*\*(R-\d+)\*\*/gm);
+    const rules = foundIn([read("docs/rules.md")], /^- \*\*(R-\d+)\*\*/gm);
     const tests = ["parity", "scenarios", "scheduler", "manager", "api", "worker"]
       .flatMap((folder) => below(`test/${folder}`))
       .filter((path) => path.endsWith(".ts"))
       .map(read);
     expect(rules.length).toBeGreaterThan(120);
     expect(rules.filter((rule) => !foundIn(tests, /(R-\d+)/g).includes(rule))).toEqual([]);
+  });
+
+  test("has every rule that the code cites", () => {
+    const rules = foundIn([read("docs/rules.md")], /^- \*\*(R-\d+)\*\*/gm);
+    const code = [...below("src"), ...below("test")].filter((path) => path.endsWith(".ts")).map(read);
+    expect(foundIn(code, /\b(R-\d{3,})\b/g).filter((rule) => !rules.includes(rule))).toEqual([]);
   });
 });
 
@@ -51,7 +59,7 @@ describe("docs/docker-swarm.md", () => {
   });
 
   test("points at rules that there are", () => {
-    const rules = new Set(foundIn([read("docs/behaviour.md")], /^- \*\*(R-\d+)\*\*/gm));
+    const rules = new Set(foundIn([read("docs/rules.md")], /^- \*\*(R-\d+)\*\*/gm));
     const cited = foundIn([page], /(R-\d+)/g);
     expect(cited.length).toBeGreaterThan(20);
     expect(cited.filter((rule) => !rules.has(rule))).toEqual([]);
@@ -85,12 +93,31 @@ describe("every page", () => {
     expect(local.filter((link) => !existsSync(join(root, dirname(page), link)))).toEqual([]);
   });
 
+  test.each(pages)("%s links to headings that exist", (page) => {
+    const links = [...read(page).matchAll(/\]\(([\w./-]*)#([^)]+)\)/g)];
+    const broken = links.filter(
+      ([, file, anchor = ""]) => !anchorsOf(file ? join(dirname(page), file) : page).includes(anchor),
+    );
+    expect(broken.map(([link]) => link)).toEqual([]);
+  });
+
+  const files = ["src", "test", "proto", "scripts"].flatMap(below).map((path) => `/${path}`);
+  test.each(pages)("%s names source files that exist", (page) => {
+    const named = foundIn([read(page)], /`([\w./-]+\.(?:tsx?|proto))`/g);
+    expect(named.filter((name) => !files.some((path) => path.endsWith(`/${name}`)))).toEqual([]);
+  });
+
   test.each(pages)("%s names scripts of package.json", (page) => {
     const { scripts } = JSON.parse(read("package.json")) as { readonly scripts: Readonly<Record<string, string>> };
     const named = [...read(page).matchAll(/npm run ([a-z][\w:]*)/g)].map(([, name = ""]) => name);
     expect(named.filter((name) => scripts[name] === undefined)).toEqual([]);
   });
 });
+
+function anchorsOf(page: string): readonly string[] {
+  const headings = foundIn([read(page).toLowerCase()], /^#+ (.+)$/gm);
+  return headings.map((heading) => heading.replace(/[^\w -]/g, "").replaceAll(" ", "-"));
+}
 
 interface Bound {
   readonly what: string;

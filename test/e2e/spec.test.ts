@@ -136,7 +136,7 @@ const ofItsOwn = [
     "Config.Labels.com.docker.swarm.task",
   ],
 ];
-/** These fields are listed in docs/docker-swarm.md, "Run containers with images and volumes". */
+/** These fields are listed in docs/docker-swarm.md, "Sharp edges". */
 const different = ["Config.Labels.skep.cluster.id", "Config.StopTimeout"];
 
 let hosts: Hosts;

@@ -12,7 +12,7 @@
  *
  * Start at orchestrator.ts (the loop), change-filter.ts (what a change concerns), reconcile.ts (one transaction) and
  * slot-cache.ts (slots of large services). Then come the pure parts: restart/supervise.ts, replicated/scale.ts,
- * global/nodes.ts, jobs/replicated.ts and update/update.ts. The rules are numbered in docs/behaviour.md.
+ * global/nodes.ts, jobs/replicated.ts and update/update.ts. The rules are numbered in docs/rules.md.
  */
 
 export { dryRun } from "./dry-run.js";

@@ -1,6 +1,6 @@
 // Chooses a bit to flip in a member's files so that the member must notice it. The last frame of a log is left out,
-// because damage to it looks like a half-written frame (see docs/raft.md). So is the frame before it, because the last
-// one may be half written already.
+// because damage to it looks like a half-written frame (see docs/internals/raft.md). So is the frame before it, because
+// the last one may be half written already.
 
 import type { SimDisk } from "../disk.js";
 

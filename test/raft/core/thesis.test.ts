@@ -1045,7 +1045,7 @@ describe("thesis §9.6 pre-vote", () => {
   });
 });
 
-describe("the leader's process is gone (docs/raft.md)", () => {
+describe("the leader's process is gone (docs/internals/raft.md)", () => {
   function aDeadLeader(probe: "gone" | "alive" | "unknown"): Cores {
     const cores = new Cores(3);
     cores.get(1).campaign();

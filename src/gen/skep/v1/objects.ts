@@ -142,7 +142,7 @@ export function updateStateToJSON(object: UpdateState): string {
   }
 }
 
-/** An observed state never goes back (docs/behaviour.md, R-101 and R-102). */
+/** An observed state never goes back (docs/rules.md, R-101 and R-102). */
 export const TaskState = {
   NEW: 0,
   PENDING: 64,
