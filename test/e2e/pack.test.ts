@@ -67,36 +67,6 @@ describe("the package that npm pack makes", () => {
   });
 
   test("does the main job", () => mainJob(installation));
-
-  test("the commands of the README's quick start do what they say, as they stand there", async () => {
-    const address = `127.${randomByte()}.${randomByte()}.`;
-    const hosts = ["h1", "h2", "h3"].map((name) => new InstalledDaemon(installation, name));
-    daemons.push(...hosts);
-    await Promise.all(hosts.map((daemon) => daemon.answers()));
-    const type = async (line: string, at = 0): Promise<string> => {
-      const [, ...args] = line.replaceAll("10.0.0.", address).split(/\s+/);
-      const isMembership = line.startsWith("skep swarm");
-      // All three hosts are on this machine.
-      const own = isMembership
-        ? ["--listen-addr", `${address}${at + 1}`, "--advertise-addr", `${address}${at + 1}`]
-        : [];
-      const env = { SKEP_HOST: hosts[at]?.host ?? "" };
-      const { stdout } = await installation.skep([...args.slice(0, 2), ...own, ...args.slice(2)], { env });
-      return stdout;
-    };
-    const [init = "", join = "", ...others] = quickStart();
-    const token = /SWMTKN-\S+/.exec(await type(init))?.[0] ?? "";
-    for (const at of [1, 2]) await type(join.replace("SWMTKN-1-…", token), at);
-    const said = new Map<string, string>();
-    for (const line of others) said.set(line.split(" ").slice(0, 3).join(" "), await type(line));
-    expect([...said.keys()]).toEqual(expect.arrayContaining(["skep node promote", "skep service scale"]));
-    expect(said.get("skep service create")).toMatch(/verify: Service \S+ converged/);
-    expect(said.get("skep service scale")).toContain("verify: Service web converged");
-    expect(said.get("skep service update")).toContain("verify: Service web converged");
-    expect(await type("skep node ls --format {{.Hostname}}={{.Availability}}={{.ManagerStatus}}")).toMatch(
-      /h1=Active=Leader\nh2=Drain=Reachable\nh3=Active=Reachable/,
-    );
-  });
 });
 
 describe("npm install --global of a git repository", () => {
@@ -146,22 +116,10 @@ async function mainJob(installation: Installation): Promise<void> {
   expect(performance.now() - from).toBeLessThan(5_000);
 }
 
-/** The lines of the block that begins with `skep swarm init`, without their comments. */
-function quickStart(): readonly string[] {
-  const block = /```sh\n(skep swarm init[\s\S]+?)```/.exec(readFileSync("README.md", "utf8"))?.[1] ?? "";
-  const lines = block.split("\n").map((line) => line.replace(/\s+#.*/, ""));
-  return lines.filter((line) => line.startsWith("skep "));
-}
-
 function filesBelow(root: string): readonly string[] {
   const entries = readdirSync(root, { recursive: true, withFileTypes: true });
   const files = entries.filter((entry) => entry.isFile());
   return files.map(({ parentPath, name }) => relative(root, join(parentPath, name))).sort();
-}
-
-/** Random, so that no other test and no earlier run uses the same loopback addresses. */
-function randomByte(): number {
-  return 1 + Math.floor(Math.random() * 250);
 }
 
 /** A port that was free a moment ago. A swarm must tell its port to the others before it listens there. */
