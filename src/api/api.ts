@@ -1,4 +1,4 @@
-// Turns a request into an answer: decides who handles it and in which API version, and makes answers of failures.
+// Turns a request into an answer: decides who handles it and in which API version, and turns failures into answers.
 
 import { type Histogram, httpStatusOf, InvariantError, messageOf, SwarmError } from "../base/index.js";
 import { type ApiVersion, refuseUnsupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";
@@ -20,7 +20,7 @@ import { answerAsLeader, callLeader } from "./to-leader.js";
 /** Time between two checks for a leader while a call waits: short compared to an election. */
 const searchMs = 5;
 /**
- * Time between two checks for a new leader while a forwarded call waits. A lost leader mostly shows by its broken
+ * Time between two checks for a new leader while a forwarded call waits. A lost leader usually shows up as a broken
  * connection.
  */
 const handedOnMs = 50;

@@ -61,7 +61,7 @@ export type Handler =
       readonly handle: (call: LeaderCall) => Answer | Promise<Answer>;
       /** Adds facts that only this node's engine knows, before the request goes to the leader. */
       readonly prepare?: (call: Call) => Promise<Call>;
-      /** Changes an answer on its way to the client, whoever gave it. */
+      /** Changes an answer on its way to the client, whichever node gave it. */
       readonly finish?: (answer: ApiResponse) => ApiResponse;
     };
 

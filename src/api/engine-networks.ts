@@ -48,7 +48,7 @@ export async function bridgeOf(call: Call, networkId: string, label = overlayLab
   return bridge && "found" in bridge ? bridge.found : undefined;
 }
 
-/** The bridge of the overlay network with this name, id or start of an id; undefined for any other network. */
+/** The bridge of the overlay network with this name, id or id prefix; undefined for any other network. */
 export async function namedBridge(call: Call, input: string): Promise<Network | undefined> {
   const named = await engineNetwork(call, input);
   if ("found" in named) return overlayIdOf(named.found) ? named.found : undefined;

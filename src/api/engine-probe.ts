@@ -5,7 +5,7 @@ import { type ApiVersion, earlier, versionMax } from "../docker/index.js";
 import type { EngineHttp } from "./modules.js";
 import { within } from "./within.js";
 
-/** An answer counts for this long. Then the next request pings again in the background. */
+/** An answer is cached for this long. Then the next request pings again in the background. */
 const freshMs = 5_000;
 /** After a ping without an answer, the next one may follow this soon. */
 const againMs = 500;
@@ -20,7 +20,7 @@ export interface EngineFacts {
 }
 
 const silentHeaders = { "Docker-Experimental": "false", Ostype: "linux", Server: "Skep (linux)" } as const;
-/** Until the engine has answered once, the newest version counts. So no field of a request is dropped. */
+/** Until the engine has answered once, the newest version is assumed. So no field of a request is dropped. */
 const unknown: EngineFacts = { apiVersion: versionMax, headers: silentHeaders, builderVersion: undefined };
 
 export class EngineProbe {
@@ -64,7 +64,7 @@ export class EngineProbe {
     });
   }
 
-  /** Never rejects. If the engine is silent, its last answer still counts. */
+  /** Never rejects. If the engine is silent, its last answer stays in use. */
   async #ask(): Promise<void> {
     const answer = await within(this.#clock, firstWaitMs, (signal) =>
       this.#engine.fetch({ method: "HEAD", path: "/_ping", query: "", signal }),

@@ -4,7 +4,7 @@
 import { SwarmError } from "../base/index.js";
 import { printable } from "./decode/body.js";
 
-/** The most values of all keys together: no person sends more. */
+/** The maximum number of values of all keys together: no person sends more. */
 const valuesMax = 10_000;
 
 export class Filters {

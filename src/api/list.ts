@@ -3,7 +3,7 @@
 import { type ApiResponse, bytesOf, jsonHeaders } from "./http.js";
 import type { Pieces } from "./rows.js";
 
-/** Above this number, sorting all rows at once would hold the event loop. */
+/** Above this number, sorting all rows at once would block the event loop. */
 const sortedAtOnceMax = 2_000;
 
 const opening = bytesOf("[");

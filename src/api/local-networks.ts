@@ -11,7 +11,7 @@ import type { ApiRequest } from "./http.js";
 import { swarmNetwork } from "./swarm-network.js";
 import { within } from "./within.js";
 
-/** The most ids for which the engine is asked: no service has so many networks. */
+/** The maximum number of ids for which the engine is asked: no service has so many networks. */
 const askedMax = 16;
 /** The bound for all these calls to the engine. */
 const engineMs = 1_000;

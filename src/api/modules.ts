@@ -47,7 +47,7 @@ export interface NetworkInterface {
 
 /** Explains why a service is not as asked, and what a change would do. It only reads the applied state. */
 export interface Insight {
-  /** `service`: id, name or start of an id. `nowMs`: wall time. */
+  /** `service`: id, name or id prefix. `nowMs`: wall time. */
   explain(view: View, service: string, nowMs: number): Explanation;
   /** Refuses what the change itself would refuse, with the same texts. Writes nothing. */
   plan(control: Control, wish: ServiceWish, nowMs: number): Promise<Planned>;
@@ -99,7 +99,7 @@ export interface SwarmNode {
    * Calls that wait for a leader then check at once. Without it they check every few milliseconds.
    */
   onLeaderChange?(fn: () => void): () => void;
-  /** What this manager knows of the others; undefined if this node is no manager. */
+  /** What this manager knows of the others; undefined if this node is not a manager. */
   quorum?(): Quorum | undefined;
   /**
    * Reads this manager's own store, for events, and for answers while there is no leader. The object stays the same
@@ -108,7 +108,7 @@ export interface SwarmNode {
   localControl?(): Control | undefined;
   /**
    * Resolves when `control()` reads everything that any manager acknowledged before the call (a ReadIndex round).
-   * Rejects with SwarmError when this node does not lead any more.
+   * Rejects with SwarmError when this node no longer leads.
    */
   readIndex?(signal: AbortSignal): Promise<void>;
   /** Creates a swarm with this node; resolves with the node's id once it leads. */
@@ -142,7 +142,7 @@ export interface Logs {
 
 /**
  * Addresses are resolved: `ip:port` (`[ip]:port`), the data path without a port. With `forceNewCluster` on a member, ""
- * keeps the present one.
+ * keeps the current one.
  */
 export interface InitOptions {
   readonly listenAddr: string;

@@ -14,7 +14,7 @@ export interface FilteredNetwork {
 }
 
 /**
- * Whether the filters select a swarm network. Wrong values are refused by the engine, which gets the same filters.
+ * Whether the filters select a swarm network. Invalid values are refused by the engine, which gets the same filters.
  */
 export function isAskedFor({ id, name, driver, labels, isUsed }: FilteredNetwork, filters: Filters): boolean {
   return (

@@ -4,7 +4,7 @@
 import { noLeaderMessage } from "../manager/control/index.js";
 import type { Quorum, QuorumManager } from "../model/index.js";
 
-/** The most managers that are named: Docker advises against more than seven. */
+/** The maximum number of managers that are named: Docker advises against more than seven. */
 const namedMax = 7;
 
 export function noLeaderText(quorum: Quorum | undefined, nodeId: string): string {

@@ -20,7 +20,9 @@ import { attachedOf, placeRows, virtualIpsOf } from "./encode/network.js";
 import { waitOf } from "./encode/wait.js";
 import { bytesOf } from "./http.js";
 
-/** The most bytes of JSON kept for all rows; beyond that the cache starts again. A task takes 400 bytes. */
+/**
+ * The maximum number of bytes of JSON kept for all rows; beyond that the cache starts again. A task takes 400 bytes.
+ */
 const keptBytesMax = 64 * 1024 * 1024;
 
 const closing = bytesOf("}");

@@ -1,5 +1,6 @@
-// Handles requests that only the leader can answer: here if this node leads, else by forwarding them. If the leader
-// goes away meanwhile, the next one gets the request with the same id. So a write happens once and has one answer.
+// Handles requests that only the leader can answer: here if this node leads, otherwise by forwarding them. If the
+// leader goes away meanwhile, the next one gets the request with the same id. So a write happens once and has one
+// answer.
 
 import { Ending, rpcError, SwarmError } from "../base/index.js";
 import { lostLeadership } from "../manager/control/index.js";
@@ -39,7 +40,7 @@ export async function callLeader(call: Call, handler: LeaderHandler): Promise<An
   const { node, clock } = call.shared.modules;
   const startedAtMs = clock.monotonic();
   const endMs = startedAtMs + callMs;
-  // Mostly there is a leader, and it answers.
+  // Usually there is a leader, and it answers.
   let known = reach(node);
   let deadlineMs = startedAtMs + (known === undefined ? patienceMs(call) : leaderWaitMs);
   let failure: Failure | undefined;
@@ -83,7 +84,7 @@ function patienceMs({ request, shared }: Call): number {
   return Math.max(0, leaderWaitMs - (node.quorum?.()?.noLeaderForMs ?? 0));
 }
 
-/** The present leader, unless it has just been silent. Undefined if there is none until the deadline. */
+/** The current leader, unless it has just been silent. Undefined if there is none until the deadline. */
 async function nextLeader(call: Call, failure: Failure | undefined, deadlineMs: number): Promise<Reached | undefined> {
   const { node, clock } = call.shared.modules;
   const look = (): Reached | undefined => {
@@ -93,7 +94,7 @@ async function nextLeader(call: Call, failure: Failure | undefined, deadlineMs: 
     return isSilent ? undefined : reached;
   };
   const isLate = clock.monotonic() >= deadlineMs;
-  // Leaders that come and go must not make the call go on forever.
+  // Leaders that come and go must not make the call continue forever.
   if (isLate && failure !== undefined) return undefined;
   return look() ?? (isLate ? undefined : await call.shared.search.until(look, deadlineMs, call.request.closed()));
 }
@@ -108,7 +109,7 @@ function isComingUp(node: SwarmNode): boolean {
 export function refuseNonManager(node: SwarmNode, failure?: SwarmError): void {
   const text = refusalOf(node);
   if (text === undefined) return;
-  // The cause that ended this manager during a write, such as a full disk, helps more than the fact that it ended.
+  // If the manager stopped during a write, the error names the cause, such as a full disk.
   throw failure !== undefined && lostLeadership(failure) === "unknown" ? failure : unavailable(text);
 }
 
@@ -225,7 +226,7 @@ function overtaking(
   };
 }
 
-/** A refusal is an answer. All other errors mean that the leader was gone, or does not lead any more. */
+/** A refusal is an answer. All other errors mean that the leader was gone, or no longer leads. */
 function isUnanswered(error: unknown, { at }: Reached): error is SwarmError {
   if (!(error instanceof SwarmError)) return false;
   if (at === "elsewhere") return error.kind === "Unavailable";
@@ -243,7 +244,7 @@ async function withoutLeader(call: Call, handler: LeaderHandler, failure: Failur
   const { node } = call.shared.modules;
   const quorum = node.quorum?.();
   const control = readsOnly(call.request) && !isLinearizable(call.request) ? node.localControl?.() : undefined;
-  // A manager without any data of its swarm would show an empty one.
+  // A manager that has not received the swarm's state would show an empty swarm.
   if (control?.view.cluster !== undefined) {
     const answer = await handler.handle({ ...call, control });
     const seconds = String(Math.ceil((quorum?.noLeaderForMs ?? leaderWaitMs) / 1000));

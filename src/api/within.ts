@@ -2,7 +2,7 @@
 
 import { type Clock, SwarmError } from "../base/index.js";
 
-/** Runs `work` with a signal that aborts after `limitMs`. Then it rejects, even if `work` goes on. */
+/** Runs `work` with a signal that aborts after `limitMs`. Then it rejects, even if `work` continues. */
 export async function within<T>(
   clock: Clock,
   limitMs: number,

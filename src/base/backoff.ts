@@ -9,7 +9,7 @@ export interface BackoffOptions {
 
 /**
  * The wait before try `failures + 1`. It grows exponentially up to a bound. A random value from its upper half is used,
- * so that peers do not all come at once.
+ * so that peers do not all retry at once.
  */
 export function backoffMs(options: BackoffOptions, failures: number, random: Random): number {
   const full = Math.min(options.maxMs, options.firstMs * (options.factor ?? 2) ** Math.max(0, failures - 1));

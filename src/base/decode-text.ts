@@ -19,7 +19,9 @@ export function decodeText(bytes: Uint8Array): string {
   return checked(decoded(bytes, encoding) ?? refuse(bytes, encoding));
 }
 
-/** Only the text between the BEGIN and END lines of a PEM file counts. So a comment in an old code page is no error. */
+/**
+ * Only the text between the BEGIN and END lines of a PEM file counts. So a comment in an old code page is not an error.
+ */
 export function decodePem(bytes: Uint8Array): string {
   return checked(new TextDecoder(encodingOf(bytes)).decode(bytes));
 }

@@ -37,7 +37,7 @@ export interface Disk {
   rename(from: string, to: string): Promise<void>;
   /** Gives a file a second name. Absent if the disk cannot do that. */
   link?(from: string, to: string): Promise<void>;
-  /** Removes a file, or a folder with its contents. A missing path is no error. */
+  /** Removes a file, or a folder with its contents. A missing path is not an error. */
   remove(path: string): Promise<void>;
   /** Once this resolves, creations, renames and removals in this folder survive a crash. */
   syncFolder(folder: string): Promise<void>;

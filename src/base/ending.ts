@@ -1,5 +1,5 @@
-// An event that may end some work, but mostly does not come. It does the same as an AbortSignal at a tenth of the cost.
-// A real signal is made only when it is needed.
+// A cancellation that usually never happens. It works like an AbortSignal at a tenth of the cost. A real signal is
+// created only on demand.
 
 type Listener = (reason: unknown) => void;
 
@@ -8,7 +8,7 @@ export class Ending {
   #listeners: Set<Listener> | undefined;
   #abort: AbortController | undefined;
 
-  /** An ending that comes when `signal` is aborted. */
+  /** An ending that fires when `signal` is aborted. */
   static of(signal: AbortSignal): Ending {
     const ending = new Ending();
     if (signal.aborted) ending.end(signal.reason);
@@ -38,7 +38,7 @@ export class Ending {
     if (this.#ended) throw this.#ended.reason;
   }
 
-  /** Calls `fn` once at the end, or at once if it has come already. */
+  /** Calls `fn` once at the end, or at once if it has already happened. */
   listen(fn: Listener): void {
     if (this.#ended) return fn(this.#ended.reason);
     this.#listeners ??= new Set();

@@ -1,4 +1,4 @@
-// Quotes a value in an error that has the text of Go.
+// Quotes a value as Go's error messages do.
 
 /** Like strconv.Quote, for all texts that a shell can pass. */
 export function goQuote(value: string): string {

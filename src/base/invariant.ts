@@ -1,4 +1,4 @@
-/** A bug: the code relies on something that is not true. It must not be caught to go on, so the process ends. */
+/** A bug: the code relies on something that is not true. Callers must not catch it, so the process ends. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }

@@ -1,5 +1,5 @@
-// Logs a trouble that may last for hours with two lines: one at its beginning, one at its end. The tries in between go
-// into the debug log.
+// Logs a problem that may last for hours in two lines, at its start and at its end. The attempts in between go to the
+// debug log.
 
 import type { Log, LogFields } from "./log.js";
 
@@ -20,14 +20,14 @@ export class LastingTrouble {
     this.#log = log;
   }
 
-  /** The trouble began, or still lasts. */
+  /** The problem started, or persists. */
   happened(fields: LogFields): void {
     this.#times += 1;
     const { level = "warn", began } = this.#texts;
     this.#log[this.#times === 1 ? level : "debug"](began, fields);
   }
 
-  /** The trouble is over. Logs nothing if there was none. */
+  /** The problem is over. Logs nothing if there was none. */
   over(fields: LogFields = {}): void {
     if (this.#times > 0) this.#log.info(this.#texts.over, { ...fields, times: this.#times });
     this.#times = 0;

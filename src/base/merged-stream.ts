@@ -5,11 +5,14 @@ import type { Clock } from "./clock.js";
 import { type Stamped, TimeMerge, type TimeMergeOptions } from "./time-merge.js";
 import { Wake } from "./wake.js";
 
-/** The most lines returned at once; afterwards other work has its turn. */
+/** The maximum number of lines returned at once; afterwards other work can run. */
 const linesMax = 500;
 
 export interface MergedStreamOptions<Line> extends TimeMergeOptions<Line> {
-  /** The most bytes that wait, shared evenly between the sources. Each source may have one batch of any size. */
+  /**
+   * The maximum number of bytes that wait, shared evenly between the sources. Each source may have one batch of any
+   * size.
+   */
   readonly bytesMax: number;
 }
 
@@ -29,7 +32,7 @@ export class MergedStream<Line extends Stamped> {
     this.#merge = new TimeMerge(options);
   }
 
-  /** A source will come: its older lines are waited for. */
+  /** Announces a source, so that the stream waits for its older lines. */
   expect(name: string): void {
     this.#merge.expect(name, this.#clock.monotonic());
   }

@@ -13,7 +13,7 @@ export interface Histogram {
   observe(seconds: number, labels?: Readonly<Record<string, string>>): void;
 }
 
-/** Gives all present values of a metric. */
+/** Gives all current values of a metric. */
 export type Collect = () => readonly { readonly labels: Readonly<Record<string, string>>; readonly value: number }[];
 
 /**

@@ -16,14 +16,14 @@ export interface TimeMergeOptions<Line> {
 }
 
 interface Source<Line> {
-  /** Until this time the source's first sign is awaited. */
+  /** The deadline for the source's first line. */
   expectedUntilMs: number | undefined;
   /** The lines that came and have not gone out, oldest first. */
   readonly batches: { readonly lines: readonly Line[]; readonly arrivedMs: number }[];
   /** The position in the first batch. */
   next: number;
   heldBytes: number;
-  /** Since when the source has had no lines, if it has none. */
+  /** The time at which the source ran out of lines, if it has none. */
   silentSinceMs: number;
 }
 
@@ -125,7 +125,7 @@ export class TimeMerge<Line extends Stamped> {
     return dueMs;
   }
 
-  /** When the next line that has waited longest came. */
+  /** The earliest arrival time among the sources' next lines. */
   get #oldestMs(): number {
     let oldestMs = Number.POSITIVE_INFINITY;
     for (const { batches } of this.#heap) oldestMs = Math.min(oldestMs, batches[0]?.arrivedMs ?? oldestMs);

@@ -4,7 +4,7 @@ import type { Clock } from "./clock.js";
 import type { Log, LogFields } from "./log.js";
 
 const periodMs = 3_600_000;
-/** The most different lines that are remembered. The oldest is dropped first. */
+/** The maximum number of different lines that are remembered. The oldest is dropped first. */
 const knownMax = 1_000;
 
 export class ToldOnce {

@@ -1,6 +1,6 @@
 import type { Clock } from "./clock.js";
 
-/** A bell with one listener. If it rings while the listener is busy, the next wait ends at once. */
+/** A notification for one listener. If `ring` is called while the listener is busy, the next wait ends at once. */
 export class Wake {
   #isRung = false;
   #listen: (() => void) | undefined;

@@ -26,7 +26,7 @@ export interface CallOptions {
   readonly isEndless?: boolean;
 }
 
-/** A daemon that sends and reads nothing for this long is given up. Leaving a swarm can take it 75 s. */
+/** The client gives up on a daemon that sends and reads nothing for this long. Leaving a swarm can take 75 s. */
 export const silenceMaxMs = 2 * 60_000;
 
 /** The longest answer: none of Skep's is longer. */

@@ -33,7 +33,7 @@ export class FlagError extends CliError {
 
 /** An unknown flag. It may be similar to one of `known`. */
 export class UnknownFlagError extends FlagError {
-  /** Without the dashes, as `known`. */
+  /** Without the dashes, like `known`. */
   readonly flag: string;
   readonly known: readonly string[];
 

@@ -77,7 +77,7 @@ function rightSide({ usage, shown }: Flag<unknown>): string {
   return shown === undefined ? usage : `${usage} (default ${shown})`;
 }
 
-/** pflag's rule: break at the last blank that fits. A rest that is only a little too long stays on the line. */
+/** pflag's rule: break at the last blank that fits. A remainder that is only a little too long stays on the line. */
 function wrap(text: string, indent: number, columns: number): string {
   const slack = 5;
   const width = columns - 1 - indent;

@@ -7,7 +7,7 @@ export const defaultHost = "unix:///run/skep/skep.sock";
 const defaultPort = 2375;
 const defaultTlsPort = 2376;
 
-/** The first of these counts: `-H`, SKEP_HOST, DOCKER_HOST, the socket of this machine's daemon. */
+/** The order of precedence is `-H`, SKEP_HOST, DOCKER_HOST, then the socket of this machine's daemon. */
 export function chooseHost(
   given: readonly string[] | undefined,
   env: Readonly<Record<string, string | undefined>>,

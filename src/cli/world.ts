@@ -23,7 +23,7 @@ export interface Input {
 
 /** The user's terminal, for commands that pass it on to a container. */
 export interface Terminal {
-  /** 0 where the output is no terminal. */
+  /** 0 where the output is not a terminal. */
   size(): { readonly rows: number; readonly columns: number };
   /** Calls `callback` after each change of the size, until the signal aborts. */
   onResize(callback: () => void, signal: AbortSignal): void;

@@ -18,7 +18,10 @@ export function joinAddress(host: string, port: number): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** The address of this machine's end of a connection to `remote` (host:port): there the other end would reach it. */
+/**
+ * The address of this machine's end of a connection to `remote` (host:port). The remote host can reach this machine
+ * there.
+ */
 export function addressTowards(remote: string, signal: AbortSignal): Promise<string> {
   const { host, port } = splitAddress(remote);
   return new Promise((resolve, reject) => {

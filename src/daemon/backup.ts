@@ -11,7 +11,7 @@ import { settledWithin } from "./within.js";
 
 /**
  * How long the leader may take to say what was acknowledged last. Without an answer, the backup has this manager's
- * present state.
+ * current state.
  */
 const readMs = 3_000;
 

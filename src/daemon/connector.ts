@@ -1,4 +1,5 @@
-// Chooses the manager that an agent dials: its own while that leads, else the known leader, else the others in turn.
+// Chooses the manager that an agent dials: its own while that leads, otherwise the known leader, otherwise the others
+// in turn.
 
 import { type Clock, Queue, type Random, SwarmError } from "../base/index.js";
 import { type AgentMessage, type ManagerPeer, RefusalKind } from "../gen/skep/v1/dispatcher.js";
@@ -13,9 +14,9 @@ import {
 import { type Connection, SessionRefused } from "../worker/index.js";
 import { firstOpen } from "./first-open.js";
 
-/** The most managers remembered; a swarm has a handful. */
+/** The maximum number of managers remembered; a swarm has a handful. */
 const managersMax = 32;
-/** The most messages from this node's agent that may wait for its own dispatcher. */
+/** The maximum number of messages from this node's agent that may wait for its own dispatcher. */
 const localQueueMax = 10_000;
 /** If a manager has not answered by then, the next one is dialled, too: its machine may be gone. */
 const patienceMs = 250;
@@ -70,8 +71,8 @@ export class Connector {
   }
 
   /**
-   * The leader sent the list of managers. Each node begins its list with another one, so that not all nodes ask the
-   * same manager next.
+   * The leader sent the list of managers. Each node begins its list with a different manager, so that not all nodes ask
+   * the same manager next.
    */
   managersAre(peers: readonly ManagerPeer[]): void {
     const addrs = peers.map(({ addr }) => addr).filter((addr) => addr !== "");

@@ -1,15 +1,15 @@
 // Opens a connection to one of several addresses. They are dialled in order. The next one follows as soon as one has
 // failed or is slow, so a machine that is gone costs only a moment.
 //
-// An address that fails may name the right one. That is dialled next, and a dial to it that is under way goes on,
+// An address that fails may name the right one. That is dialled next, and a dial to it that is under way continues,
 // because it may have to accept many others first. The rest are asked again only after a while, because another leader
 // may have been elected.
 
 import type { Clock, Timer } from "../base/index.js";
 
 /**
- * An address that another one named gets this many times the usual wait before the others are asked again. The wait
- * then doubles each time.
+ * The target of a redirect gets this many times the usual wait before the others are asked again. The wait then doubles
+ * each time.
  */
 const namedPatience = 4;
 /**

@@ -20,7 +20,7 @@ export interface DaemonOptions {
   readonly pidfile: string | undefined;
   /**
    * The address at which other nodes reach this one from now on; undefined: the one from init or join. Port 0: the
-   * present port.
+   * current port.
    */
   readonly advertiseAddr: { readonly host: string; readonly port: number } | undefined;
   /** An address or an interface, used when an init or a join names none. */

@@ -1,4 +1,4 @@
-// /metrics, /healthz and /readyz on an address of their own, so that they answer even when the API does not.
+// /metrics, /healthz and /readyz on their own address, so that they answer even when the API does not.
 
 import { createServer, type Server } from "node:http";
 import type { MetricsRegistry } from "../base/host/index.js";

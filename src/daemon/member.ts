@@ -46,7 +46,7 @@ export interface MemberModules {
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
   readonly connector: Connector;
-  /** Has begun already if the node is a manager. */
+  /** Already started if the node is a manager. */
   readonly part: ManagerPart;
   readonly engine: Engine;
   readonly network?: HostNetwork;
@@ -167,7 +167,8 @@ export class Member {
   }
 
   /**
-   * Ends everything without telling anybody. Containers run on. Once it resolves, nothing writes to the data folder.
+   * Ends everything without telling anybody. Containers keep running. Once it resolves, nothing writes to the data
+   * folder.
    */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();
@@ -269,8 +270,8 @@ export class Member {
   }
 
   /**
-   * The address from init or join, else the one at which other nodes reach this node, else its address towards a
-   * manager.
+   * The address from init or join, otherwise the one at which other nodes reach this node, otherwise its address
+   * towards a manager.
    */
   get #dataPath(): DataPath {
     const { dataPathAddr, advertiseAddr } = this.membership;

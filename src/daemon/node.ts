@@ -24,7 +24,7 @@ import type { Member } from "./member.js";
 import type { MemberStarter } from "./start.js";
 import type { State, SwarmMembership } from "./state.js";
 
-/** How long a request to join waits, as in Docker. After that the node goes on in the background. */
+/** How long a request to join waits, as in Docker. After that the node continues in the background. */
 const joinWaitMs = 20_000;
 /** The first wait between two tries to start the node as a member. */
 const retryFirstMs = 100;
@@ -65,7 +65,7 @@ export class LocalNode implements SwarmNode {
   readonly #modules: LocalNodeModules;
   readonly #leaderPath = new LeaderPath();
   #phase: Phase = { kind: "inactive" };
-  /** Ends the present attempt to start, if the node leaves meanwhile. */
+  /** Ends the current attempt to start, if the node leaves meanwhile. */
   #attempt = new AbortController();
   /** Settles once no attempt to start writes to the data folder. */
   #coming: Promise<unknown> = Promise.resolve();
@@ -178,7 +178,7 @@ export class LocalNode implements SwarmNode {
       log.info(done, { nodeId, clusterId });
       return nodeId;
     } catch (error) {
-      // If somebody else ended the attempt, they clean up after it.
+      // If another caller ended the attempt, that caller cleans up.
       if (!signal.aborted) await this.#becomeInactive();
       throw error;
     }
@@ -193,7 +193,9 @@ export class LocalNode implements SwarmNode {
     return backupOf({ nodeId: member.membership.nodeId, skepVersion: version, key }, { manager, clock, log });
   }
 
-  /** active or error → active, as the only manager of its swarm. After a failure the node is what it was before. */
+  /**
+   * active or error → active, as the only manager of its swarm. After a failure the node returns to its previous state.
+   */
   async #forceNewCluster(known: SwarmMembership, options: InitOptions): Promise<string> {
     const { state, starter, log } = this.#modules;
     if (known.raftId === undefined) throw new SwarmError("FailedPrecondition", texts.notManager);
@@ -306,7 +308,7 @@ export class LocalNode implements SwarmNode {
     await this.member?.retire(machineIsStopping ? "leaving" : "restarting");
   }
 
-  /** The node stays a member. Its containers run on, unless the machine shuts down. */
+  /** The node stays a member. Its containers keep running, unless the machine shuts down. */
   async stop(): Promise<void> {
     await this.member?.stop();
   }
@@ -323,7 +325,7 @@ export class LocalNode implements SwarmNode {
     return coming;
   }
 
-  /** Ends the present attempt to start, and begins a new one. */
+  /** Ends the current attempt to start, and begins a new one. */
   #restartAttempt(why: string): void {
     this.#attempt.abort(new SwarmError("Aborted", why));
     this.#attempt = new AbortController();
@@ -354,7 +356,7 @@ export class LocalNode implements SwarmNode {
     this.#become({ kind: "error", nodeId, nodeAddr: advertiseAddr, error: error.message, stopped });
   }
 
-  /** pending → locked: the node waits for its key. Its containers run on. */
+  /** pending → locked: the node waits for its key. Its containers keep running. */
   #becomeLocked(nodeAddr: string): void {
     this.#become({ kind: "locked", nodeAddr });
     this.#modules.log.warn("this node is locked: it waits for 'docker swarm unlock'");

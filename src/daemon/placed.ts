@@ -16,7 +16,10 @@ export interface PlacedModules {
   readonly isConnected: () => boolean;
 }
 
-/** Resolves when it has, or when waiting is useless. For a node that was a member when it stopped. */
+/**
+ * Resolves when the node knows both, or when waiting is pointless. Call it for a node that was a member when it
+ * stopped.
+ */
 export async function untilPlaced({ clock, state, isConnected }: PlacedModules, signal: AbortSignal): Promise<void> {
   const startedMs = clock.monotonic();
   while (!isPlaced(state()) && clock.monotonic() - startedMs < placeMs) await sleep(clock, lookMs, signal);

@@ -7,7 +7,7 @@ import { type Log, messageOf } from "../base/index.js";
 
 const others = 0o077;
 const othersWrite = 0o022;
-/** The most paths named in the log. */
+/** The maximum number of paths named in the log. */
 const namedMax = 5;
 
 /** Removes all rights of others to the folder and its contents, and logs that. The folder itself comes first. */

@@ -18,7 +18,7 @@ export class MembershipRecord {
     return this.#current;
   }
 
-  /** Writes the present record to disk. */
+  /** Writes the current record to disk. */
   write(): Promise<void> {
     return this.change((membership) => membership);
   }
@@ -44,7 +44,7 @@ export class MembershipRecord {
   }
 }
 
-/** For a node that is no manager any more. If it becomes one again, it is another member of the consensus. */
+/** For a node that is no longer a manager. If it becomes one again, it is another member of the consensus. */
 export function withoutManager(membership: SwarmMembership): SwarmMembership {
   const { raftId: _raftId, isJoining: _isJoining, isForcing: _isForcing, peers: _peers, ...worker } = membership;
   return worker;
@@ -56,13 +56,13 @@ export function begun(membership: SwarmMembership): SwarmMembership {
   return rest;
 }
 
-/** For a manager that has led alone: the store has written off every other manager. */
+/** For a manager that has led alone: the store has marked every other manager as removed. */
 export function forced(membership: SwarmMembership): SwarmMembership {
   const { isForcing: _isForcing, ...rest } = membership;
   return rest;
 }
 
-/** For a node that has moved to `host` (port 0: the present port). Each entry with the old address gets the new one. */
+/** For a node that has moved to `host` (port 0: the current port). Each entry with the old address gets the new one. */
 export function moved(
   membership: SwarmMembership,
   to: { readonly host: string; readonly port: number },

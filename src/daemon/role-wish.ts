@@ -1,5 +1,5 @@
-// Gets a certificate for the node's new role. While the leader's role for the node differs from its certificate's, it
-// asks for another one, until that fits.
+// Gets a certificate for the node's new role. It keeps asking until the certificate has the role that the leader
+// reports.
 
 import type { Clock, Timer } from "../base/index.js";
 import type { NodeRole } from "../gen/skep/v1/specs.js";
@@ -11,7 +11,7 @@ export interface RoleWishModules {
   readonly clock: Clock;
   /** The role that the leader reported last; undefined while it has reported none. */
   readonly wanted: () => NodeRole | undefined;
-  /** The role in the present certificate. */
+  /** The role in the current certificate. */
   readonly held: () => NodeRole;
   /** Asks for a new certificate. */
   readonly ask: (role: NodeRole) => void;

@@ -1,5 +1,5 @@
-// Lets a starting daemon wait for room if its disk is full. If it ended instead, its supervisor would start it every
-// second, with a line in the log each time.
+// Lets a starting daemon wait for free space if its disk is full. If it ended instead, its supervisor would start it
+// every second, with a line in the log each time.
 
 import { type Clock, LastingTrouble, type Log, messageOf, sleep } from "../base/index.js";
 

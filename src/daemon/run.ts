@@ -73,7 +73,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
 
 /**
  * A bug ends the process, with one line in the log that says where it is. Then the supervisor starts the daemon again;
- * containers run on.
+ * containers keep running.
  */
 function endWithBug(log: Log, error: Error): never {
   const at = error.stack?.split("\n")[1]?.trim() ?? "";

@@ -44,7 +44,7 @@ export interface MemberStarterOptions {
   readonly bootId: string;
   /** The address at which other nodes reach this one, if it has changed. */
   readonly advertiseAddr?: { readonly host: string; readonly port: number } | undefined;
-  /** Called when the daemon cannot go on. */
+  /** Called when the daemon cannot continue. */
   readonly onFatal: (error: Error) => void;
 }
 

@@ -40,7 +40,7 @@ export interface State {
   readonly dataDir: string;
   membership(): Promise<SwarmMembership | undefined>;
   setMembership(membership: SwarmMembership): Promise<void>;
-  /** Removes the log and its key, because the node is no manager any more, or becomes another member. */
+  /** Removes the log and its key, because the node is no longer a manager, or becomes another member. */
   removeManager(): Promise<void>;
   /** Forgets the swarm: certificates, log and tasks. If a crash cuts this short, the next start finishes it. */
   clear(): Promise<void>;

@@ -69,7 +69,7 @@ async function engineStatus({ engine, clock }: StatusModules): Promise<{
   }
 }
 
-/** The swarm according to this manager, whoever leads. */
+/** The swarm according to this manager, whichever manager leads. */
 function swarmSummary(view: View, manager: Manager): NonNullable<SystemStatus["Swarm"]> {
   const nodes = [...view.table("node").all()];
   const { managers } = manager.quorum();

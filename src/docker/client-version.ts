@@ -1,4 +1,4 @@
-// Handles clients that are too old to know a field. They cannot mean it when they send it, and cannot clear it by
+// Handles clients that are too old to know a field. Such a client cannot set the field on purpose, or clear it by
 // leaving it out.
 
 import type { ClusterSpec, ServiceSpec } from "../gen/skep/v1/specs.js";

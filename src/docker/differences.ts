@@ -2,7 +2,7 @@
 
 import type { PlannedChange } from "./insight.js";
 
-/** The most fields listed: two specs written by people never differ in so many. */
+/** The maximum number of fields listed: two specs written by people never differ in so many. */
 export const differencesMax = 200;
 
 export function differences(before: unknown, after: unknown): readonly PlannedChange[] {
@@ -14,7 +14,8 @@ function walk(before: unknown, after: unknown, path: string): readonly PlannedCh
     const names = new Set([...Object.keys(before), ...Object.keys(after)]);
     return [...names].flatMap((name) => walk(before[name], after[name], path === "" ? name : `${path}.${name}`));
   }
-  // If a part is new or gone, each of its fields is listed. So nobody must read a whole object to find one number.
+  // If a part is new or gone, each of its fields is listed. So the user need not read a whole object to find one
+  // number.
   if (isObject(before) && after === undefined) return walk(before, {}, path);
   if (isObject(after) && before === undefined) return walk({}, after, path);
   if (JSON.stringify(before) === JSON.stringify(after)) return [];

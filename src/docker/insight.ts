@@ -17,7 +17,7 @@ export interface Explanation {
   readonly Desired: number;
   readonly Job?: JobExplanation;
   readonly Update?: UpdateExplanation;
-  /** The reasons why tasks wait. Those of most tasks come first. */
+  /** The reasons why tasks wait. The most common reasons come first. */
   readonly Waits: readonly ExplainedWait[];
   /** Slots whose tasks fail and are restarted, or were given up. */
   readonly Failures: readonly ExplainedFailure[];
@@ -36,7 +36,7 @@ export interface ExplainedWait {
   readonly Stage: WaitStage;
   readonly State: TaskState;
   readonly Reason: string;
-  /** The time since when the oldest of these tasks has waited. */
+  /** When the oldest of these tasks started waiting. */
   readonly Since: string;
   /** When the wait ends by itself. */
   readonly Until?: string;

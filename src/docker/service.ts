@@ -112,7 +112,7 @@ export interface ServiceRevision {
   readonly Image: string;
   /** The differences from the kept revision before it; absent for the oldest kept one. */
   readonly Changes?: readonly string[];
-  /** `Current`: the service's present spec. `Previous`: the one to which `service rollback` returns. */
+  /** `Current`: the service's current spec. `Previous`: the one to which `service rollback` returns. */
   readonly Current: boolean;
   readonly Previous: boolean;
   readonly Spec: ServiceSpec;

@@ -3,7 +3,7 @@
 /** A section is missing where it does not apply: no swarm, no leader, or no manager. `Node` is always present. */
 export interface SystemStatus {
   readonly Swarm?: SwarmStatusSummary;
-  /** For a node that is no manager. */
+  /** For a node that is not a manager. */
   readonly Member?: MemberStatus;
   readonly Tasks?: TasksSummary;
   readonly Node: LocalNodeStatus;
@@ -51,7 +51,7 @@ export interface TasksSummary {
   readonly Pending: number;
   /** Tasks that were restarted after a failure and do not run yet. */
   readonly Failing: number;
-  /** Since when the task that has failed longest has waited for its next start. */
+  /** When the longest-failing task started waiting for its next start. */
   readonly FailingSince?: string;
   /** Pending tasks by the stage in which they wait, the largest number first. */
   readonly Waiting: readonly { readonly Stage: string; readonly Count: number; readonly OldestSince: string }[];

@@ -1,4 +1,4 @@
-// Executes the tree with the data. It keeps track of the present node, because error texts name it.
+// Executes the tree with the data. It keeps track of the current node, because error texts name it.
 import {
   type Branch,
   type Command,

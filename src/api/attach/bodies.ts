@@ -5,7 +5,7 @@ import { JsonObject, objectAt, Reader, withFields } from "../../docker/index.js"
 import { type AddressRequest, isAddress, type Reservation } from "../../model/index.js";
 import { printable } from "../decode/body.js";
 
-/** The most characters of all aliases in one network. */
+/** The maximum number of characters of all aliases in one network. */
 const aliasesLengthMax = 1_000;
 /** Modes that name no network of a user. */
 const builtInMode = /^(|default|bridge|host|none|container:.*)$/;

@@ -17,7 +17,7 @@ export const attachRoutes: readonly RouteSpec[] = [
   here("POST", "/networks/{id}/disconnect", disconnect),
 ];
 
-/** The bound for the engine's work. It goes on when the client leaves, because the container may then exist. */
+/** The bound for the engine's work. It continues when the client leaves, because the container may then exist. */
 const engineMs = 120_000;
 /** From this API version on, each endpoint has its own MAC address. */
 const endpointMacSince = "1.44";

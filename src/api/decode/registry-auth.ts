@@ -5,7 +5,7 @@ import { decodeLooseBase64, encodeUrlBase64 } from "../../docker/index.js";
 
 const keys = ["username", "password", "auth", "email", "serveraddress", "identitytoken", "registrytoken"] as const;
 
-/** The longest credential accepted; tokens of registries have up to some kilobytes. */
+/** The longest credential accepted; tokens of registries have up to a few kilobytes. */
 export const valueLengthMax = 64 * 1024;
 
 /**
@@ -27,7 +27,7 @@ export function decodeRegistryAuth(header: string | undefined): string {
   return known.length === 0 ? "" : encodeUrlBase64(JSON.stringify(Object.fromEntries(known)));
 }
 
-/** Without the credentials images would not be pulled, and nobody would know why. */
+/** Such credentials are refused, because dropping them would make pulls fail without a visible reason. */
 function tooLong(key: string, length: number): SwarmError {
   return new SwarmError(
     "InvalidArgument",

@@ -100,7 +100,7 @@ function macOf(ip: string): string {
   return ["02", "42", ...parts].join(":");
 }
 
-/** The services by name. The balancers stand under "", as in Docker. */
+/** The services by name. The balancers are listed under "", as in Docker. */
 function servicesOf(
   view: View,
   row: Network,

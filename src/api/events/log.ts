@@ -6,7 +6,7 @@ import { eventOf, type SwarmEvent } from "./swarm.js";
 
 /** The number of events kept, as in Docker. */
 const keptMax = 256;
-/** The most events that wait for a slow reader; then it loses the oldest. */
+/** The maximum number of events that wait for a slow reader; then it loses the oldest. */
 const waitingMax = 10_000;
 
 export class SwarmEvents {

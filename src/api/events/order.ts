@@ -4,7 +4,7 @@ import { type Clock, MergedStream, type Stamped } from "../../base/index.js";
 
 /** How long an event waits for an older one of the other source. */
 const windowMs = 100;
-/** The most bytes of events held for a slow reader. */
+/** The maximum number of bytes of events held for a slow reader. */
 const heldBytesMax = 4 * 1024 * 1024;
 
 interface Line extends Stamped {

@@ -48,7 +48,8 @@ export async function swarmEventStream(call: Call): Promise<Answer> {
   const signal = AbortSignal.any([request.closed(), end.signal]);
   const engine = await engineEvents(call, filters, signal);
   if (engine !== undefined && engine.status !== 200) return refused(engine);
-  // A manager's own store has every change, whoever leads. So clients need not connect again when the leader changes.
+  // A manager's own store has every change, whichever manager leads. So clients need not connect again when the leader
+  // changes.
   const control = node.localControl?.() ?? node.control();
   const reading = AbortSignal.any([signal, over.signal]);
   const ours = control && swarmLines(shared.eventsOf(control).read(reading), filters, period, nanoseconds(clock.now()));
@@ -77,7 +78,7 @@ async function* endingAll<T>(
   }
 }
 
-/** The engine ends its events at `until` by itself. If it does not, they are left. */
+/** The engine ends its events at `until` by itself. If it does not, the stream stops reading them. */
 function endAt(
   clock: Clock,
   until: bigint | undefined,

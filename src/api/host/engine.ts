@@ -1,4 +1,4 @@
-// The way to the engine's HTTP API: a socket, or the handler of an engine in this process.
+// The connection to the engine's HTTP API: a socket, or the handler of an engine in this process.
 
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { messageOf, SwarmError } from "../../base/index.js";

@@ -6,7 +6,7 @@ import { SwarmError } from "../../base/index.js";
 
 export type ListenAddress =
   | { readonly kind: "unix"; readonly path: string }
-  /** The socket listens already. Whoever made it has set its mode and owner. */
+  /** The socket is already listening. Its creator has set its mode and owner. */
   | { readonly kind: "fd"; readonly fd: number }
   | { readonly kind: "tcp"; readonly host: string; readonly port: number; readonly tls?: TlsFiles };
 
@@ -38,7 +38,7 @@ export async function listenOn(server: Server, address: ListenAddress): Promise<
   return `unix://${address.path}`;
 }
 
-/** The same check as for --host: whoever reaches the API controls this host. */
+/** The same check as for --host: anyone who can reach the API controls this host. */
 function handedOver(server: Server, fd: number): string {
   const at = server.address();
   const host = typeof at === "object" && at !== null ? at.address : undefined;

@@ -13,7 +13,7 @@ export class BodyTooLarge extends Error {
   }
 }
 
-/** The longest time for a body. It has at most some megabytes, so this is enough for the slowest connection. */
+/** The longest time for a body. It has at most a few megabytes, so this is enough for the slowest connection. */
 export const bodyMs = 5 * 60_000;
 
 export class BodyTooLate extends Error {

@@ -4,7 +4,7 @@ import type { ServerResponse } from "node:http";
 import { setImmediate } from "node:timers/promises";
 import type { ApiResponse } from "../index.js";
 
-/** After this many bytes other work has its turn. Making them takes less than a millisecond. */
+/** After this many bytes other work can run. Making them takes less than a millisecond. */
 const sliceBytes = 64 * 1024;
 
 /** Resolves when everything was passed to the kernel, or the client is gone. Rejects only if making the body failed. */
@@ -112,7 +112,7 @@ async function write(response: ServerResponse, bytes: Uint8Array): Promise<boole
   return !response.destroyed;
 }
 
-/** Resolves when there is room again, or the client has gone. */
+/** Resolves when the socket has drained, or the client has gone. */
 function drained(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

@@ -37,7 +37,7 @@ const headerBytesMax = 1 << 20;
 const connectionsMax = 10_000;
 /** Clients keep connections open for their next call. A request's head must also come within this time. */
 const idleMs = 10 * 60_000;
-/** Time between two checks for connections that are over their time. */
+/** Time between two checks for connections that have timed out. */
 const looksMs = 30_000;
 
 export interface ApiServerOptions extends ApiOptions {
@@ -143,7 +143,7 @@ class Front {
   #onRequest(message: IncomingMessage, response: ServerResponse): void {
     this.#serve(message, response).catch((error: unknown) => {
       const fields = { url: message.url?.slice(0, 200), error: messageOf(error) };
-      // A client that left is no error. Nor is a leader that went away during a long answer.
+      // A client that left is not an error. Nor is a leader that went away during a long answer.
       if (response.destroyed) this.#log.debug("the client left before the answer's end", fields);
       else if (error instanceof SwarmError) this.#log.info("an answer broke off", fields);
       else this.#log.error("answering a request failed", fields);

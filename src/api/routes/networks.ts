@@ -141,7 +141,7 @@ interface Whose {
   readonly bridge?: Network;
 }
 
-/** Whole ids and names count before starts of ids, on both sides. */
+/** Full ids and names take precedence over id prefixes, on both sides. */
 async function whose(call: Call): Promise<Whose> {
   const { id: input } = call;
   const known = swarmNetwork(call, input);

@@ -16,7 +16,7 @@ export const overviewRoutes: readonly RouteSpec[] = [
 const batchEveryMs = 200;
 /** An empty batch is sent after this time, so that a reader can tell a quiet cluster from a lost leader. */
 const heartbeatMs = 1_000;
-/** After this much work the stream pauses for the same time, so that the leader's other work goes on. */
+/** After this much work the stream pauses for the same time, so that the leader's other work continues. */
 const turnMs = 4;
 
 /** Ends when this manager no longer leads. A manager without a leader sends one batch. */

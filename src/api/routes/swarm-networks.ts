@@ -1,4 +1,4 @@
-// The swarm's networks on the leader. networks.ts on the node that a client asked adds that node's own.
+// The swarm's networks, served by the leader. networks.ts adds the local networks of the node that the client asked.
 
 import { SwarmError } from "../../base/index.js";
 import { decodeNetwork, encodeNetwork, toJson } from "../../docker/index.js";

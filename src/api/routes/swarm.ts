@@ -87,7 +87,7 @@ function initOptions(body: Reader, call: Call): InitOptions {
   });
 }
 
-/** The address in the request, else the daemon's own setting. */
+/** The address in the request, otherwise the daemon's own setting. */
 function advertised(body: Reader, call: Call): string {
   return body.text("AdvertiseAddr") || (call.shared.modules.defaultAdvertiseAddr ?? "");
 }

@@ -132,7 +132,8 @@ function peersOf(managers: readonly { readonly nodeId: string; readonly addr: st
 type ClusterPart = Pick<SwarmInfo, "Nodes" | "Managers" | "Cluster">;
 
 /**
- * From this node if it leads, else from the leader. If there is no leader or it is silent, from this node's own store.
+ * From this node if it leads, otherwise from the leader. If there is no leader or it is silent, from this node's own
+ * store.
  */
 async function clusterInfo({ request, shared }: Call): Promise<ClusterPart | undefined> {
   const { node, clock } = shared.modules;

@@ -157,7 +157,7 @@ class HostFile implements DiskFile {
     return call<void>((done) => fs.fdatasync(this.#fd, done));
   }
 
-  /** Opens the file again, whatever its present name is; undefined without /proc. */
+  /** Opens the file again, whatever its current name is; undefined without /proc. */
   async #reopened(): Promise<number | undefined> {
     try {
       return await call<number>((done) => fs.open(`/proc/self/fd/${this.#fd}`, throughFlags, done));

@@ -21,8 +21,8 @@ const reference = new RegExp(
 const nameCharactersMax = 255;
 
 /**
- * Adds `:latest` if there is neither a tag nor a digest. Undefined: the text is no reference, and the daemon will judge
- * it.
+ * Adds `:latest` if there is neither a tag nor a digest. Undefined: the text is not a reference, and the daemon will
+ * validate it.
  */
 export function taggedImage(image: string): string | undefined {
   const [matched, , name = "", tag, digest] = reference.exec(image) ?? [];

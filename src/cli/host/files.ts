@@ -15,7 +15,7 @@ export async function openFile(path: string): Promise<AsyncIterable<Uint8Array>>
   return file.createReadStream() as AsyncIterable<Uint8Array>;
 }
 
-/** Writes a file beside its place, syncs it, then moves it there. */
+/** Writes a temporary file next to the target, syncs it, then renames it. */
 export async function writeSecretFile(path: string, chunks: AsyncIterable<Uint8Array>): Promise<number> {
   const beside = join(dirname(path), `.${basename(path)}.${process.pid}.part`);
   try {

@@ -28,7 +28,7 @@ export function realWorld(loadDaemon: World["loadDaemon"]): World {
   };
 }
 
-/** The reader of our output may end first (`| head`). That is no error. */
+/** The reader of our output may end first (`| head`). That is not an error. */
 function realOutput(stream: NodeJS.WriteStream): Output {
   stream.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code !== "EPIPE") throw error;

@@ -46,7 +46,7 @@ export class Explainer {
   }
 }
 
-/** The manager has another version, or none answers. The wait goes on without an explanation. */
+/** The manager has another version, or none answers. The wait continues without an explanation. */
 function nothingKnown(error: unknown): undefined {
   if (!(error instanceof CliError)) throw error;
 }

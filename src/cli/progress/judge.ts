@@ -1,4 +1,4 @@
-// Judges the progress between two looks: whether the service has converged, whether it is stable, and whether its
+// Judges the progress between two polls: whether the service has converged, whether it is stable, and whether its
 // update stopped. Pure.
 import type { Service, UpdateStatus } from "../../docker/index.js";
 import type { Observation } from "./observe.js";

@@ -1,4 +1,4 @@
-// One look at a service: how many tasks have reached their goal, and the state of each. Pure.
+// One poll of a service: how many tasks have reached their goal, and the state of each. Pure.
 import type { Node, Service, Task, TaskState } from "../../docker/index.js";
 import { timeOf } from "../words.js";
 

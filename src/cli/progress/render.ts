@@ -28,7 +28,7 @@ export class ProgressView {
     else this.tell(seen, notes, nowMs);
   }
 
-  /** Keeps the lines on the screen; the next look is drawn below them. */
+  /** Keeps the lines on the screen; the next poll is drawn below them. */
   leave(): void {
     this.drawn = 0;
   }

@@ -3,18 +3,18 @@ import type { Service, ServiceSpec } from "../../docker/index.js";
 import type { Observation } from "./observe.js";
 
 export interface Standstill {
-  /** The most tasks that had reached their goal at any look. */
+  /** The most tasks that had reached their goal at any poll. */
   readonly best: number;
   /** Milliseconds since then in which no task was starting, either. */
   readonly ms: number;
-  /** Monotonic time of the last look. */
+  /** Monotonic time of the last poll. */
   readonly lookedAtMs: number;
   readonly isRollback: boolean;
 }
 
 /** A wait ends after this long without progress, plus the delays of the service itself. */
 export const standstillMaxMs = 5 * 60_000;
-/** After this long the user is told why. Later texts come after twice the time each, and only for a new reason. */
+/** After this long the user is told why. Later texts come at doubling intervals, and only for a new reason. */
 export const explainAfterMs = 5000;
 
 /** A pull, a start and a running job count as progress, because the engine or the user's program bounds them. */
@@ -32,7 +32,7 @@ export function standstillAfter(
 
 export const standstillMaxOf = ({ Spec }: Service): number => standstillMaxMs + ownDelaysMs(Spec);
 
-/** Between two tasks an update may rest, monitor the last task, and wait for the old one to stop. */
+/** Between two tasks an update may pause, monitor the last task, and wait for the old one to stop. */
 export function ownDelaysMs(Spec: ServiceSpec): number {
   const rollouts = [Spec.UpdateConfig, Spec.RollbackConfig].map(
     (config) => (config?.Delay ?? 0) + (config?.Monitor ?? 0),

@@ -1,5 +1,5 @@
-// Waits after a change of a service: looks, judges and prints, until the service has converged or failed. After Ctrl-C
-// the change goes on by itself.
+// Waits after a change of a service: polls, evaluates and prints, until the service has converged or failed. After
+// Ctrl-C the change continues by itself.
 import type { Node, Service, Task } from "../../docker/index.js";
 import { type Client, filtersParam } from "../client.js";
 import { CliError, DaemonError } from "../errors.js";
@@ -24,7 +24,7 @@ interface Parts {
 }
 
 const pollMs = 200;
-/** While managers elect a leader, no look succeeds. After this time the wait has failed. */
+/** While managers elect a leader, no poll succeeds. After this time the wait has failed. */
 export const blindMaxMs = 30_000;
 
 /** Returns the exit code. @throws CliError when the update paused, there is no progress, or the daemon stays away */
@@ -105,7 +105,7 @@ function givenUp(name: string, ms: number): Verdict {
   return { kind: "failed", message };
 }
 
-/** Whether the failure may pass: the daemon restarts, or the managers have no leader. */
+/** Whether the failure may be temporary: the daemon restarts, or the managers have no leader. */
 export function isPassing(error: unknown): boolean {
   if (error instanceof DaemonError) return error.status === 500 || error.status === 503;
   return error instanceof CliError && /^(Cannot connect|error during connect)/.test(error.message);

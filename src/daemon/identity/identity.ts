@@ -1,4 +1,4 @@
-// The node's present identity. It is renewed in time, and replaced without a restart.
+// The node's current identity. It is renewed in time, and replaced without a restart.
 
 import { invariant, LastingTrouble, messageOf, SwarmError } from "../../base/index.js";
 import type { TlsInfo } from "../../gen/skep/v1/objects.js";
@@ -37,7 +37,7 @@ export class NodeIdentity implements CredentialSource {
     this.#dueMs = renewalAtMs(held, modules.random.next());
   }
 
-  /** The fingerprint of the present certificate. */
+  /** The fingerprint of the current certificate. */
   get fingerprint(): string {
     return this.#held.fingerprint;
   }
@@ -54,7 +54,7 @@ export class NodeIdentity implements CredentialSource {
     return this.#held.clusterId;
   }
 
-  /** The role in the present certificate. */
+  /** The role in the current certificate. */
   get role(): NodeRole {
     return this.#held.role;
   }
@@ -84,12 +84,12 @@ export class NodeIdentity implements CredentialSource {
     return () => this.#listeners.delete(fn);
   }
 
-  /** False when another root signs now than the root that signed the present certificate. */
+  /** False when another root signs now than the root that signed the current certificate. */
   get hasCurrentIssuer(): boolean {
     return this.#held.root.startsWith(this.#held.issuer);
   }
 
-  /** Trusts these roots from now on. Rejects if none of them signed the present certificate (I3). */
+  /** Trusts these roots from now on. Rejects if none of them signed the current certificate (I3). */
   async trust(roots: string): Promise<void> {
     await this.#store(() => heldFrom({ ...this.#held, root: roots }, this.#modules.pki, "the node's certificate"));
     this.#notify();
@@ -168,7 +168,7 @@ export class NodeIdentity implements CredentialSource {
     for (const fn of this.#listeners) fn(this.#held);
   }
 
-  /** Writes the present identity again, because the key must be stored in another form. */
+  /** Writes the current identity again, because the key must be stored in another form. */
   storeAgain(): Promise<void> {
     return this.#store(() => this.#held);
   }

@@ -13,7 +13,7 @@ import { NodeIdentity } from "./identity.js";
 /** Each address is tried this many times, a second apart: a manager may be starting, or have no leader yet. */
 const roundsMax = 5;
 const roundDelayMs = 1_000;
-/** The most addresses that a user may give. */
+/** The maximum number of addresses that a user may give. */
 const addressesMax = 64;
 
 export interface JoinOptions {

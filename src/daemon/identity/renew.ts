@@ -78,7 +78,7 @@ async function askManagers(
   throw new SwarmError("Unavailable", failures.join("; ") || "no manager is known");
 }
 
-/** The proof of a node whose certificate is not accepted any more. */
+/** The proof of a node whose certificate is no longer accepted. */
 function proofOf({ certificate, key }: TimedCredentials, csr: string, pki: Pki): Partial<IssueRequest> {
   return { expiredCertificate: certificate, expiredProof: Buffer.from(pki.prove(key, csr)) };
 }

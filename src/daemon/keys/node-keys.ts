@@ -13,8 +13,8 @@ import { opened, sealerFor } from "./seal.js";
 export const keyFilePath = "raft.key";
 const keyBytes = 32;
 /**
- * The most data keys kept, since the log may have entries of each. Each time locking turns on there is a new one, while
- * there is room.
+ * The limit on stored data keys, since the log may have entries of each. Each time locking turns on there is a new one,
+ * while there is room.
  */
 const dataKeysMax = 8;
 
@@ -24,7 +24,7 @@ export interface NodeKeysModules {
   readonly random: Random;
 }
 
-/** Locked keys: nothing of the manager can be read until somebody brings the unlock key. */
+/** Locked keys: nothing of the manager can be read until a user provides the unlock key. */
 export interface LockedKeys {
   readonly isLocked: true;
   /** Opens the keys. Rejects with Unauthenticated and Docker's text when the key is wrong; then nothing has changed. */
@@ -56,7 +56,7 @@ export class NodeKeys implements KeyAtRest {
     return keys;
   }
 
-  /** Loads the keys from disk; undefined when there are none, because the node is no manager. */
+  /** Loads the keys from disk; undefined when there are none, because the node is not a manager. */
   static async load(modules: NodeKeysModules): Promise<NodeKeys | LockedKeys | undefined> {
     const { disk } = modules;
     // After a crash, a half-written file may contain unencrypted keys.

@@ -41,12 +41,12 @@ const askMs = 3_000;
 /** Time between two tries to leave. */
 const leaveRetryMs = 50;
 
-/** What is special about the first start of a manager. */
+/** The options for the first start of a manager. */
 export type Beginning = { readonly kind: "new swarm"; readonly newSwarm: NewSwarm } | undefined;
 
 export interface ManagingOptions {
   readonly beginning: Beginning;
-  /** Called when the manager cannot go on. */
+  /** Called when the manager cannot continue. */
   readonly onFatal: (error: Error) => void;
   /** Called when the others removed it from the consensus for good. */
   readonly onReplaced: (by: string | undefined) => void;
@@ -251,7 +251,7 @@ export class Managing {
   async #belong(replaced: ManagingOptions["onReplaced"], signal: AbortSignal): Promise<never> {
     const { record } = this.#modules;
     if (record.current.isForcing) {
-      // The other managers are written off when leading begins.
+      // The other managers are marked as removed when this manager becomes the leader.
       await this.manager.untilLeading(signal);
       await record.change(forced);
     }
@@ -329,8 +329,8 @@ function raftCalls(raftId: number, manager: Manager): RaftCalls {
 }
 
 /**
- * Whether the node is no manager, and is not asked to be one. The leader knows every node, so one that it does not know
- * was removed.
+ * Whether the node is not a manager, and is not asked to be one. The leader knows every node, so one that it does not
+ * know was removed.
  */
 function isWorker(nodeId: string, { store, leading }: Manager): boolean {
   const node = store.table("node").get(nodeId);
@@ -338,7 +338,7 @@ function isWorker(nodeId: string, { store, leading }: Manager): boolean {
   return node.spec?.desiredRole === NodeRole.WORKER && node.role === NodeRole.WORKER;
 }
 
-/** A raft id is written off before its member is removed. Until the removal its messages still count. */
+/** A raft id is marked as removed before its member is removed. Until the removal its messages still count. */
 function isRemoved(raftId: number, { store, membership }: Manager): boolean {
   if (!store.cluster?.removedRaftIds.includes(raftId)) return false;
   return !membership.voters.includes(raftId) && !membership.learners.includes(raftId);

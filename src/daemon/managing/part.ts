@@ -21,7 +21,7 @@ import { type Beginning, Managing, type ManagingModules } from "./managing.js";
 /** The bound for finding this node's address towards a manager. */
 const addressMs = 5_000;
 const readyPollMs = 10;
-/** The longest wait before a broken part is started again. If a part ran for longer than this, the waits begin again. */
+/** The longest wait before a broken part is started again. If a part ran for longer than this, the backoff is reset. */
 const retryMaxMs = 60_000;
 const retry = { firstMs: 1_000, maxMs: retryMaxMs };
 /** The same for the only manager: without it the swarm cannot be changed. */
@@ -38,7 +38,7 @@ export interface ManagerPartModules extends Omit<ManagingModules, "keys"> {
   readonly managers: () => readonly string[];
   /** Contains a manager's keys while the node is one. */
   readonly ring: KeyRing;
-  /** Called after a bug: the daemon cannot go on. */
+  /** Called after a bug: the daemon cannot continue. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -123,8 +123,8 @@ export class ManagerPart {
   }
 
   /**
-   * Resolves once this node is no manager, or is part of the consensus and knows the leader. Rejects with the signal's
-   * reason.
+   * Resolves once this node is not a manager, or is part of the consensus and knows the leader. Rejects with the
+   * signal's reason.
    */
   async untilReady(signal: AbortSignal): Promise<void> {
     while (this.#isWanted && !(this.#managing?.isReady && this.#managing.hasLeader)) {
@@ -161,7 +161,8 @@ export class ManagerPart {
     try {
       if (this.#failures > 1) await tryDisk(this.#modules.disk);
       await this.#start(undefined, signal);
-      // After a failure this is logged only once the part has lasted: on a full disk it breaks at its first write.
+      // After a failure this is logged only once the part has run for a while: on a full disk it breaks at its first
+      // write.
       if (this.#failures === 0) this.#modules.log.info("this node is a manager");
     } catch (error) {
       signal.throwIfAborted();
@@ -219,8 +220,8 @@ export class ManagerPart {
   }
 
   /**
-   * The address at which the others reach this manager: the user's setting, else this machine's address towards one of
-   * them.
+   * The address at which the others reach this manager: the user's setting, otherwise this machine's address towards
+   * one of them.
    */
   async #address(signal: AbortSignal): Promise<string> {
     const { advertiseAddr, listenAddr } = this.#modules.record.current;
@@ -269,7 +270,7 @@ export class ManagerPart {
 
 /**
  * If the disk accepts nothing, a manager breaks at its first write, after many lines in the log. So this is checked
- * before.
+ * first.
  */
 async function tryDisk(disk: Disk): Promise<void> {
   try {

@@ -4,7 +4,10 @@ import type { Duration } from "../../gen/google/protobuf/duration.js";
 import { durationOf, nanosecondsMax } from "../../model/index.js";
 import { invalidJson, type Json, JsonNumber, JsonObject } from "./parse.js";
 
-/** The most entries of one list or map: more than any real request has, and too few to hold the event loop. */
+/**
+ * The maximum number of entries of one list or map: more than any real request has, and too few to block the event
+ * loop.
+ */
 const entriesMax = 100_000;
 
 /** Missing fields and null count as zero: "", 0, false or empty. Where Docker has a pointer, the value is undefined. */

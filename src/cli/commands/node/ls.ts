@@ -65,7 +65,7 @@ function managerStatus({ ManagerStatus, Status: { Message = "" } }: Node): strin
   return Message.startsWith(brokenManager) ? `${status} (${Message.slice(brokenManager.length)})` : status;
 }
 
-/** Whether the cluster's present root issued the node's certificate. */
+/** Whether the cluster's current root issued the node's certificate. */
 function tlsStatus({ Description: { TLSInfo } }: Node, cluster: ClusterInfo | undefined): string {
   if (cluster === undefined || (TLSInfo.TrustRoot ?? "") === "") return "Unknown";
   const isSame =

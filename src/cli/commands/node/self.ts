@@ -7,7 +7,7 @@ export async function resolveNode(reference: string, client: Client): Promise<st
   if (reference !== "self") return reference;
   const { Swarm } = await client.get<Info>("/info");
   if (Swarm.NodeID !== "") return Swarm.NodeID;
-  // A node without an id is no manager. The next call fails with the daemon's own error for that.
+  // A node without an id is not a manager. The next call fails with the daemon's own error for that.
   await client.get("/nodes", {});
   throw new CliError("node ID not found in /info");
 }

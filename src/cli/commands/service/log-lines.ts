@@ -1,4 +1,4 @@
-// Formats a log line for people: `web.1.7y8u00yp4fld@h1    | text`. Each name is asked of the daemon once.
+// Formats a log line for people: `web.1.7y8u00yp4fld@h1    | text`. Each name is looked up only once.
 import type { Task } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import { CliError, isNotFound } from "../../errors.js";

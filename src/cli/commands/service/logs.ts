@@ -49,7 +49,7 @@ export const logs = verb({
       if (!stop.signal.aborted) throw error;
     } finally {
       forget();
-      // A stream that follows would keep the process alive.
+      // With --follow, an open stream would keep the process alive.
       stop.abort();
     }
     return undefined;

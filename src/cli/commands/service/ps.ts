@@ -1,4 +1,4 @@
-// `skep service ps`: the tasks of services, which are found by id, name or start of an id.
+// `skep service ps`: the tasks of services, which are found by id, name or id prefix.
 import type { Service, Task } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { filtersParam } from "../../client.js";
@@ -57,7 +57,7 @@ async function findServices(
   };
 }
 
-/** The service with this whole id, else with this name, else the only one whose id begins so. */
+/** Finds a service by full id, then by name, then by a unique id prefix. */
 function matchOf(name: string, byId: readonly Service[], byName: readonly Service[]): string | undefined {
   const exact = byId.find(({ ID }) => ID === name) ?? byName.find(({ Spec }) => Spec.Name === name);
   if (exact !== undefined) return exact.ID;

@@ -104,7 +104,7 @@ function refuseSharedTargets(kind: string, references: readonly FileReference[])
   }
 }
 
-/** The daemon's filter also accepts starts of names, but only whole names count here. */
+/** The daemon's filter also accepts name prefixes, but only whole names count here. */
 async function lookUp(
   kind: "secret" | "config",
   names: readonly string[],

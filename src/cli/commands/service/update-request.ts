@@ -1,4 +1,4 @@
-// Makes the request of `service update` from its flags and the present service. `service plan` uses the same request.
+// Makes the request of `service update` from its flags and the current service. `service plan` uses the same request.
 import type {
   ConfigReference,
   SecretReference,
@@ -17,7 +17,7 @@ import type { UpdateValues } from "./update-flags.js";
 import { type UpdateResolved, updatedSpec } from "./update-spec.js";
 
 export interface UpdateRequest {
-  /** The present service. */
+  /** The current service. */
   readonly service: Service;
   readonly spec: ServiceSpec;
   /** The X-Registry-Auth header. Secret. */

@@ -1,4 +1,4 @@
-// Waits for the end of a root rotation. It shows the present step on stderr, and names the nodes that hold it up.
+// Waits for the end of a root rotation. It shows the current step on stderr, and names the nodes that hold it up.
 import type { Node, Swarm } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";

@@ -1,4 +1,4 @@
-// The flags for the cluster's settings, and the spec that they produce from the present one.
+// The flags for the cluster's settings, and the spec that they produce from the current one.
 import { decodePem } from "../../../base/index.js";
 import type { ExternalCA, SwarmSpec } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";

@@ -6,7 +6,7 @@ import { segment } from "../../client.js";
 
 export type JoinRole = "worker" | "manager";
 
-/** Undefined when the node is no manager that others could join. */
+/** Undefined when the node is not a manager that others could join. */
 export async function joinCommand(client: Client, nodeId: string, role: JoinRole): Promise<string | undefined> {
   const node = await client.get<Node>(`/nodes/${segment(nodeId)}`);
   if (node.ManagerStatus === undefined) return undefined;
