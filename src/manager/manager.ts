@@ -54,17 +54,17 @@ export interface ManagerOptions {
   readonly newSwarm: NewSwarm | undefined;
   /** The log may be empty: the leader of the swarm that this manager joins will fill it. */
   readonly join?: boolean;
-  /** Gives up every other manager, so that this one alone is the consensus. */
+  /** Removes every other manager, so that this manager is the only Raft member. */
   readonly forceNewCluster?: boolean;
-  /** The other managers, from the answer to Join. They count until the store has better information. */
+  /** The other managers, from the answer to Join. They are used until the store has better information. */
   readonly peers?: readonly KnownManager[];
-  /** Called when this manager cannot go on: its disk failed, or there is a bug. */
+  /** Called when this manager cannot continue: its disk failed, or there is a bug. */
   readonly onFatal: (error: Error) => void;
   /** Called when the leader may have changed, and when this manager's leading work begins or ends. */
   readonly onLeader?: () => void;
   /** Freezes every row deeply, for simulations. */
   readonly freezeRows?: boolean;
-  /** Other sizes of the log and its ticks than the library's, for simulations. */
+  /** Overrides the library's log sizes and ticks, for simulations. */
   readonly raftSizes?: Pick<
     RaftOptions,
     "tickMs" | "segmentBytes" | "snapshotEntries" | "trailingEntries" | "laggingEntriesMax"
@@ -111,7 +111,7 @@ export class Manager {
   readonly #life = new AbortController();
   #localControl: Control | undefined;
   #leading: Leading | undefined;
-  /** The writer of the present term; absent while not leading. */
+  /** The writer of the current term; absent while not leading. */
   #writer: Writer | undefined;
   /** Earlier leading work that has not ended yet. */
   #ending: Promise<void> = Promise.resolve();
@@ -160,7 +160,7 @@ export class Manager {
   }
 
   /**
-   * The parts that only the leader has. Absent while this manager does not lead, or stood still for so long that it may
+   * The parts that only the leader has. Absent while this manager does not lead, or stalled for so long that it may
    * have lost leadership.
    */
   get leading(): Leading | undefined {
@@ -252,7 +252,7 @@ export class Manager {
     await this.#ending;
   }
 
-  /** True once this manager does not lead any more; false: no other manager could take over. */
+  /** True once this manager no longer leads; false: no other manager could take over. */
   async handOver(): Promise<boolean> {
     if (this.#raft.status.role !== "leader") return true;
     if (this.#raft.membership.voters.length <= 1) return false;

@@ -2,9 +2,11 @@
 
 import { SwarmError } from "../base/index.js";
 
-/** The most attachments of one node. A bridge of the kernel has 1,023 ports. */
+/** The maximum number of attachments of one node. A bridge of the kernel has 1,023 ports. */
 export const attachmentsMax = 1_000;
-/** The most characters of all names of one attachment. A node reports all its attachments in one message. */
+/**
+ * The maximum number of characters of all names of one attachment. A node reports all its attachments in one message.
+ */
 export const attachmentNamesLengthMax = 2_048;
 
 /** The id of an attachment's row. A node chooses only the key, so it cannot name a row of another owner. */
@@ -20,7 +22,7 @@ export function notAttachable(name: string): SwarmError {
   );
 }
 
-/** The worker's offer to the API of its node. */
+/** The interface that the worker provides to its node's API. */
 export interface NetworkAttacher {
   /** Resolves when this node has the network and the address. NotFound: the swarm has no such network. */
   reserve(asked: AddressRequest, signal: AbortSignal): Promise<Reservation>;
@@ -29,7 +31,7 @@ export interface NetworkAttacher {
 }
 
 export interface AddressRequest {
-  /** A name, an id or the start of an id. */
+  /** A name, an id or an id prefix. */
   readonly network: string;
   /** "": any address. */
   readonly ip: string;

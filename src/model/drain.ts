@@ -13,7 +13,7 @@ export function drainMsOf(container: ContainerSpec | undefined): number {
   return Math.min(drainMsAsked(container) ?? drainDefaultMs, graceMsOf(container));
 }
 
-/** Undefined: the container has no such label, or the label is no duration. */
+/** Undefined: the container has no such label, or the label is not a duration. */
 export function drainMsAsked(container: ContainerSpec | undefined): number | undefined {
   const text = container?.labels[drainLabel];
   if (text === undefined || text.startsWith("-")) return undefined;

@@ -4,7 +4,7 @@ import type { ExecCommand, TerminalSize } from "../gen/skep/v1/exec.js";
 
 /** The largest piece of input or output. */
 export const execPieceBytesMax = 256 * 1024;
-/** The most pieces of output that a node sends before the client has read one. */
+/** The maximum number of pieces of output that a node sends before the client has read one. */
 export const execPiecesMax = 4;
 
 export interface ExecRequest {

@@ -1,5 +1,5 @@
 // Finds out what holds back a task that has a node: the node, the restart delay, or the task it replaces. This is
-// computed when somebody asks, and is not stored.
+// computed on demand, and is not stored.
 
 import { millis, wallTime } from "../base/index.js";
 import { type Network, type Node, NodeState, type Task, TaskState } from "../gen/skep/v1/objects.js";
@@ -8,10 +8,10 @@ import { defaultStopGracePeriod } from "./defaults.js";
 import { drainMsAsked } from "./drain.js";
 import { createdAtMs, isOnNode, isWanted, stateOf } from "./task.js";
 
-/** A replacement waits for the drain time and the stop grace period of the task it replaces, and for this time … */
+/** The extra time that a replacement waits, after the drain time and the stop grace period of the old task. */
 const stopWaitMaxMs = 60_000;
 
-/** … in total, for a task made from this spec. Docker waits a minute, however long the grace period is. */
+/** The total wait for a task made from this spec. Docker waits a minute, however long the grace period is. */
 export function stopWaitOf(made: ServiceSpec | undefined): number {
   const container = made?.task?.container;
   return stopWaitMaxMs + (drainMsAsked(container) ?? 0) + millis(container?.stopGracePeriod ?? defaultStopGracePeriod);
@@ -89,7 +89,7 @@ function isStopping({ task, node }: Predecessor): boolean {
   return !isWanted(task) && isOnNode(task) && node?.status?.state !== NodeState.DOWN;
 }
 
-/** The name that users see for a node: its hostname, else its id. */
+/** The name that users see for a node: its hostname, otherwise its id. */
 export function nodeName(node: Node): string {
   return node.description?.hostname || node.id;
 }

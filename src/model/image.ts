@@ -10,7 +10,7 @@ export interface ImageReference {
   readonly digest: string | undefined;
 }
 
-/** The most characters in a repository's name, including the domain. */
+/** The maximum number of characters in a repository's name, including the domain. */
 const repositoryLengthMax = 255;
 /** The longest reference. It is checked before any regular expression runs. */
 const referenceLengthMax = 4096;

@@ -3,7 +3,7 @@
 import { SwarmError } from "../base/index.js";
 import { type Mount, MountType } from "../gen/skep/v1/specs.js";
 
-/** @throws SwarmError InvalidArgument with Docker's text. Templates must be expanded before. */
+/** @throws SwarmError InvalidArgument with Docker's text. Templates must be expanded first. */
 export function validateMount(mount: Mount): void {
   if (!isAbsolute(mount.target)) refuse(`invalid mount target, must be an absolute path: ${mount.target}`);
   switch (mount.type) {

@@ -16,7 +16,7 @@ export function coversGeneric(available: readonly GenericResource[], wanted: rea
 }
 
 export interface Claim {
-  /** The task's resources: names if the node has names, else counts. */
+  /** The task's resources: names if the node has names, otherwise counts. */
   readonly claimed: readonly GenericResource[];
   readonly left: readonly GenericResource[];
 }

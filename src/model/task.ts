@@ -80,7 +80,7 @@ export function laterDesired(current: TaskState, wanted: TaskState): TaskState {
   return wanted > current ? wanted : current;
 }
 
-/** When the status was stored (by the leader's clock), else when the node set it. Milliseconds, 0 for never. */
+/** When the status was stored (by the leader's clock), otherwise when the node set it. Milliseconds, 0 for never. */
 export function statusAtMs(task: Task): number {
   return millis(task.status?.appliedAt ?? task.status?.timestamp);
 }

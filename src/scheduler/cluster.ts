@@ -172,10 +172,10 @@ export class ClusterState {
 /** What tasks ask, and the filters that have something to check for it. */
 type Asks = Pick<Group, "needs" | "filters">;
 
-/** The most kinds of needs that services share. */
+/** The maximum number of kinds of needs that services share. */
 const kindsMax = 10_000;
 
-/** The most revisions remembered at once: far more than a cluster has. */
+/** The maximum number of revisions remembered at once: far more than a cluster has. */
 const revisionsMax = 1_000_000;
 
 function hasFailed(task: Task): boolean {

@@ -20,8 +20,8 @@ export class Pending {
   readonly #groups = new Map<string, PendingGroup>();
   readonly #groupOf = new Map<string, PendingGroup>();
   /**
-   * Groups to try; the one that waits longest comes first. Groups that need no try any more are skipped. A skipped
-   * place is emptied, because a group holds its service's spec.
+   * Groups to try; the group that has waited longest comes first. Groups that need no try any more are skipped. A
+   * skipped place is emptied, because a group holds its service's spec.
    */
   #queue: (PendingGroup | undefined)[] = [];
   #queueAt = 0;
@@ -122,5 +122,5 @@ export class Pending {
   }
 }
 
-/** This many skipped places may stand in the queue before it is made shorter. */
+/** The queue is compacted after this many skipped places. */
 const queueSlack = 1_000;

@@ -53,7 +53,7 @@ export class Reasons {
     this.#known.clear();
   }
 
-  /** Whether a refresh may begin now. If it has to wait, the bell rings when it is due. */
+  /** Whether a refresh may begin now. If it has to wait, `ring` is called when it is due. */
   isDue(): boolean {
     if (!this.#cluster.reasonsAreStale || !this.#cluster.pending.hasBlocked) return false;
     const restMs = this.#nextAtMs - this.#clock.monotonic();

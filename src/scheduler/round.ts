@@ -8,7 +8,7 @@ import type { Refused } from "./preassigned.js";
 import type { Reasons, Told } from "./reasons.js";
 import type { Assignment } from "./write.js";
 
-/** Tasks decided and written at a time. So few do not hold the loop, and so many share one entry of the log. */
+/** Tasks decided and written at a time. The batch is small enough not to block the loop, and shares one log entry. */
 export const roundMax = 500;
 /** Tasks that one group may place before the next group has its turn. */
 const turnMax = 100;

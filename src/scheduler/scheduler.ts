@@ -17,7 +17,7 @@ import { Reasons, type Told } from "./reasons.js";
 import { Round, roundMax } from "./round.js";
 import { assign, explainWait, shutDown } from "./write.js";
 
-/** The loop works for this long, then other work has its turn. */
+/** The loop works for this long, then other work can run. */
 const sliceMs = 6;
 /** Nodes that are read for an index in one go. */
 const preparedNodes = 2_000;

@@ -1,5 +1,4 @@
-// The frame of every loop on the leader. It reads all rows once, follows what is committed, and works when the bell
-// rings.
+// The skeleton of every loop on the leader. It reads all rows once, follows the commits, and works when it is woken.
 
 import { type Clock, childController, SwarmError, sleep, Wake } from "../base/index.js";
 import { UnknownOutcome } from "./log.js";
@@ -15,25 +14,25 @@ export interface ControlLoop {
   readonly bell: Wake;
   /**
    * Reads all applied rows, one a step: at the start, and after events or writes were lost. Other code may run between
-   * two steps, so rows come and go, `onChanges` is called and `work` goes on. A table's iterator allows that: it passes
-   * every row that is there throughout, in its state at that moment. A rebuild may be given up and begun anew.
+   * two steps, so rows come and go, `onChanges` is called and `work` continues. A table's iterator allows that: it
+   * passes every row that is there throughout, in its state at that moment. A rebuild may be given up and begun again.
    */
   rebuild(): Iterable<unknown>;
   /**
-   * Notes what was committed, and rings the bell if there is something to do. Synchronous and cheap. `rebuild` may have
+   * Notes what was committed, and wakes the loop if there is something to do. Synchronous and cheap. `rebuild` may have
    * seen newer rows: a change only hints where to look.
    */
   onChanges(changes: readonly RowChange[]): void;
   /**
-   * Does the work that was noted, also during a rebuild. The loop calls it after the bell rang, never twice at once. It
-   * must read the rows again after each await, and give way (`Store.turns`) while there is much to do.
+   * Does the work that was noted, also during a rebuild. The loop calls it after each wake-up, never twice at once. It
+   * must read the rows again after each await, and yield (`Store.turns`) while there is much to do.
    */
   work(signal: AbortSignal): Promise<void>;
 }
 
 /**
  * Runs a loop until `signal` is aborted (rejects with its reason) or its work fails, NotLeader included. A write with
- * an unknown outcome is no failure, nor is a full queue: the loop rebuilds and works again.
+ * an unknown outcome is not a failure, nor is a full queue: the loop rebuilds and works again.
  */
 export async function runControlLoop(
   store: Store,

@@ -14,7 +14,9 @@ import type { View } from "./view.js";
 export interface Transaction extends View {
   put<T extends TableName>(table: T, row: Rows[T]): void;
   delete(table: TableName, id: string): void;
-  /** Replaces a task's status. This is the cheap way, and nine writes in ten are such. The task must exist. */
+  /**
+   * Replaces a task's status. This is the cheap way, and nine writes in ten are status changes. The task must exist.
+   */
   setStatus(taskId: string, status: TaskStatus): void;
   /**
    * The tasks that the transactions of this entry have written so far, this one included. Nobody was told of them yet.

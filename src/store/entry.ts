@@ -20,7 +20,8 @@ export class ChangeTooLarge extends SwarmError {
   }
 }
 /**
- * An entry with this many changes takes no further transaction. Otherwise deciding and applying it would hold the loop.
+ * An entry with this many changes takes no further transaction. Otherwise deciding and applying it would block the
+ * loop.
  */
 export const entrySharedMax = 500;
 

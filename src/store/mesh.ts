@@ -13,7 +13,7 @@ export function ingressOf(view: View): Network | undefined {
   return network;
 }
 
-/** Whether a service has got an ingress port. */
+/** Whether a service has received an ingress port. */
 export function isMeshUsed(view: View): boolean {
   const [service] = view.table("service").by("mesh", inMesh);
   return service !== undefined;

@@ -115,13 +115,12 @@ function byField<Row>(key: (row: Row) => string): IndexRule<Row> {
 
 export const tableNames = Object.keys(indexRules) as readonly TableName[];
 
-/**
- * The only key of the `manager` index of nodes. It finds nodes that are managers, will be, or have not ceased to be
- * yet.
- */
+/** The only key of the `manager` index of nodes. It finds nodes that are managers, or are being promoted or demoted. */
 export const anyManager = "manager";
 
-/** The only key of the `mesh` indexes. It finds the ingress network, and the services that have got ingress ports. */
+/**
+ * The only key of the `mesh` indexes. It finds the ingress network, and the services that have received ingress ports.
+ */
 export const inMesh = "mesh";
 
 function isOrBecomesManager({ spec, role, manager }: Node): boolean {

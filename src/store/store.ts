@@ -38,7 +38,7 @@ import { Watches } from "./watches.js";
  * new swarm gets version 11, as on a fresh Docker swarm: public tests of clients assert that number.
  */
 const versionOfNothing = 8;
-/** The most transactions that may wait for the entry in flight. */
+/** The maximum number of transactions that may wait for the entry in flight. */
 const queuedMax = 20_000;
 /** After an entry with this many changes, other work in the event loop has its turn. */
 const breathMin = 100;
@@ -56,7 +56,7 @@ export interface StoreModules {
   readonly clock: Clock;
   readonly log: ReplicatedLog;
   readonly metrics: Metrics;
-  /** Runs `fn` once the event loop has done its other due work. Absent: the store does not give way. */
+  /** Runs `fn` once the event loop has done its other due work. Absent: the store does not yield. */
   readonly nextTurn?: (fn: () => void) => void;
 }
 
@@ -152,7 +152,7 @@ export class Store implements View {
     return this.#watches.open(options, signal);
   }
 
-  /** not leading → leading, once an entry of the own term has been applied. */
+  /** not leading → leading, once an entry of this member's own term has been applied. */
   lead(term: number): Writer {
     invariant(this.#writer === undefined, "leadership is taken once", { term });
     const writer: Writer = {
@@ -238,8 +238,7 @@ export class Store implements View {
         // The writes that made these fail were never committed. Nothing happened for these callers.
         for (const { job } of refused) job.reject(new NotLeader());
       }
-      // After much work the watchers learn of the writes, and other work has its turn, before the store decides on
-      // more.
+      // After much work the watchers learn of the writes, and other work can run, before the store decides on more.
       if (isLong || changesIn(transactions) >= breathMin) await this.#breath();
     }
     this.#pumping = false;

@@ -1,11 +1,11 @@
 // Runs long work in short turns, so that other work of this process is not held up. A turn also shares its pass of the
 // event loop with no more work than fits (`nextTurn`). When a manager begins to lead, many parts read many rows:
-// together they hold the loop no longer than one of them would.
+// together they block the loop no longer than one of them would.
 
 import type { Clock } from "../base/index.js";
 
 /**
- * Time one turn may take. With the other work due then, it stays far below 20 ms, the longest that anything may hold
+ * Time one turn may take. With the other work due then, it stays far below 20 ms, the longest that anything may block
  * the loop.
  */
 const turnMs = 3;
@@ -16,7 +16,7 @@ const clockSteps = 16;
 
 export interface TurnsModules {
   readonly clock: Clock;
-  /** Runs `fn` once the event loop has done its other due work. Absent: nothing gives way. */
+  /** Runs `fn` once the event loop has done its other due work. Absent: nothing yields. */
   readonly nextTurn?: ((fn: () => void) => void) | undefined;
 }
 

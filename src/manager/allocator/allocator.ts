@@ -29,13 +29,13 @@ import { AddressPools } from "./pools.js";
 import { reconcile } from "./reconcile.js";
 import { freePort, type Item, WaitList, WorkQueue } from "./work-queue.js";
 
-/** Rows checked in one transaction … */
+/** The maximum number of rows checked in one transaction. */
 const rowsMax = 500;
-/** … and addresses it may change: after that, the rest waits for the next transaction. */
+/** The maximum number of addresses changed in one transaction. The rest wait for the next transaction. */
 const changesMax = 500;
 /**
- * An ended address rests this long before it is given again, because others still know its former owner. This leader's
- * clock counts, from when it saw the end.
+ * A released address is not reused for this long, because other nodes still know its former owner. The time starts when
+ * this leader sees the release.
  */
 const addressRestMs = 30_000;
 
@@ -135,7 +135,7 @@ export class Allocator implements ControlLoop {
       const now = wallTime(clock.now());
       const done = await writer.update((tx) => this.#reconcileAll(tx, items, new Ipam(tx, this.#pools, now), now));
       this.#applyResult(items, done);
-      // A transaction without writes did not give way to other work, so the loop does it here.
+      // A transaction without writes did not yield to other work, so the loop does it here.
       if (!this.#queue.isEmpty) await store.turns.next(signal);
     }
   }
@@ -252,7 +252,7 @@ export class Allocator implements ControlLoop {
     else if (previous === undefined) this.#pools.took(row);
     if (row?.endedAt === undefined) this.#quarantine.delete(id);
     else if (!this.#quarantine.has(id)) this.#quarantine.set(id, this.#modules.clock.monotonic() + addressRestMs);
-    // A node that has got its address needs none kept for it any more, so a waiting task may get one.
+    // A node that has its address no longer needs a reserved address, so a waiting task may get that address.
     if (row === undefined || (previous === undefined && row.owner?.$case === "nodeId")) this.#wake(networkId);
     const isFreed = row === undefined || row.endedAt !== undefined;
     if (isFreed && this.#modules.store.table("network").get(networkId)?.removedAt)
@@ -283,7 +283,7 @@ export class Allocator implements ControlLoop {
     for (const { kind, id } of this.#waiting.wake(networkId, count)) this.#queue.add(kind, id);
   }
 
-  /** Puts the addresses in the queue that have rested long enough. */
+  /** Queues the released addresses that may now be reused. */
   #enqueueExpired(): void {
     const nowMs = this.#modules.clock.monotonic();
     for (const [id, dueMs] of this.#quarantine) {

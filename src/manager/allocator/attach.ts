@@ -53,7 +53,7 @@ function heldNetwork(view: View, attachmentId: string): Network | undefined {
   return address && view.table("network").get(address.networkId);
 }
 
-/** By name, or by a unique start of the id. */
+/** By name, or by a unique id prefix. */
 function namedNetwork(view: View, input: string): Network | undefined {
   const table = view.table("network");
   const named = [...table.by("name", nameKey(input))].filter(({ name }) => name === input);

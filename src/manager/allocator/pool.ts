@@ -49,7 +49,7 @@ export class AddressPool {
     this.#set(address, false);
   }
 
-  /** The next free address after `after`; at the end of the subnet the search goes on at its start. */
+  /** The next free address after `after`; at the end of the subnet the search continues at its start. */
   next(after: number, isFree: (address: number) => boolean): number | undefined {
     const from = after - this.#first + 1;
     for (let step = 0; step < this.#size; step += 1) {

@@ -21,7 +21,7 @@ import { publish } from "./publish.js";
 import { allocationOf } from "./subnets.js";
 import { freePort, type Item } from "./work-queue.js";
 
-/** The most ended addresses of a removed network that are deleted at a time. */
+/** The maximum number of ended addresses of a removed network that are deleted at a time. */
 const deletedMax = 500;
 
 /** Returns the networks that the row has to wait for; "" stands for one that does not exist yet. */
@@ -68,8 +68,8 @@ function reconcileNetwork({ tx, subnetErrors, ipam }: ReconcileContext, id: stri
 }
 
 /**
- * Deletes the ended addresses of a removed network: nobody will ask for them again, so they need no rest. The network's
- * row goes with the last of them.
+ * Deletes the ended addresses of a removed network: nobody will ask for them again, so they need no delay. The
+ * network's row goes with the last of them.
  */
 function clear(tx: Transaction, ipam: Ipam, networkId: string): readonly string[] {
   const rows = [...tx.table("address").by("network", networkId)];

@@ -26,7 +26,7 @@ import {
 
 /** The largest packet on an Ethernet of 1,500 bytes. It is used until a node has said what its network carries. */
 const usualMtu = 1_450;
-/** The ingress network has an address for each node and each task with a port. So it is large where the pool is. */
+/** The ingress network has an address for each node and each task with a port. So it is large if the pool is large. */
 const largeIngress = { prefix: 20, poolPrefixMax: 16 };
 
 export interface SubnetContext {
@@ -85,7 +85,7 @@ function poolsOf({ pools }: SubnetContext): readonly string[] {
   return pools.length > 0 ? pools : defaultAddressPool;
 }
 
-/** The VXLAN id the user chose, else the lowest free one. */
+/** The VXLAN id the user chose, otherwise the lowest free one. */
 function vniOf({ spec }: Network, networks: readonly Network[]): number | undefined {
   const taken = new Set(networks.map(({ allocation }) => allocation?.vni));
   const asked = spec && vxlanIdAsked(spec);

@@ -1,8 +1,8 @@
 // The rows that the allocator still has to check, by id, each once. Rows that others depend on come first.
 
 /**
- * In this order they are checked. Networks get what they lack first, then owners that need an address before tasks take
- * the last ones.
+ * Rows are checked in this order. Networks come first, then other owners of addresses, so that tasks cannot take the
+ * last addresses before them.
  */
 const kinds = ["network", "attachment", "node", "service", "endedTask", "expired", "task"] as const;
 /**

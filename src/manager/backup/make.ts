@@ -1,5 +1,5 @@
-// Makes a backup: the store at one moment, behind a header that names its swarm. The swarm runs on meanwhile: the rows
-// are collected at once, then encoded one chunk per turn of the event loop.
+// Makes a backup: the store at one moment, behind a header that names its swarm. The swarm keeps running meanwhile: the
+// rows are collected at once, then encoded one chunk per turn of the event loop.
 
 import { SwarmError, wallTime } from "../../base/index.js";
 import { BackupHeader } from "../../gen/skep/v1/backup.js";

@@ -138,7 +138,7 @@ function withJump(bytes: Uint8Array): Uint8Array {
   return SnapshotChunk.encode({ chunk: { $case: "header", value } }).finish();
 }
 
-/** A store without other members: what it proposes is applied at once. */
+/** A store without other members: its proposals are applied at once. */
 function scratchStore(clock: Clock): Store {
   const store: Store = new Store(
     {},

@@ -30,7 +30,7 @@ export function newTokens(digest: string, random: Random): JoinTokens {
   };
 }
 
-/** The validity of node certificates in this cluster: the spec's, else Docker's default. */
+/** The validity of node certificates in this cluster: the spec's, otherwise Docker's default. */
 export function certificateExpiry(cluster: Cluster | undefined): WallTime {
   const asked = cluster?.spec?.ca?.nodeCertExpiry;
   return asked && asked.seconds > 0 ? asked : { seconds: nodeExpiryDefaultMs / 1000, nanos: 0 };

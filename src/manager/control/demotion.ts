@@ -6,7 +6,7 @@ import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { anyManager, type View } from "../../store/index.js";
 import type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
 
-/** Why the manager may not be demoted; undefined when it may. One without a vote yet may always go. */
+/** Why the manager may not be demoted; undefined when it may. A manager that has no vote yet may always be demoted. */
 export function demotionRefusal(node: Node, view: View, managerStatuses: ManagerStatuses): SwarmError | undefined {
   const wanted = [...view.table("node").by("manager", anyManager)].filter(isWanted);
   if (wanted.every(({ id }) => id === node.id)) return lastManager();

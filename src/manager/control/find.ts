@@ -1,5 +1,5 @@
-// Finds the object that a user names. As in Docker, a whole id counts first, then an exact name, then a unique start of
-// an id.
+// Finds the object that a user names. As in Docker, a whole id counts first, then an exact name, then a unique id
+// prefix.
 
 import { SwarmError } from "../../base/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";

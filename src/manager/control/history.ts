@@ -14,7 +14,7 @@ import type { Writes } from "./write.js";
 
 export interface KeptRevision {
   readonly revision: Revision;
-  /** Whether this is the service's present spec. */
+  /** Whether this is the service's current spec. */
   readonly isCurrent: boolean;
   /** Whether `service rollback` goes back to this one. */
   readonly isPrevious: boolean;

@@ -27,7 +27,7 @@ import { findNetwork } from "./find.js";
 import { refuseIngressRemoval, refuseSecondIngress } from "./ingress.js";
 import type { Writes } from "./write.js";
 
-/** The most networks. Each one is a bridge and two devices on every node that takes part. */
+/** The maximum number of networks. Each one is a bridge and two devices on every node that takes part. */
 const networksMax = 10_000;
 /** The networks that every Docker Engine has. */
 const predefinedNames: ReadonlySet<string> = new Set(["bridge", "host", "none", "default"]);

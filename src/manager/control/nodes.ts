@@ -12,7 +12,7 @@ import { requireStorableNode } from "./storable.js";
 import { refuseStale } from "./version.js";
 import type { Writes } from "./write.js";
 
-/** The most tasks orphaned in one transaction: far fewer than an entry holds. */
+/** The maximum number of tasks orphaned in one transaction: far fewer than an entry holds. */
 const orphansMax = 500;
 
 export class Nodes {

@@ -19,7 +19,7 @@ const generatedNameTries = 10;
 
 /** A create or an update that is only tried. */
 export interface ServiceWish {
-  /** Id, name or start of an id of the service to change; undefined: a new service. */
+  /** Id, name or id prefix of the service to change; undefined: a new service. */
   readonly service: string | undefined;
   /** The version the caller saw; undefined accepts any. */
   readonly version: number | undefined;
@@ -71,8 +71,8 @@ export class Services {
   }
 
   /**
-   * Calls `look` with the rows as `create` or `update` would leave them. What they would refuse is refused here with
-   * the same texts. Nothing is written.
+   * Calls `look` with the rows as `create` or `update` would leave them. It fails with the same errors as they do.
+   * Nothing is written.
    */
   rehearse<T>(wish: ServiceWish, look: (draft: Transaction, id: string) => T): T {
     const named = this.#named(wish.spec);

@@ -11,7 +11,7 @@ export interface ServiceCounts {
   readonly completed: number;
 }
 
-/** Of a job, only the tasks of its present execution count. */
+/** Of a job, only the tasks of its current execution count. */
 export function countTasks(view: View, service: Service): ServiceCounts {
   const spec = specOf(view, service);
   const iteration = isJob(spec) ? (service.jobStatus?.iteration ?? 0) : undefined;

@@ -61,7 +61,7 @@ function refuseOtherService(current: ServiceSpec, asked: ServiceSpec): void {
 
 /**
  * An equal spec makes no new revision, so history and rollback stay as they were. It is still an update, so a paused
- * one goes on. A job has no earlier spec to go back to.
+ * update continues. A job has no earlier spec to go back to.
  */
 export function putSpec(
   tx: Transaction,

@@ -23,7 +23,7 @@ export class Writes {
     return this.#bounded(this.#writer.once(requestId, fn));
   }
 
-  /** A write that prepares the one with the answer, and is right even without it. */
+  /** A preparatory write. It is correct even if the final write, which stores the answer, never happens. */
   step<T>(fn: (tx: Transaction) => T): Promise<T> {
     return this.#bounded(this.#writer.update(fn));
   }

@@ -17,7 +17,7 @@ export function acceptStatus(task: Task | undefined, nodeId: string, said: TaskS
   if (task.nodeId !== nodeId) return { kind: "dropped", why: "foreign" };
   if (!mayMove("agent", stateOf(task), said.state)) return { kind: "dropped", why: "stale" };
   const status = { ...said, message: cut(said.message), err: cut(said.err), appliedAt: now };
-  // Nearly all statuses move on. A comparison of all fields would then cost more than everything else here.
+  // Nearly all statuses advance the state. A comparison of all fields would then cost more than everything else here.
   const isSame =
     said.state === task.status?.state && deepEqual({ ...status, appliedAt: task.status.appliedAt }, task.status);
   if (isSame) return { kind: "dropped", why: "same" };

@@ -30,7 +30,7 @@ export class Deliveries {
     return true;
   }
 
-  /** Ends the present part. `last`: no more tasks wait to be sent. */
+  /** Ends the current part. `last`: no more tasks wait to be sent. */
   take(last: boolean): PayloadDelivery | undefined {
     const payloads = this.#part;
     if (last ? this.#sent.size === 0 : payloads.length === 0) return undefined;

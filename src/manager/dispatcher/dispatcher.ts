@@ -31,13 +31,13 @@ import { VolumePrunes } from "./volume-prunes.js";
 
 /** The longest wait between two judgements, and so the precision with which a stall of this process is noticed. */
 const pulseMs = 250;
-/** If a pulse is this late, the process stood still and messages of agents wait to be read. */
+/** If a pulse is this late, the process was stalled and the agents' messages are still unread. */
 const stallMs = 100;
 /** How often the dispatcher looks for nodes that have been down for a day. */
 const orphanPeriodMs = 60_000;
 /** Node rows written in one transaction. */
 const nodesMax = 100;
-/** … and rows read before other work has its turn. */
+/** The number of rows read before the loop yields to other work. */
 const lookedMax = 1_000;
 
 export type DispatcherOptions = Readonly<Record<string, never>>;
@@ -245,7 +245,7 @@ export class Dispatcher {
       this.#toStore.delete(nodeId);
       if (this.#rows.isStale(store, nodeId)) stale.push(nodeId);
     }
-    // If nothing is written, nothing here waits, so the loop gives way to other work.
+    // If nothing is written, nothing here waits, so the loop yields to other work.
     if (looked >= lookedMax) await store.turns.next(signal);
     const ends = await Promise.allSettled(stale.map((nodeId) => this.#rows.write(nodeId)));
     for (const end of ends) if (end.status === "rejected") throw end.reason;

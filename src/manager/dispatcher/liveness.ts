@@ -35,7 +35,7 @@ export class Liveness {
   /** The time at which the last expected node came. */
   #foundMs = Number.NEGATIVE_INFINITY;
 
-  /** For a new leader: the status in the node's row is believed until the node's grace is over. */
+  /** For a new leader: the status in the node's row is trusted until the node's grace is over. */
   expect(node: Node, now: { readonly ms: number; readonly wallMs: number }, periodMs: number): void {
     const { status } = node;
     if (this.#nodes.has(node.id) || status?.state !== NodeState.READY) return;
@@ -89,7 +89,7 @@ export class Liveness {
     return presence && verdictOf(presence, nowMs);
   }
 
-  /** This leader stood still for `stallMs`, so the nodes' messages of that time are still unread. */
+  /** This leader was stalled for `stallMs`, so the nodes' messages of that time are still unread. */
   shift(stallMs: number): void {
     this.#foundMs += stallMs;
     for (const [nodeId, presence] of this.#nodes) this.#nodes.set(nodeId, later(presence, stallMs));

@@ -14,12 +14,12 @@ export const answersMax = 10;
 const answerTurnsMax = 20;
 /** Time between two turns while sessions wait. */
 const turnMs = 5;
-/** Messages that may be sent at once after a quiet time, before sessions take turns … */
+/** The number of messages that may be sent in a burst after a quiet time, before sessions take turns. */
 export const speechesMax = 1_000;
 /**
- * … and the messages per second from then on. With more sessions there are more, so that each sends every other second.
- * Messages are half of a leader's work for a task, whatever they contain. Twice as many cost the leader 16 µs more per
- * task, and the agents as much.
+ * The messages per second after a burst. The rate grows with the number of sessions, so that each sends every other
+ * second. Messages are half of a leader's work for a task, whatever they contain. Twice as many cost the leader 16 µs
+ * more per task, and the agents as much.
  */
 export const speechesPerSecond = 500;
 const speechEverySeconds = 2;

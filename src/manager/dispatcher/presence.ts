@@ -28,7 +28,7 @@ export type Presence =
   /** The node was READY when this leader began, and has not come yet. */
   | { readonly kind: "expected"; readonly lastBeatMs: number; readonly dueMs: number; readonly isMassHeld: boolean }
   | { readonly kind: "restarting"; readonly dueMs: number; readonly since: string }
-  /** `isSilent`: the node fell silent without a word. Otherwise it said that it leaves. */
+  /** `isSilent`: the node fell silent without notice. Otherwise it said that it leaves. */
   | { readonly kind: "lost"; readonly lastBeatMs: number; readonly message: string; readonly isSilent: boolean };
 
 export interface EngineSilence {

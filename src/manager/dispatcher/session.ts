@@ -1,5 +1,5 @@
 // One session on the leader's side, which sends the most urgent message first. Nothing is queued: each message is made
-// from the present state when the stream can take it. So a slow agent costs no more than a fast one.
+// from the current state when the stream can take it. So a slow agent costs no more than a fast one.
 
 import { millis, SwarmError, Wake } from "../../base/index.js";
 import type {
@@ -20,7 +20,10 @@ import type { Pace, Speaker } from "./pace.js";
 import { taskAddresses } from "./task-assignment.js";
 import { TaskSet, touchedMax } from "./task-set.js";
 
-/** The most reports that an agent may have under way. A correct agent waits for each one before it sends the next. */
+/**
+ * The maximum number of reports that an agent may have under way. A correct agent waits for each one before it sends
+ * the next.
+ */
 const reportsMax = 16;
 /** The most requests of users that wait for an agent that does not read. */
 const requestsMax = 100;
@@ -157,7 +160,7 @@ export class Session implements Speaker {
     if (isNews) this.#bell.ring();
   }
 
-  /** Asks the agent to answer once its kernel has the present rows of its networks. */
+  /** Asks the agent to answer once its kernel has the current rows of its networks. */
   askNetworks(round: number): void {
     this.#networks.ask(round);
     this.#bell.ring();
@@ -250,7 +253,8 @@ export class Session implements Speaker {
     this.#isSpeaking = false;
     if (acknowledgement) return acknowledgement;
     const networks = this.#networkChange();
-    // The turn goes on for the tasks. Otherwise a network that changes between any two turns would hold them up forever.
+    // The turn continues for the tasks. Otherwise a network that changes between any two turns would hold them up
+    // forever.
     if (networks) this.#isSpeaking = !this.#networks.hasMore && this.#tasks.hasMore;
     return networks ?? this.#assignments();
   }

@@ -39,7 +39,7 @@ import type { VolumePrunes } from "./volume-prunes.js";
 
 /** The first message of an agent must come within this time. */
 const openMs = 5_000;
-/** The most open streams, including those that have not identified themselves. */
+/** The maximum number of open streams, including those that have not identified themselves. */
 export const sessionsMax = 10_000;
 
 export interface SessionsModules {
@@ -58,7 +58,7 @@ export interface SessionsModules {
   readonly feeds: NetworkFeeds;
   readonly attachments: AttachmentReports;
   readonly detach: Detach;
-  /** Rings when there is something to store. */
+  /** Notified when there is something to store. */
   readonly bell: Wake;
 }
 

@@ -51,7 +51,7 @@ function mayPull(task: Task): boolean {
   return isWanted(task) && stateOf(task) < TaskState.RUNNING;
 }
 
-/** The swarm's present login replaces the login from the deploy, which may have expired. */
+/** The swarm's current login replaces the login from the deploy, which may have expired. */
 function withLogin(view: View, spec: TaskSpec | undefined): TaskSpec | undefined {
   if (spec?.container === undefined) return spec;
   const registryAuth = loginAuthFor(view.table("login"), spec.container.image);

@@ -13,10 +13,11 @@ import { isAssigned, taskAssignment, versionOf } from "./task-assignment.js";
  * and configs come on top, until they have reached the same size.
  */
 const partBytesMax = 60_000;
-/** Tasks in one part, even if they are small: more would hold the event loop. */
+/** Tasks in one part, even if they are small: more would block the event loop. */
 const partIdsMax = 1_000;
 /**
- * The most changed tasks that may wait for an agent. Beyond that its session ends, and the next one tells it the same.
+ * The maximum number of changed tasks that may wait for an agent. Beyond that its session ends, and the next one tells
+ * it the same.
  */
 export const touchedMax = 20_000;
 

@@ -12,7 +12,7 @@ import { countByNode } from "./placing.js";
 import { inTurns, type Turn } from "./plan.js";
 import { isUnplaced, placedMax, toPlace } from "./trial.js";
 
-/** `input`: id, hostname or start of an id. */
+/** `input`: id, hostname or id prefix. */
 export async function planDrain(view: View, input: string, nowMs: number, turn: Turn): Promise<DrainPlan> {
   const node = findNode(view, input);
   const nodes = await inTurns(nodeSetBySteps(view, nowMs), turn);

@@ -1,4 +1,4 @@
-// Explains why a service is not as its user asked: one look at its rows gives texts and bounded lists.
+// Explains why a service has not converged. One pass over its rows yields texts and bounded lists.
 
 import { millis } from "../../base/index.js";
 import type { Explanation, JobExplanation } from "../../docker/index.js";
@@ -14,7 +14,7 @@ import { modeWord, timeText } from "./names.js";
 import { explainUpdate } from "./update.js";
 import { waitsOf } from "./waits.js";
 
-/** `input`: id, name or start of an id. Pure. */
+/** `input`: id, name or id prefix. Pure. */
 export function explain(view: View, input: string, nowMs: number): Explanation {
   const service = findService(view, input);
   const spec = specOf(view, service);

@@ -13,7 +13,7 @@ import { hostname, naturally, slotName, timeText } from "./names.js";
 export const failuresMax = 20;
 /**
  * A task that has run for this long counts as healthy, and earlier failures are not shown. The restart delay starts
- * anew then, too.
+ * again then, too.
  */
 const wellMs = 5 * 60_000;
 

@@ -8,7 +8,7 @@ import { type Asked, askedBy, type Needs, nodeInfoOf, refusalOf } from "../../sc
 import type { View } from "../../store/index.js";
 import { naturally } from "./names.js";
 
-/** The most nodes named for each reason, and the most reasons. */
+/** The maximum number of nodes named for each reason, and the most reasons. */
 export const lackingNamesMax = 20;
 const reasonsMax = 20;
 

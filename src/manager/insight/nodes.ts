@@ -31,7 +31,7 @@ export interface Examination {
   readonly leftOut: number;
 }
 
-/** Checks the nodes that may come into question, and only as many as are listed. */
+/** Checks the candidate nodes, and only as many as are listed. */
 export function examine(view: View, asked: Asked, among: Iterable<Node>): Examination {
   const ranked = [...among]
     .map((node) => ({ node, name: nodeName(node), rank: distance(node, asked) }))
@@ -95,6 +95,6 @@ function explainCheck(view: View, { filter, refusal }: Check): NodeCheck {
   if (refusal === undefined) return { Filter, Passes: true, Says: "ok" };
   const { detail, holderId } = refusal;
   const named = holderId === undefined ? detail : detail.replace(`task ${holderId}`, nameOfTask(view, holderId));
-  // The text stands beside the filter's name.
+  // The text is shown next to the filter's name.
   return { Filter, Passes: false, Says: named.replace(/^port /, "") };
 }

@@ -24,7 +24,7 @@ import {
 } from "./trial.js";
 import { namesMax } from "./waits.js";
 
-/** The most nodes listed with the tasks they would get. */
+/** The maximum number of nodes listed with the tasks they would get. */
 export const placesMax = 100;
 
 type Places = Pick<Plan, "Placed" | "PlacedLeftOut" | "Unplaced" | "UnplacedWhy" | "Warnings" | "WouldHelp">;

@@ -24,8 +24,8 @@ export async function plan(control: Control, wish: ServiceWish, nowMs: number, t
   const before = control.view;
   control.services.rehearse(wish, () => undefined);
   const nodes = await inTurns(nodeSetBySteps(before, nowMs), turn);
-  // The draft lies over the applied state. What is committed between two turns shows in the draft, as it would in the
-  // real change.
+  // The draft is an overlay on the applied state. Changes committed between two turns show in the draft, as they would
+  // in the real update.
   const { draft, id } = control.services.rehearse(wish, (draft, id) => ({ draft, id }));
   return inTurns(planned(wish, { before, nodes, nowMs }, draft, id), turn);
 }

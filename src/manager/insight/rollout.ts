@@ -11,7 +11,7 @@ import { isRollingBack } from "../orchestrator/index.js";
 import { examine } from "./nodes.js";
 import type { TasksBetween } from "./tasks-between.js";
 
-/** The most nodes with room that are named. */
+/** The maximum number of nodes with room that are named. */
 export const roomMax = 10;
 
 export function rolloutOf(view: View, service: Service, spec: ServiceSpec, between: TasksBetween): PlannedRollout {

@@ -49,7 +49,7 @@ function ofSlots(
   return { added, removed, replaced, counts: countsOf([...slots.values()], { added, removed, replaced }, replicas) };
 }
 
-/** One task for each slot. A wanted task counts before an unwanted one, then a running one before others. */
+/** One task for each slot. A wanted task is preferred, then a running task. */
 function slotsOf(tasks: readonly Task[]): ReadonlyMap<string, Task> {
   const slots = new Map<string, Task>();
   for (const task of tasks) {

@@ -19,7 +19,7 @@ import { isRollingBack } from "../orchestrator/index.js";
 import { slotName } from "./names.js";
 import type { TasksBetween } from "./tasks-between.js";
 
-/** The most tasks placed on trial. The others are assumed to go the same way. */
+/** The maximum number of tasks placed on trial. The others are assumed to go the same way. */
 export const placedMax = 1_000;
 
 /** A change, as far as it is known before its tasks have nodes. */

@@ -1,4 +1,4 @@
-// Explains an update that is under way, paused or rolled back: how far it is, and how it can go on.
+// Explains an update that is under way, paused or rolled back: how far it is, and how it can continue.
 
 import type { UpdateExplanation } from "../../docker/index.js";
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
@@ -6,7 +6,7 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { updateOf } from "../../model/index.js";
 import { plural, timeOf } from "./names.js";
 
-/** Undefined: there is no update to explain. `blocked`: what has to be done before it goes on. */
+/** Undefined: there is no update to explain. `blocked`: what has to be done before it continues. */
 export function explainUpdate(service: Service, spec: ServiceSpec, blocked?: string): UpdateExplanation | undefined {
   const status = service.updateStatus;
   if (status === undefined || status.state === UpdateState.COMPLETED || status.state === UpdateState.UNKNOWN)

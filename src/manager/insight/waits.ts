@@ -11,7 +11,7 @@ import { wouldHelp } from "./help.js";
 import { bySlot, hostname, slotName, timeText } from "./names.js";
 import { type Examined, examine, explainNode, refusals } from "./nodes.js";
 
-/** The most reasons listed, and the most tasks named for each. */
+/** The maximum number of reasons listed, and the most tasks named for each. */
 export const waitsMax = 50;
 export const namesMax = 20;
 /** Reasons for which nodes are checked. Few revisions of a service wait at the same time. */
@@ -94,7 +94,7 @@ function causeOf(view: View, task: Task): Cause {
 }
 
 /**
- * Finds a start-first update that cannot go on. The new task would fit only on the old task's node, and only without
+ * Finds a start-first update that cannot continue. The new task would fit only on the old task's node, and only without
  * the old one. But the old one stays until the new one runs.
  */
 function blockerOf(view: View, service: Service, { tasks }: Group): string | undefined {

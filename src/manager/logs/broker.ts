@@ -20,7 +20,7 @@ import { nextWithin } from "./lines.js";
 import { Subscription } from "./subscription.js";
 import { texts } from "./texts.js";
 
-/** The most requests for logs at a time. */
+/** The maximum number of requests for logs at a time. */
 export const subscriptionsMax = 100;
 /** A node that opens a stream must name its subscription within this time. */
 const openMs = 5_000;
@@ -43,7 +43,7 @@ export class LogBroker {
   /** Requests by node, made when needed and dropped when one changes. */
   readonly #wanted = new Map<string, LogSubscriptions>();
   readonly #listeners: ((nodeId: string) => void)[] = [];
-  /** Rings when the first request that follows begins. */
+  /** Notified when the first request with `follow` begins. */
   readonly #begun = new Wake();
   readonly #bell = new Wake();
   readonly #toLookAt = new Set<Subscription>();
@@ -80,7 +80,7 @@ export class LogBroker {
     return subscription.parts(signal);
   }
 
-  /** All present requests to a node. The object stays the same until one of them changes. */
+  /** All current requests to a node. The object stays the same until one of them changes. */
   of(nodeId: string): LogSubscriptions {
     if (this.#subscriptions.size === 0) return nothing;
     const known = this.#wanted.get(nodeId);
@@ -129,7 +129,7 @@ export class LogBroker {
       work: (until: AbortSignal) => this.#work(until),
     };
     try {
-      // Tasks are watched only while a request follows, which is rare.
+      // Tasks are watched only while a request has `follow` set, which is rare.
       for (;;) {
         await this.#begun.wait(signal);
         if (!this.#isFollowing) continue;

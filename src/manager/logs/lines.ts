@@ -11,7 +11,7 @@ export interface PublishedOptions {
   /** The task as it is now, if the request includes it. */
   readonly taskOf: (taskId: string) => Task | undefined;
   readonly failed: (failure: LogFailure) => void;
-  /** The node is given up after this silence; undefined: silence means nothing. */
+  /** The broker gives up on a node that is silent for this long. Undefined means no timeout. */
   readonly silentMs: number | undefined;
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -32,7 +32,8 @@ export async function* publishedLines(
       const checked: SwarmLine[] = [];
       for (const line of lines) {
         const serviceId = serviceIds.get(line.taskId) ?? ownerOf(line.taskId, options);
-        // The task is of another service, gone, or about to go. A client that looks it up would find nothing.
+        // The task belongs to another service, is deleted, or is about to be deleted. A client that looks it up would
+        // find nothing.
         if (serviceId === undefined) continue;
         serviceIds.set(line.taskId, serviceId);
         const { timestamp, taskId } = line;

@@ -19,11 +19,13 @@ const historyWindowMs = 1_000;
 const expectMs = 1_000;
 /** A node that is alive begins within this time. */
 const answerMs = 5_000;
-/** A node that does not follow sends something every second. After this silence it is given up. */
+/**
+ * Without `follow`, a node sends something every second. The broker gives up on a node that is silent for this long.
+ */
 const silentMs = 5_000;
-/** The most bytes of lines that wait for their order, for the whole request. */
+/** The maximum number of bytes of lines that wait for their order, for the whole request. */
 const heldBytesMax = 2 * 1024 * 1024;
-/** The most reasons for missing lines that are kept. */
+/** The maximum number of reasons for missing lines that are kept. */
 const reasonsMax = 1_000;
 /** Memory that a line takes besides its bytes. */
 const lineOverheadBytes = 200;
@@ -246,7 +248,7 @@ export class Subscription {
     }
   }
 
-  /** Tells the client that lines are missing: among the lines while following, else at the end. */
+  /** Tells the client that lines are missing: among the lines while following, otherwise at the end. */
   #miss(reason: string, nodeId: string, task: Task, taskId = task.id): void {
     if (!this.follows) return this.#note(reason);
     this.#warnings += 1;

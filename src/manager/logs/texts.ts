@@ -1,6 +1,6 @@
 // Docker's texts for logs that could not be read.
 
-/** The most reasons named; the others are counted. */
+/** The maximum number of reasons named; the others are counted. */
 const reasonsMax = 20;
 
 export const texts = {

@@ -18,7 +18,7 @@ export interface Consensus {
   readonly peers: readonly ProgressStatus[];
   /** Resolves once the change is applied here, or with the reason why it cannot be made now. */
   proposeConfChange(change: ConfChange, term: number): Promise<ConfRefusal | undefined>;
-  /** True once this member does not lead any more. */
+  /** True once this member no longer leads. */
   handOver(to?: number): Promise<boolean>;
 }
 

@@ -1,5 +1,5 @@
-// Finds the node and the address of each member of the consensus. The node rows say it; until they do, the managers
-// given at the start count.
+// Finds the node and the address of each member of the consensus. It reads the node rows, and falls back to the
+// managers given at the start.
 
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { anyManager, type Store } from "../../store/index.js";

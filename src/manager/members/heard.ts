@@ -44,7 +44,7 @@ export class Heard {
   }
 
   /**
-   * Wall time of the broken connection, else of the last message. For a member that was never heard, it is this
+   * Wall time of the broken connection, otherwise of the last message. For a member that was never heard, it is this
    * manager's start.
    */
   lastWallMs(raftId: number): number {

@@ -20,7 +20,7 @@ import { type Consensus, membersOf } from "./consensus.js";
 import type { Directory } from "./directory.js";
 import { writeOff } from "./role-manager.js";
 
-/** The most members of the consensus: each further one makes every write slower. */
+/** The maximum number of members of the consensus: each further one makes every write slower. */
 const membersMax = 31;
 /** How long a manager that leaves waits for the answer. Its removal is decided before that. */
 const leaveMs = 8_000;
@@ -65,7 +65,7 @@ export class Members {
     return { peers: [...directory.all()] };
   }
 
-  /** Makes the node a worker and removes its member. Resolves once it is no member any more. */
+  /** Makes the node a worker and removes its member. Resolves once it is no longer a member. */
   async leave(nodeId: string): Promise<void> {
     const { writer, managerStatuses } = this.#modules;
     await inTerm(

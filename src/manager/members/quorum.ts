@@ -67,7 +67,7 @@ export class QuorumWatch {
     return hasLeader;
   }
 
-  /** Under a leader a follower hears no other member. So everybody counts as present who is not known to be gone. */
+  /** Under a leader a follower hears no other member. So a member counts as reachable unless it is known to be gone. */
   #managers(hasLeader: boolean): readonly QuorumManager[] {
     const { directory, heard, store, raftId: self } = this.#modules;
     const isLeader = this.#modules.status().role === "leader";

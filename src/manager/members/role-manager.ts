@@ -33,7 +33,7 @@ const catchUpEntries = 1_000;
 const handOverRetryMs = 1_000;
 /** If a member has to wait this long, the reason is logged once. */
 const waitMs = 10_000;
-/** The most removed raft ids that are remembered. A log older than that fits no cluster any more. */
+/** The maximum number of removed raft ids that are remembered. A log older than that fits no cluster any more. */
 export const removedRaftIdsMax = 1_000;
 
 export interface RoleManagerModules {
@@ -192,8 +192,8 @@ function grant(tx: Transaction, nodeId: string): void {
 }
 
 /**
- * manager → worker. Only this leader changes the members, one step at a time. So a node that was no member before this
- * call is none now.
+ * manager → worker. Only this leader changes the members, one step at a time. So a node that was not a member before
+ * this call is still not a member.
  */
 function withdraw(tx: Transaction, nodeId: string): void {
   const node = tx.table("node").get(nodeId);

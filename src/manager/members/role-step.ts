@@ -1,7 +1,7 @@
 // Decides the next step towards the managers that users want, from the node rows and the members of the consensus.
 // Pure.
 //
-// M1 A raft id is written off (`removedRaftIds`) before its member is removed. So it never becomes a member again: the
+// M1 A raft id is retired (`removedRaftIds`) before its member is removed. So it never becomes a member again: the
 //    node may have dropped its log by then.
 // M2 A member votes only once it has caught up. One is removed only while the others have a quorum that answers.
 // M3 The leader never removes itself: it hands over, and the next leader removes it.
@@ -15,7 +15,7 @@ import type { KnownManager } from "./directory.js";
 
 export interface RoleContext {
   readonly self: KnownManager;
-  /** Nodes that are managers, will be, or have not ceased to be yet. */
+  /** Nodes that are managers, or are being promoted or demoted. */
   readonly nodes: readonly Node[];
   readonly removedRaftIds: readonly number[];
   readonly voters: readonly number[];
@@ -40,7 +40,7 @@ export type RoleStep =
   | { readonly kind: "announce" }
   /** worker → manager: from now on the node may fetch a manager's certificate and ask to join the consensus. */
   | { readonly kind: "grant"; readonly nodeId: string }
-  /** manager → worker, once the node is no member any more. */
+  /** manager → worker, once the node is no longer a member. */
   | { readonly kind: "withdraw"; readonly nodeId: string }
   /** The raft id can never be a member again. */
   | { readonly kind: "write off"; readonly raftId: number }

@@ -1,4 +1,4 @@
-// The actions that decisions consist of, and how they are written. The store is right after each whole step, so a
+// The actions that decisions consist of, and how they are written. The store is consistent after each whole step, so a
 // transaction takes only whole steps.
 
 import { invariant } from "../../base/index.js";

@@ -74,7 +74,7 @@ export class ChangeFilter {
     if (this.#global.size > 0 && concernsGlobal(row, previous)) {
       for (const serviceId of this.#global) {
         queue.addSlot({ serviceId, slot: 0, nodeId: id });
-        // The set of nodes to update may have changed: the update may go on without this node, or include it now.
+        // The set of nodes to update may have changed: the update may continue without this node, or include it now.
         const service = this.#view.table("service").get(serviceId);
         if (service && hasUpdate(service)) queue.addRecount(serviceId);
       }
@@ -84,7 +84,7 @@ export class ChangeFilter {
     for (const task of this.#view.table("task").by("node", id)) {
       if (task.serviceId === "") continue;
       queue.addSlot(slotOf(task));
-      // A task that stopped makes room: the job may run another.
+      // A task that stopped frees a place, so the job may run another task.
       if (task.jobIteration !== undefined && task.slot > 0 && !isWanted(task)) queue.addRecount(task.serviceId);
     }
   }
@@ -107,7 +107,7 @@ function isCountOnly(row: Service, previous: Service): boolean {
   );
 }
 
-/** Whether a change of a task can mean that its service needs another slot, or that its update can go on. */
+/** Whether a change of a task can mean that its service needs another slot, or that its update can continue. */
 function mattersToService(service: Service, row: Task | undefined, previous: Task | undefined): boolean {
   const task = row ?? previous;
   // A global service needs no other slot for it: the slot is the node.
@@ -168,7 +168,7 @@ function sameOut(a: Node, b: Node): boolean {
 }
 
 /**
- * Whether the node came or went, or something changed that decides about global tasks: state, availability, or the
+ * Whether the node was added or removed, or something changed that affects global tasks: state, availability, or the
  * properties that constraints read.
  */
 function concernsGlobal(row: Node | undefined, previous: Node | undefined): boolean {

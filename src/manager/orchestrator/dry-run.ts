@@ -6,9 +6,11 @@ import type { ReconcileInputs } from "./service-context.js";
 import { SlotCaches } from "./slot-caches.js";
 import { WorkQueue } from "./work-queue.js";
 
-/** The most reconciles that change something. Each makes some hundred changes, and together these say enough. */
+/**
+ * The maximum number of reconciles that change something. Each makes a few hundred changes, which is enough for a plan.
+ */
 const changingMax = 3;
-/** The most reconciles in all. Each slot may be reconciled before the first change comes. */
+/** The maximum number of reconciles in all. Each slot may be reconciled before the first change comes. */
 const reconcilesMax = 300;
 
 /** Writes to the draft what reconciling the service would do; an update only begins. Yields after each reconcile. */

@@ -14,7 +14,8 @@ import { WorkQueue } from "./work-queue.js";
 /** After this long a reconcile begins no further work. */
 const reconcileMs = 3;
 /**
- * The most slots, and services, for one reconcile. What it does not reach goes back into the queue, which costs time.
+ * The maximum number of slots, and services, for one reconcile. Unfinished work goes back into the queue, which costs
+ * time.
  */
 const shareMax = 500;
 

@@ -17,20 +17,20 @@ import { update } from "./update/update.js";
 import { WorkQueue } from "./work-queue.js";
 
 /**
- * The most changes in one transaction; the next one makes the rest. An entry of the store holds 2,000 changes and 1
- * MiB.
+ * The maximum number of changes in one transaction; the next one makes the rest. An entry of the store holds 2,000
+ * changes and 1 MiB.
  */
 export const changesMax = 500;
 /**
- * The most rows that one transaction reads. Other services and slots wait for the next one, so that other work gets a
- * turn.
+ * The maximum number of rows that one transaction reads. Other services and slots wait for the next one, so that other
+ * work gets a turn.
  */
 export const rowsMax = 1_000;
 
 /** A service that got no new slots, because the swarm is full, is reconciled again after this time. */
 const roomMs = 10_000;
 
-/** The most slots whose state is worked out in one transaction. */
+/** The maximum number of slots whose state is worked out in one transaction. */
 const preparedMax = 500;
 
 export interface ReconcileResult {
@@ -128,7 +128,7 @@ class Reconciliation implements ReconcileResult {
     this.#isBehind.add(ref.serviceId);
   }
 
-  /** Works out the slots' states in slices, too. False: some are missing yet. */
+  /** Works out the slots' states in slices, too. False: some are still missing. */
   #isPrepared(id: string): boolean {
     const context = this.#context(id);
     return context === undefined || this.#prepared(this.#cache(context));
@@ -152,7 +152,9 @@ class Reconciliation implements ReconcileResult {
     return settle(context, tasks);
   }
 
-  /** Reconciles one slot after the other, and works out their states. Returns where the next reconcile must go on. */
+  /**
+   * Reconciles one slot after the other, and works out their states. Returns where the next reconcile must continue.
+   */
   #restarts(context: ServiceContext, begun: SlotScan | undefined): SlotScan | undefined {
     const cache = this.#cache(context);
     const scan = begun?.cache === cache ? begun : cache.scan();

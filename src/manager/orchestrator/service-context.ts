@@ -18,7 +18,7 @@ import { specOf, taskSpecOf, type View } from "../../store/index.js";
 
 export interface ServiceContext {
   readonly service: Service;
-  /** The service's present spec. */
+  /** The service's current spec. */
   readonly spec: ServiceSpec;
   readonly now: WallTime;
   readonly nowMs: number;
@@ -26,7 +26,7 @@ export interface ServiceContext {
   madeOf(task: Task): ServiceSpec;
   node(id: string): Node | undefined;
   nodes(): Iterable<Node>;
-  /** Whether a node satisfies the service's present placement constraints. */
+  /** Whether a node satisfies the service's current placement constraints. */
   fits(node: Node): boolean;
   /** How much longer to wait for a task that stops, if the whole wait is `maxMs`. */
   stopWaitMs(task: Task, maxMs: number): number;
@@ -65,7 +65,7 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
   };
 }
 
-/** Whether the task differs from the service's present spec. */
+/** Whether the task differs from the service's current spec. */
 export function isTaskDirty(context: ServiceContext, task: Task): boolean {
   return isDirty({
     task,
@@ -95,7 +95,7 @@ export function isOfOlderRun(context: ServiceContext, task: Task): boolean {
   return isJob(context.spec) && task.jobIteration !== iterationOf(context);
 }
 
-/** The present execution of a job, counted from 0. */
+/** The current execution of a job, counted from 0. */
 export function iterationOf({ service }: ServiceContext): number {
   return service.jobStatus?.iteration ?? 0;
 }
@@ -140,7 +140,7 @@ export function byAge(a: Task, b: Task): number {
 
 /**
  * Whether `a` was made after `b`. A task is younger than the one it replaces, even if the wall clock was set back in
- * between. Otherwise the time decides, then the id, so that never both are younger.
+ * between. Otherwise the time decides, then the id, so that the order is total.
  */
 export function isYounger(a: Task, b: Task): boolean {
   if (a.restart?.replaces === b.id) return true;

@@ -39,7 +39,7 @@ export class SlotCache {
   readonly #entries = new Map<string, Entry>();
   /** The entries in the order of their slots; undefined since a slot came or went. */
   #sorted: readonly Entry[] | undefined;
-  /** The most slots whose state may still be unknown. */
+  /** The maximum number of slots whose state may still be unknown. */
   #open = 0;
   readonly #stale = new Map<string, SlotRef>();
   #order = "";

@@ -9,7 +9,7 @@ import { type SlotRef, slotOf } from "./slot-ref.js";
 
 /** A service with fewer tasks than this has no cache: reading its tasks again is as fast. */
 const keptMin = 200;
-/** The most tasks in all caches. The cache unused for longest goes first. */
+/** The maximum number of tasks in all caches. The cache unused for longest goes first. */
 const keptTasksMax = 500_000;
 
 export interface SlotCachesOptions {

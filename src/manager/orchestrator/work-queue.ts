@@ -8,7 +8,7 @@ import { take, takeEntries } from "./take.js";
 export class WorkQueue {
   /** Services whose spec or update changed: all their slots are reconciled. */
   readonly services = new Set<string>();
-  /** Services of which some slots are reconciled already, and the place to go on. */
+  /** Services of which some slots are reconciled already, and the position at which to resume. */
   readonly scans = new Map<string, SlotScan>();
   /** Services with a task that changed: they are scaled and updated again, since another slot may have its turn now. */
   readonly recounts = new Set<string>();
@@ -75,7 +75,7 @@ export class WorkQueue {
       if (taken.recounts.size >= max) break;
       if (this.#slotsOf.has(id)) continue;
       this.recounts.delete(id);
-      // … and so is its scaling.
+      // If the whole service is queued, it is also scaled then.
       if (!this.services.has(id) && !this.scans.has(id)) taken.addRecount(id);
     }
     for (const [id, scan] of takeEntries(this.scans, max)) taken.addScan(id, scan);

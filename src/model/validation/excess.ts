@@ -4,14 +4,14 @@
 import { rpcError } from "../../base/index.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 
-/** The most tasks of one service: its replicas, or the tasks that a job runs and completes. */
+/** The maximum number of tasks of one service: its replicas, or the tasks that a job runs and completes. */
 export const replicasMax = 200_000;
-/** The most tasks in the whole swarm, with their history. Beyond that nothing is scaled up. */
+/** The maximum number of tasks in the whole swarm, with their history. Beyond that nothing is scaled up. */
 export const tasksMax = 1_000_000;
 /** The most restarts that are counted. A higher `max_attempts` is never reached. */
 export const attemptsMax = 1_000;
 const portsMax = 20_000;
-/** The most constraints, preferences, mounts and so on. Each of them is checked for every node or task. */
+/** The maximum number of constraints, preferences, mounts and so on. Each of them is checked for every node or task. */
 const partsMax = 1_000;
 
 interface Amount {

@@ -13,7 +13,7 @@ const predefinedLabel = "com.docker.swarm.predefined";
 export const vxlanIdOption = "com.docker.network.driver.overlay.vxlanid_list";
 export const mtuOption = "com.docker.network.driver.mtu";
 
-/** The most characters of all labels and options together: every node of the network stores them. */
+/** The maximum number of characters of all labels and options together: every node of the network stores them. */
 const textsMax = 65_536;
 const vxlanIdMax = 2 ** 24 - 1;
 /** The VXLAN id of the network for published ports. */

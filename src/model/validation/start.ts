@@ -10,8 +10,8 @@ import { isSignal } from "../signals.js";
 import { expandContainer, type TemplateFacts } from "../templates.js";
 
 /**
- * The most work for all templates of a container together. It takes less than half a second, and a thousand variables
- * need less.
+ * The maximum work for all templates of a container together. It takes less than half a second, and a thousand
+ * variables need less.
  */
 const templateStepsMax = 1_000_000;
 

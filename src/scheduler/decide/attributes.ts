@@ -6,7 +6,7 @@ import type { Node } from "../../gen/skep/v1/objects.js";
 import { readerOf } from "../../model/index.js";
 import type { NodeInfo } from "./node-info.js";
 
-/** The most keys kept at once: far more than a cluster's constraints name. */
+/** The maximum number of keys kept at once: far more than a cluster's constraints name. */
 const keysMax = 64;
 
 interface Attribute {

@@ -27,7 +27,7 @@ export function passesAll(info: NodeInfo, ask: Pick<Ask, "needs" | "serviceId" |
 
 /**
  * Orders nodes, best first (R-503, R-504): fewer failures where there were many, fewer tasks of this service, fewer
- * tasks in all. Then Skep adds: more free resources, then the lower id, so that chance decides nothing.
+ * tasks in all. Then Skep adds: more free resources, then the lower id, so that the order is deterministic.
  */
 export function preference(serviceId: string, penalties: ReadonlyMap<NodeInfo, number>): Order {
   const byCounts: Order = (a, b) =>

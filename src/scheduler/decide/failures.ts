@@ -5,7 +5,7 @@ import type { NodeInfo } from "./node-info.js";
 /** This many failures of a service's revision make a node the last choice. Each counts for `failureWindowMs`. */
 export const failuresMax = 5;
 export const failureWindowMs = 5 * 60_000;
-/** A failure counts for at least this many times the present restart delay. */
+/** A failure counts for at least this many times the current restart delay. */
 const delaysMin = 12;
 
 export class Failures {
@@ -36,7 +36,7 @@ export class Failures {
     return penalties;
   }
 
-  /** Drops the failures of a revision that is not used any more. */
+  /** Drops the failures of a revision that is no longer used. */
   forget(key: string): void {
     this.#ends.delete(key);
   }

@@ -157,7 +157,7 @@ function nodes(count: number): string {
   return count === 1 ? "1 node" : `${count} nodes`;
 }
 
-/** Whether the node's network is too narrow for the largest packets of the task's networks: they would be lost. */
+/** Whether the node's MTU is too small for the largest packets of the task's networks: they would be lost. */
 export function isTooNarrow(node: Node, { overlayMtu }: Needs): boolean {
   const mtu = overlayMtuOf(node);
   return mtu > 0 && mtu < overlayMtu;

@@ -123,7 +123,8 @@ export class LazyHeap {
 }
 
 /**
- * Fewest tasks of the service, fewest tasks, most free resources; then the lower id, so that chance decides nothing.
+ * Fewest tasks of the service, fewest tasks, most free resources; then the lower id, so that the order is
+ * deterministic.
  */
 function isBetter(a: Entry, b: Entry): boolean {
   if (a.count !== b.count) return a.count < b.count;

@@ -33,7 +33,7 @@ export interface Needs {
   readonly platforms: readonly Platform[];
   /** Ports published on the host, as keys of a node's used set: "0/8080" for TCP. */
   readonly hostPorts: readonly string[];
-  /** The most tasks of the service that a node may hold; 0: any number. */
+  /** The maximum number of tasks of the service that a node may hold; 0: any number. */
   readonly maxReplicas: number;
   /** An option that only newer engines know. */
   readonly engine: EngineNeed | undefined;

@@ -13,7 +13,8 @@ export interface Occupant {
   /** The generic resources that the task got. */
   readonly generic: readonly GenericResource[];
   /**
-   * Whether the task is wanted. Only then it counts for spreading; a task that was told to stop still holds resources.
+   * Whether the task is wanted. Only then does it count for spreading; a task that was told to stop still holds
+   * resources.
    */
   readonly isActive: boolean;
 }
@@ -59,7 +60,7 @@ export class NodeInfo {
     if (node.description?.resources !== previous.description?.resources) this.#recount();
   }
 
-  /** The node is gone. Whoever still holds this record finds that the node takes no task. */
+  /** The node is gone. A caller that still holds this record finds that the node takes no task. */
   leave(): void {
     this.isReady = false;
     this.stamp += 1;

@@ -10,8 +10,8 @@ import { NodeIndex } from "./node-index.js";
 import { NodeInfo, type Occupant } from "./node-info.js";
 
 /**
- * The most nodes that all indexes together hold, per node of the cluster and in any case. The index unused for longest
- * goes first.
+ * The maximum number of nodes that all indexes together hold, per node of the cluster and in any case. The index unused
+ * for longest goes first.
  */
 const indexedPerNodeMax = 16;
 const indexedMin = 200_000;
@@ -24,7 +24,10 @@ export interface NodeSetOptions {
 }
 const defaults: NodeSetOptions = { fewMax: 32, holdersMax: 512 };
 
-/** The most equality constraints of one service that are looked up in an index. The others are only checked. */
+/**
+ * The maximum number of equality constraints of one service that are looked up in an index. The others are only
+ * checked.
+ */
 const lookedUpMax = 8;
 
 /** What an index is chosen by: the needs of one revision of one service. */

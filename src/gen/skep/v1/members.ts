@@ -21,7 +21,7 @@ export interface JoinMembersRequest {
 }
 
 export interface JoinMembersResponse {
-  /** All members of the consensus, including the caller. They count until the log names the members. */
+  /** All members of the consensus, including the caller. They apply until the log names the members. */
   readonly peers: readonly MemberPeer[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }

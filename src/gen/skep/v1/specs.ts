@@ -740,7 +740,7 @@ export interface PayloadSpec {
     | undefined;
   /** The data of a secret is never listed and never logged. */
   readonly data: Buffer;
-  /** Absent: the data is no template. */
+  /** Absent: the data is not a template. */
   readonly templating: TemplateDriver | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }

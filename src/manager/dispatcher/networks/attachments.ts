@@ -8,7 +8,7 @@ import { mayWrite, type Transaction, type View, type Writer } from "../../../sto
 
 /** Rows written in one transaction. */
 const rowsMax = 100;
-/** The most characters of a network's name and two addresses. */
+/** The maximum number of characters of a network's name and two addresses. */
 const requestLengthMax = 400;
 
 export class AttachmentReports {

@@ -1,5 +1,5 @@
-// Keeps the order to stop from a task's node until no node sends the task new connections (D7). Nothing of this is
-// stored: a new leader asks the nodes again.
+// Delays the order to stop a task until no node sends the task new connections (D7). None of this is stored: a new
+// leader asks the nodes again.
 
 import type { Clock, Counter, Log, Metrics, Timer } from "../../../base/index.js";
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
@@ -9,7 +9,7 @@ import type { NetworkFeeds } from "./feeds.js";
 
 /** The longest wait for the answers of the nodes. */
 const detachMs = 2_000;
-/** The most silent nodes that one line of the log names. */
+/** The maximum number of silent nodes that one line of the log names. */
 const namedMax = 5;
 
 export interface DetachModules {

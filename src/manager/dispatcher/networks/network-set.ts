@@ -11,7 +11,10 @@ import { networkHead } from "./rows.js";
 const partBytesMax = 60_000;
 /** Bytes that a row takes in a message besides its content. */
 const rowFrameBytes = 4;
-/** The most unanswered questions that are remembered. An answer to a later question makes up for a forgotten one. */
+/**
+ * The maximum number of unanswered questions that are remembered. An answer to a later question makes up for a
+ * forgotten one.
+ */
 const questionsMax = 100;
 
 /** The rows of a network that an agent has, or will have once it has read all messages sent. */

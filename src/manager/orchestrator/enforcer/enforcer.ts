@@ -18,7 +18,7 @@ import { hasUpdate } from "../service-context.js";
 import { take } from "../take.js";
 import { type Rejection, rejections } from "./violations.js";
 
-/** The most nodes and rows checked in one transaction. The next one takes the others. */
+/** The maximum number of nodes and rows checked in one transaction. The next one takes the others. */
 const nodesMax = 100;
 const rowsMax = 500;
 
@@ -64,7 +64,7 @@ export class Enforcer implements ControlLoop {
       const ids = take(this.#nodes, nodesMax);
       const left = await writer.update((tx) => enforceSome(tx, ids, wallTime(clock.now())));
       for (const id of left) this.#nodes.add(id);
-      // A transaction without writes did not give way to other work, so the loop does it here.
+      // A transaction without writes did not yield to other work, so the loop does it here.
       if (this.#nodes.size > 0) await store.turns.next(signal);
     }
   }
@@ -93,14 +93,14 @@ function enforce(tx: Transaction, nodeId: string, now: WallTime): number {
   return 1 + placed.length;
 }
 
-/** The service's present spec. Undefined if an update under way will still replace the task. */
+/** The service's current spec. Undefined if an update under way will still replace the task. */
 function askedNow(tx: Transaction, task: Task): ServiceSpec | undefined {
   const service = tx.table("service").get(task.serviceId);
   if (service === undefined || (task.revision !== service.revision && hasUpdate(service))) return undefined;
   return specOf(tx, service);
 }
 
-/** The most rejections in one transaction. The rest is found at the node's next change. */
+/** The maximum number of rejections in one transaction. The rest is found at the node's next change. */
 const rejectionsMax = 1_000;
 
 function rejected({ task, reason }: Rejection, now: WallTime): NonNullable<Task["status"]> {

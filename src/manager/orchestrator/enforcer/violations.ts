@@ -13,7 +13,7 @@ import {
   withoutGeneric,
 } from "../../../model/index.js";
 
-/** A task on the node, with the spec it was made from and its service's present spec. */
+/** A task on the node, with the spec it was made from and its service's current spec. */
 export interface Placed {
   readonly task: Task;
   readonly made: ServiceSpec;

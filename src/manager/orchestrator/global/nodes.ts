@@ -46,8 +46,8 @@ export function mayUpdate(context: ServiceContext, { nodeId }: Slot): boolean {
 }
 
 /**
- * Whether an update must begin now that the node is active again. It is so if the spec changed while all nodes with a
- * task were paused.
+ * Whether an update must begin now that the node is active again. That is the case if the spec changed while all nodes
+ * with a task were paused.
  */
 export function awaitsUpdate(context: ServiceContext, ref: SlotRef, tasks: readonly Task[]): boolean {
   if (context.service.updateStatus !== undefined || isJob(context.spec)) return false;

@@ -9,8 +9,8 @@ import { isDraining, isLost, type ServiceContext } from "../service-context.js";
 export type Place = "wanted" | "kept" | "none";
 
 /**
- * Nodes that are gone, DOWN, drained or unsuitable hold none. A paused node keeps its task. So does a node that was
- * never heard of: its join may have failed half-way. A job starts on READY nodes only.
+ * Nodes that are gone, DOWN, drained or unsuitable hold none. A paused node keeps its task. So does a node that has
+ * never reported: its join may have failed half-way. A job starts on READY nodes only.
  */
 export function placeOn(context: ServiceContext, node: Node | undefined): Place {
   if (node === undefined || isLost(node) || isDraining(node)) return "none";

@@ -1,6 +1,6 @@
 // Reconciles a replicated job (R-221 to R-227): it runs a limited number of tasks at a time until enough of them
-// completed. Each completion is a slot of its own. One pass over the job's tasks must do, because each task that ends
-// leads to one.
+// completed. Each completion is a slot of its own. One pass over the job's tasks must be enough, because each task that
+// ends causes a pass.
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { endedByItself, isWanted, stateOf } from "../../../model/index.js";
@@ -10,12 +10,12 @@ import { isOfOlderRun, isStopping, type ServiceContext } from "../service-contex
 import { numbered } from "../slot-ref.js";
 
 export interface JobLimits {
-  /** The most tasks at a time. */
+  /** The maximum number of tasks at a time. */
   readonly maxConcurrent: number;
   readonly totalCompletions: number;
 }
 
-/** The steps of the present execution. Tasks of earlier ones stay as history in slots that are used again. */
+/** The steps of the current execution. Tasks of earlier ones stay as history in slots that are used again. */
 export function* runJob(
   context: ServiceContext,
   tasks: readonly Task[],

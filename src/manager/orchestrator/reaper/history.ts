@@ -13,7 +13,7 @@ import {
 } from "../../../model/index.js";
 import { byAge, isYounger } from "../service-context.js";
 
-/** The most tasks that a slot keeps, whatever the limits say. */
+/** The maximum number of tasks that a slot keeps, whatever the limits say. */
 const slotTasksMax = 1_000;
 
 /**

@@ -18,9 +18,9 @@ import { take, takeEntries } from "../take.js";
 import { historyLimit, isHistory, surplus } from "./history.js";
 import { unneeded } from "./revisions.js";
 
-/** The most deletions in one transaction. */
+/** The maximum number of deletions in one transaction. */
 const deletionsMax = 1_000;
-/** The most rows read in one transaction. */
+/** The maximum number of rows read in one transaction. */
 const rowsMax = 1_000;
 /**
  * Unneeded revisions wait this long, to be deleted together. One log entry for each would make every update cost two.
@@ -37,11 +37,11 @@ export class Reaper implements ControlLoop {
   readonly tables = ["task", "service"] as const;
   readonly bell = new Wake();
   readonly #modules: ReaperModules;
-  /** Tasks to delete. Each is checked once more before. */
+  /** Tasks to delete. Each is checked again before its deletion. */
   readonly #tasks = new Set<string>();
   /** Slots whose history may be too long: key of the slot index → its service. */
   readonly #slots = new Map<string, string>();
-  /** Services that may have a revision which is not needed any more. */
+  /** Services that may have a revision which is no longer needed. */
   readonly #services = new Set<string>();
   /** Runs until the revisions are checked. */
   #revisionsDue: Timer | undefined;

@@ -11,7 +11,7 @@ import { surplus } from "./spread.js";
 
 /**
  * The steps to `replicas` slots; dead slots are deleted. A new task is made only when its step is taken, because one
- * reconcile takes some hundred steps. It makes none while `mayGrow` is false.
+ * reconcile takes a few hundred steps. It makes none while `mayGrow` is false.
  */
 export function scale(context: ServiceContext, slots: Slots, replicas: number, mayGrow = true): Iterable<Step> {
   const missing = replicas - slots.live.length;
@@ -20,7 +20,9 @@ export function scale(context: ServiceContext, slots: Slots, replicas: number, m
   return [...clear(slots, new Set()), ...leaving.flatMap(removeSlot)];
 }
 
-/** The slots that go: the last ones in the order of keeping, or those whose removal keeps the rest evenly spread. */
+/**
+ * The slots to remove. They are the slots of lowest priority, or the slots whose removal keeps the rest evenly spread.
+ */
 function tooMany(context: ServiceContext, live: readonly Slot[], replicas: number): readonly Slot[] {
   const kept = keptFirst(live);
   const spread = spreadOf(context.spec);
@@ -34,7 +36,7 @@ function tooMany(context: ServiceContext, live: readonly Slot[], replicas: numbe
 
 /**
  * Slots in the order in which they are kept. Slots with one task on a node come first, then the first copy on each
- * node, running ones, and low numbers. Chance decides nothing.
+ * node, running ones, and low numbers. The order is deterministic.
  */
 export function keptFirst(slots: readonly Slot[]): readonly Slot[] {
   const preferred = [...slots].sort((a, b) => Number(isRunning(b)) - Number(isRunning(a)) || a.slot - b.slot);

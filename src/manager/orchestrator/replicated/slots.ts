@@ -74,7 +74,7 @@ function replicaOf(context: ServiceContext, members: readonly Task[]): readonly 
   return youngest !== undefined && finishedForGood(context, youngest) ? [youngest] : [];
 }
 
-/** Whether the task ended by itself and its policy asks for no other: it is a finished replica. */
+/** Whether the task ended by itself and its policy allows no restart: it is a finished replica. */
 function finishedForGood(context: ServiceContext, task: Task): boolean {
   return endedByItself(stateOf(task)) && !mayRestart(restartFor(context.madeOf(task)), task);
 }

@@ -32,7 +32,7 @@ function isAlive(context: ServiceContext, task: Task): boolean {
   return isWanted(task) && !isTerminal(stateOf(task)) && (task.nodeId === "" || !isLost(context.node(task.nodeId)));
 }
 
-/** The task that stays: the one that got further, then the one of the present spec, then the younger. */
+/** The task that stays: the one that got further, then the one of the current spec, then the younger. */
 function further(context: ServiceContext, a: Task, b: Task): Task {
   const byState = stateOf(a) - stateOf(b);
   const byRight = Number(isRight(context, a)) - Number(isRight(context, b));

@@ -5,11 +5,11 @@ import { type RestartRecord, type Task, TaskState } from "../../../gen/skep/v1/o
 import { RestartCondition } from "../../../gen/skep/v1/specs.js";
 import { attemptsMax, type EffectiveRestart, hasKilledEngines, stateOf, statusAtMs } from "../../../model/index.js";
 
-/** The restart delay of a task that keeps failing grows up to this … */
+/** The maximum restart delay of a task that keeps failing. */
 export const backoffMaxMs = 5 * 60_000;
-/** … and begins with at least this, if the policy's delay is shorter … */
+/** The growing delay starts at this value if the policy's delay is shorter. */
 const backoffFirstMs = 1_000;
-/** … and starts again once a task has run for this long. */
+/** The delay is reset once a task has run for this long. */
 const healthyMs = 5 * 60_000;
 
 /** Whether the policy lets an ended task be restarted. The task's record holds the restarts that count. */
@@ -32,7 +32,7 @@ export function recordAfterEnd(policy: EffectiveRestart, task: Task, nowMs: numb
   };
 }
 
-/** The record for the replacement of a task that did not end: its counts go on. */
+/** The record for the replacement of a task that did not end: its counts continue. */
 export function recordAfterMove(task: Task): RestartRecord {
   return {
     starts: task.restart?.starts ?? [],

@@ -14,7 +14,9 @@ export interface UpdateProgress {
   readonly todoDown: readonly Slot[];
   /** Slots to change in which a task runs, in order. */
   readonly todoUp: readonly Slot[];
-  /** The slots that take up `parallelism`: slots under way, and changed ones that rest for the update's delay. */
+  /**
+   * The slots that take up `parallelism`: slots under way, and changed slots that are waiting out the update's delay.
+   */
   readonly busy: number;
   /** Changed slots in which nothing runs although it should. They delay only the slots of `todoUp` (R-413). */
   readonly down: number;
@@ -45,7 +47,7 @@ type Phase =
   /** The new task does not run yet. */
   | { readonly kind: "busy" }
   /**
-   * The slot is changed. `atMs`: when, if the present update did it. `downSinceMs`: set if a task should run and none
+   * The slot is changed. `atMs`: when, if the current update did it. `downSinceMs`: set if a task should run and none
    * does.
    */
   | { readonly kind: "done"; readonly atMs: number | undefined; readonly downSinceMs: number | undefined };
@@ -86,7 +88,7 @@ export function progressOf(context: ServiceContext, slots: readonly SlotProgress
 }
 
 /**
- * Stops surplus tasks of a slot with several wanted ones: once a task of the present spec runs where it may stay, the
+ * Stops surplus tasks of a slot with several wanted ones: once a task of the current spec runs where it may stay, the
  * others go. Until then start-first keeps the old task, in updates and drains.
  */
 export function settle(context: ServiceContext, tasks: readonly Task[]): readonly Step[] {

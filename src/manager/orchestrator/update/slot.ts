@@ -20,8 +20,8 @@ export function replaceSlot(context: ServiceContext, slot: Slot): Step {
 }
 
 /**
- * The one old task that stays until the new one runs: the running one, else the youngest. If an earlier update left a
- * second one, it stops now. So a start-first slot never runs three tasks.
+ * The one old task that stays until the new one runs: the running one, otherwise the youngest. If an earlier update
+ * left a second one, it stops now. So a start-first slot never runs three tasks.
  */
 function keptMeanwhile(replica: readonly Task[]): Task | undefined {
   const youngestFirst = replica.filter(isWanted).sort((a, b) => (isYounger(a, b) ? -1 : 1));

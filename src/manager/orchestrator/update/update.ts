@@ -12,7 +12,7 @@ import { progressOf, type SlotProgress, type UpdateProgress } from "./progress.j
 import { replaceSlot } from "./slot.js";
 
 export interface Updated {
-  /** Each slot's step is made only when it is taken: one reconcile takes some hundred, however many slots are due. */
+  /** Each slot's step is made only when it is taken: one reconcile takes a few hundred, however many slots are due. */
   readonly steps: Iterable<Step>;
   /** When to reconcile again, in milliseconds from now, if nothing happens before. */
   readonly requeueAfterMs: number | undefined;
@@ -35,7 +35,7 @@ export function update(context: ServiceContext, slots: readonly SlotProgress[]):
   return go(context, progress);
 }
 
-/** Whether an update or a rollback was paused. It goes on only with another `service update` (R-410). */
+/** Whether an update or a rollback was paused. It continues only with another `service update` (R-410). */
 function isPaused({ service }: ServiceContext): boolean {
   const state = service.updateStatus?.state;
   return state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
@@ -74,8 +74,8 @@ function go(context: ServiceContext, progress: UpdateProgress): Updated {
 
 /**
  * The slots to change next. Slots in which nothing runs come first, and wait for no other slot that is down (R-404,
- * R-413). If failures end the update, as many down slots as failures do not count as missing: only `max_failure_ratio`
- * limits those.
+ * R-413). If failures can end the update, one down slot per failure is ignored. Only `max_failure_ratio` limits these
+ * slots.
  */
 function next(context: ServiceContext, { todoDown, todoUp, busy, down: allDown }: UpdateProgress): readonly Slot[] {
   const { parallelism, failureAction } = updateOf(context.spec, isRollingBack(context.service));
