@@ -1,7 +1,6 @@
-// Decides what a leader does after its event loop stood still, because another member may lead by then. It answers no
-// reads until a majority confirms that it still leads. After a long stall it gives up the lead, unless it got it only
-// recently. If all members are overloaded, or beginning to lead takes so long, the lead would otherwise change for
-// ever.
+// Decides what a leader does after its event loop stalled, because another member may lead by then. It answers no reads
+// until a majority confirms that it still leads. After a long stall it gives up the lead, unless it got it only
+// recently. If all members are overloaded, or beginning to lead takes so long, the lead would otherwise change forever.
 
 import type { Clock } from "../base/index.js";
 import type { Ticks } from "./core/types.js";

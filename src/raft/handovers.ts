@@ -3,7 +3,7 @@
 export class Handovers {
   #waiting: ((isDone: boolean) => void)[] = [];
 
-  /** Resolves with true once this member does not lead any more; false: it goes on leading after all. */
+  /** Resolves with true once this member no longer leads; false: it continues leading after all. */
   wait(): Promise<boolean> {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
@@ -13,7 +13,7 @@ export class Handovers {
     if (this.#waiting.length > 0 && (!isLeader || transferee === 0)) this.#settle(!isLeader);
   }
 
-  /** The member stops, so it certainly does not lead any more. */
+  /** The member stops, so it certainly no longer leads. */
   end(): void {
     this.#settle(true);
   }

@@ -155,8 +155,8 @@ export class RaftMember implements RaftNode {
   }
 
   /**
-   * Receives a snapshot from another member: its message, and its chunks on a connection of their own. Resolves once it
-   * is completely on disk here, or turned out to be unnecessary. Rejects when it was not taken.
+   * Receives a snapshot from another member: its message, and its chunks on their own connection. Resolves once it is
+   * completely on disk here, or turned out to be unnecessary. Rejects when it was not taken.
    */
   async receiveSnapshot(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const meta = message.body?.$case === "snapshot" ? message.body.value.meta : undefined;
@@ -194,8 +194,8 @@ export class RaftMember implements RaftNode {
   }
 
   /**
-   * Hands leadership to `to`, or to the voter with the most entries. True: this member does not lead any more; false:
-   * it still does.
+   * Hands leadership to `to`, or to the voter with the most entries. True: this member no longer leads; false: it still
+   * does.
    */
   handOver(to?: number): Promise<boolean> {
     const core = this.#core;
@@ -350,7 +350,7 @@ export class RaftMember implements RaftNode {
     const todo = doubt.judge(lateMs);
     const core = this.#core;
     if (todo === "none" || core?.role !== "leader" || this.#phase !== "running") return;
-    // A single voter goes on.
+    // A single voter continues.
     if (core.isAlone) return;
     ticker.noticed();
     const ms = Math.round(lateMs);

@@ -4,7 +4,7 @@
 import { SwarmError } from "../base/index.js";
 import type { Read } from "./core/types.js";
 
-/** The most reads at a time. */
+/** The maximum number of reads at a time. */
 const readsMax = 10_000;
 
 interface OpenRead {

@@ -11,7 +11,9 @@ export interface RaftOptions {
   readonly bootstrap: boolean;
   /** If the folder is empty, an empty log begins. The leader of the cluster that this member joins will fill it. */
   readonly join?: boolean;
-  /** Removes every other member at the start, on disk, before anything else. This member goes on alone with its log. */
+  /**
+   * Removes every other member at the start, on disk, before anything else. This member continues alone with its log.
+   */
   readonly forceNewCluster?: boolean;
   readonly tickMs?: number;
   /** Docker's ElectionTick. At least twice `heartbeatTicks` is used, so that one lost heartbeat causes no election. */
@@ -23,27 +25,27 @@ export interface RaftOptions {
    * above.
    */
   readonly ticks?: () => Ticks | undefined;
-  /** A new snapshot follows when this many entries were applied since the last one … */
+  /** The number of applied entries that triggers a new snapshot. */
   readonly snapshotEntries?: number;
-  /** … or this much entry data, so that the log in memory stays small. */
+  /** The amount of entry data that also triggers a snapshot, so that the log in memory stays small. */
   readonly snapshotLogBytes?: number;
   /** The number of entries kept before a snapshot, for followers that are only a little behind. */
   readonly trailingEntries?: number;
-  /** The number of further entries kept while a present follower still needs them. */
+  /** The number of further entries kept while a reachable follower still needs them. */
   readonly laggingEntriesMax?: number;
-  /** The most entry data kept before a snapshot, for any reason. */
+  /** The maximum entry data kept before a snapshot, for any reason. */
   readonly keptBytesMax?: number;
   /** Called at each snapshot: the state's own numbers. */
   readonly snapshots?: () => SnapshotWish | undefined;
   readonly segmentBytes?: number;
-  /** The most entry data in one batch, besides its first entry. */
+  /** The maximum entry data in one batch, besides its first entry. */
   readonly persistBytesMax?: number;
-  /** The most entry data in one append to a follower, besides its first entry. */
+  /** The maximum entry data in one append to a follower, besides its first entry. */
   readonly appendBytesMax?: number;
-  /** The most unacknowledged appends to one follower: messages, and entry data in bytes. */
+  /** The maximum number of unacknowledged appends to one follower: messages, and entry data in bytes. */
   readonly inFlightMessagesMax?: number;
   readonly inFlightBytesMax?: number;
-  /** The most entries and bytes that are applied without giving way to other work. */
+  /** The maximum number of entries and bytes that are applied without yielding to other work. */
   readonly applyEntriesMax?: number;
   readonly applyBytesMax?: number;
   readonly proposalsMax?: number;

@@ -4,9 +4,9 @@ import { invariant, SwarmError } from "../base/index.js";
 import { NotLeaderError, UnknownOutcomeError } from "./types.js";
 
 export interface ProposalBounds {
-  /** The most open proposals. */
+  /** The maximum number of open proposals. */
   readonly proposalsMax: number;
-  /** The most bytes of their data. */
+  /** The maximum number of bytes of their data. */
   readonly proposalBytesMax: number;
 }
 

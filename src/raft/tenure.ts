@@ -51,7 +51,7 @@ export class Tenure {
     if (leadingTerm !== undefined) this.#start(leadingTerm);
   }
 
-  /** The member stops, so it certainly does not lead any more. `cause`: the failure, if there was one. */
+  /** The member stops, so it certainly no longer leads. `cause`: the failure, if there was one. */
   end(cause: unknown): void {
     this.handovers.end();
     this.#stop(cause);

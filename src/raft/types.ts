@@ -11,8 +11,8 @@ export interface StateMachine {
    */
   apply(entry: CommittedEntry): void;
   /**
-   * The state after the last applied entry, as chunks of at most 4 MiB, better 256 KiB. References are collected at the
-   * call. The chunks are encoded on demand, while further entries are applied.
+   * The state after the last applied entry, as chunks of at most 4 MiB, preferably 256 KiB. References are collected at
+   * the call. The chunks are encoded on demand, while further entries are applied.
    */
   snapshot(): Iterable<Uint8Array>;
   /** Replaces the state with a snapshot's. It must read all chunks, and may still fail before the last one. */
@@ -50,7 +50,7 @@ export interface Leadership {
 export interface RaftNode {
   /**
    * Loads snapshot and log, and applies the entries known to be committed. Rejects when they are damaged. Add listeners
-   * before.
+   * first.
    */
   start(): Promise<void>;
   /** Ends properly; open proposals are rejected as `propose` says. */
@@ -63,12 +63,12 @@ export interface RaftNode {
    */
   propose(data: Uint8Array, term: number): Promise<void>;
   /**
-   * Calls `listener` synchronously at every change of leadership. Leading begins when an entry of the own term was
-   * applied. At its end, open proposals are rejected before this call.
+   * Calls `listener` synchronously at every change of leadership. Leading begins when an entry of this member's own
+   * term was applied. At its end, open proposals are rejected before this call.
    */
   onLeadership(listener: (change: Leadership) => void): void;
   /**
-   * Calls `listener` once when the member cannot go on. Its disk failed or is full (`error.code` as in Node), or
+   * Calls `listener` once when the member cannot continue. Its disk failed or is full (`error.code` as in Node), or
    * applying threw. It has stopped leading and acknowledges nothing more. The owner decides what follows.
    */
   onFatal(listener: (error: Error) => void): void;

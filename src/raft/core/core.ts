@@ -1,4 +1,4 @@
-// The consensus core: synchronous and pure. Time comes in as ticks, chance is passed in, and effects are data
+// The consensus core: synchronous and pure. Time comes in as ticks, randomness is passed in, and effects are data
 // (`Ready`). This file has the core's inputs and outputs. roles.ts has terms, roles and elections, leader.ts the work
 // of a leader, follower.ts that of a follower, and conf.ts the changes of the membership. References (§) are to the
 // Raft paper, "thesis" is Ongaro's.
@@ -213,13 +213,14 @@ export class RaftCore {
     return this.#roles.leading?.transferTo(to) ?? false;
   }
 
-  /** The present voter with the most entries. Undefined when there is none, or this member does not lead. */
+  /** The reachable voter with the most entries. Undefined when there is none, or this member does not lead. */
   get successor(): number | undefined {
     return this.#roles.leading?.successor;
   }
 
   /**
-   * leader → follower, when this member cannot go on leading. It tells its successor. A single voter stays the leader.
+   * leader → follower, when this member cannot continue leading. It tells its successor. A single voter stays the
+   * leader.
    */
   resign(): void {
     this.#roles.resign();
@@ -347,7 +348,7 @@ export class RaftCore {
     }
   }
 
-  /** §7: a snapshot without news is only acknowledged. If the log has its last entry, it only commits. */
+  /** §7: a snapshot with nothing new is only acknowledged. If the log has its last entry, it only commits. */
   #offered(follower: Follower, meta: SnapshotMeta | undefined): void {
     if (!meta?.position) return;
     if (this.wantsSnapshot(meta)) return this.#installation.offer(meta);

@@ -16,7 +16,7 @@ export interface Ballot {
 
 /** After a member promised its vote in a quick election, it waits this many ticks before it stands itself. */
 const yieldTicks = 2;
-/** The most requests that wait for one probe: there are hardly more voters. */
+/** The maximum number of requests that wait for one probe: there are hardly more voters. */
 const heldMax = 16;
 
 export class Election {
@@ -61,7 +61,7 @@ export class Election {
   }
 
   /**
-   * Starts the wait anew, with another random length: a leader was heard, a vote was given, or a campaign begins
+   * Starts the wait again, with another random length: a leader was heard, a vote was given, or a campaign begins
    * (§5.2).
    */
   restartTimer(): void {

@@ -1,4 +1,4 @@
-// Errors that end a member because it is not the one that the others know.
+// Errors that end a member because its state contradicts the other members' records.
 
 import { SwarmError } from "../../base/index.js";
 

@@ -11,7 +11,7 @@ import { majority, quorumIndex } from "./quorum.js";
 import { type OpenRead, Reads } from "./reads.js";
 import { type Body, type CoreOptions, none, type ProgressStatus } from "./types.js";
 
-/** The most reads that wait for a majority. Further ones are dropped, and their callers ask again. */
+/** The maximum number of reads that wait for a majority. Further ones are dropped, and their callers ask again. */
 const openReadsMax = 10_000;
 const noReads: readonly OpenRead[] = [];
 
@@ -94,7 +94,7 @@ export class Leader {
     this.#isLeaving = !next.voters.includes(this.#options.id);
   }
 
-  /** The present voter with the most entries. */
+  /** The reachable voter with the most entries. */
   get successor(): number | undefined {
     const able = this.progress.filter(({ member, isActive }) => isActive && this.#membership.voters.includes(member));
     return able.sort((a, b) => b.match - a.match)[0]?.member;
@@ -224,7 +224,7 @@ export class Leader {
     else progress.snapshotLost();
   }
 
-  /** The first entry that a present member still needs, but not before `atLeast`. */
+  /** The first entry that a reachable member still needs, but not before `atLeast`. */
   neededFrom(atLeast: number): number {
     const active = [...this.#progress.values()].filter(({ isActive }) => isActive);
     const matches = active.map(({ expectedMatch }) => expectedMatch + 1).filter((index) => index >= atLeast);
@@ -272,7 +272,7 @@ export class Leader {
     this.#modules.send(to, { $case: "append", value: { prevIndex, prevTerm, entries: [], commit: log.committed } });
   }
 
-  /** Sends only to a present member: the transfer takes long, and an absent one would only hold it up. */
+  /** Sends only to a reachable member: the transfer takes long, and an absent one would only hold it up. */
   #sendSnapshot(to: number, progress: Progress): void {
     const meta = this.#modules.snapshot();
     invariant(meta?.position, "compacted entries are in a snapshot", { to, next: progress.next });

@@ -50,7 +50,7 @@ export class MemoryLog {
     return this.#committed;
   }
 
-  /** The mark that `persisted` will reach after the present write. */
+  /** The mark that `persisted` will reach after the current write. */
   get persisting(): number {
     return this.#persisting;
   }
@@ -118,7 +118,7 @@ export class MemoryLog {
 
   /**
    * Continues after a snapshot at `position`. Later entries stay only if the log has the snapshot's last entry, because
-   * only then they can follow it. Otherwise the whole log goes (§7, figure 13 rules 6 and 7; raft-bugs 26).
+   * only then can they follow it. Otherwise the whole log goes (§7, figure 13 rules 6 and 7; raft-bugs 26).
    */
   restore(position: Position): void {
     invariant(

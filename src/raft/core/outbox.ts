@@ -16,13 +16,13 @@ export class Outbox {
     this.#state = state;
   }
 
-  /** A message of the present term, which is on disk already. */
+  /** A message of the current term, which is on disk already. */
   send(to: number, body: Body): void {
     invariant(this.#state.isTermDurable, "nobody hears of a term that could be forgotten", { term: this.#state.term });
     this.#now.push(this.#message(to, body, this.#state.term));
   }
 
-  /** A message that promises to keep the present term and vote. It is sent once they are on disk. */
+  /** A message that promises to keep the current term and vote. It is sent once they are on disk. */
   promise(to: number, body: Body, term = this.#state.term): void {
     const message = this.#message(to, body, term);
     if (this.#state.isDurable) this.#now.push(message);
@@ -38,7 +38,7 @@ export class Outbox {
     return this.#now.splice(0);
   }
 
-  /** The waiting messages, if the write under way contains the present term and vote. */
+  /** The waiting messages, if the write under way contains the current term and vote. */
   takeAfterPersist(): readonly Message[] {
     return this.#state.isTaken ? this.#afterPersist.splice(0) : [];
   }

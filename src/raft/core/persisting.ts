@@ -21,7 +21,7 @@ export class Persisting {
     return this.#isRunning;
   }
 
-  /** Ticks since the present write began; 0 when there is none. */
+  /** Ticks since the current write began; 0 when there is none. */
   get ticks(): number {
     return this.#isRunning ? this.#ticks : 0;
   }

@@ -113,8 +113,8 @@ export class Progress {
   }
 
   /**
-   * The append after `prev` did not fit; `hint` is the last position that may. False: the answer is an old one and does
-   * not matter any more.
+   * The append after `prev` did not fit; `hint` is the last position that may. False: the answer is an old one and no
+   * longer matters.
    */
   rejected(prev: number, hint: number): boolean {
     if (this.#state.kind === "snapshot" || prev <= this.#match) return false;
@@ -141,13 +141,13 @@ export class Progress {
     this.#state = { kind: "probe", isWaiting: true };
   }
 
-  /** probe, snapshot → replicate: the member acknowledged the position from which to go on. */
+  /** probe, snapshot → replicate: the member acknowledged the position from which to continue. */
   becomeReplicate(): void {
     this.#next = this.#match + 1;
     this.#state = { kind: "replicate", inFlight: new Inflights(this.#limits) };
   }
 
-  /** probe, replicate → snapshot: the next entry it needs is not in the log any more. */
+  /** probe, replicate → snapshot: the next entry it needs is no longer in the log. */
   becomeSnapshot(index: number): void {
     this.#state = { kind: "snapshot", index };
   }

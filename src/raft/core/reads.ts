@@ -1,4 +1,4 @@
-// Linearizable reads (thesis §6.4). Each read gets the present commit index and a round of heartbeats that begins
+// Linearizable reads (thesis §6.4). Each read gets the current commit index and a round of heartbeats that begins
 // afterwards. If a majority answers that round, there was no later leader.
 
 import type { Read } from "./types.js";
@@ -31,7 +31,7 @@ export class Reads {
     this.#asked.push({ from, context });
   }
 
-  /** Gives all new reads the present index and one common round. Returns whether there were any. */
+  /** Gives all new reads the current index and one common round. Returns whether there were any. */
   beginRound(commit: number): boolean {
     if (this.#asked.length === 0) return false;
     this.#round += 1;

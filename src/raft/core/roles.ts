@@ -83,8 +83,8 @@ export class Roles {
   /**
    * Whether to ignore a message, as if it had been lost. There are two cases. The only voter took part in every later
    * change of the membership, or there was none. So nobody else can lead, and a member that claims it does not know
-   * that it was removed. In a forced new cluster all others were (raft-bugs 38). And a member that stands because its
-   * leader's process is gone ignores that leader's earlier messages.
+   * that it was removed. In a forced new cluster all other members were removed (raft-bugs 38). And a member that
+   * stands because its leader's process is gone ignores that leader's earlier messages.
    */
   isDeafTo({ from, term, body }: Message): boolean {
     const { voters, learners } = this.#modules.membership();
@@ -106,8 +106,8 @@ export class Roles {
       return;
     }
     const hasQuorum = this.#role.leader.tick();
-    // A leader whose disk hangs acknowledges nothing and would hold up everybody. A single voter goes on, since nobody
-    // could take over.
+    // A leader whose disk hangs acknowledges nothing and would hold up everybody. A single voter continues, since
+    // nobody could take over.
     if (!hasQuorum) this.becomeFollower(none);
     else if (!this.#modules.isFit()) this.resign();
   }
@@ -135,7 +135,7 @@ export class Roles {
     if (this.#role.kind === "follower" && this.leader !== none) this.#follow(none);
   }
 
-  /** The leader is no voter any more and leaves. So nobody waits for its silence. */
+  /** The leader is no longer a voter and leaves. So nobody waits for its silence. */
   leaderLeaves(): void {
     this.forgetLeader();
     this.#election.yieldTurn();
@@ -156,7 +156,7 @@ export class Roles {
     if (isFollowing && outcome !== "gone") return this.#refuseAll(held);
     if (isFollowing) this.forgetLeader();
     for (const message of held) step(message);
-    // A candidate that this member promised its vote goes first. Otherwise this member stands, if nobody leads yet.
+    // A candidate to which this member promised its vote goes first. Otherwise this member stands, if nobody leads yet.
     const isFree = this.#role.kind === "follower" && this.leader === none && !this.#election.isYielding;
     if (isFollowing && isFree && this.#isPromotable) this.#becomePreCandidate(newBallot({ gone: member }));
   }
@@ -177,7 +177,7 @@ export class Roles {
 
   /**
    * A removed or cut-off member must not disturb a working leader (§6, thesis §4.2.3). But the leader itself may say
-   * that it does not lead any more.
+   * that it no longer leads.
    */
   #clingsToLeader(candidate: number): boolean {
     if (this.#role.kind === "leader") return true;

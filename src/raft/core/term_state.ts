@@ -1,4 +1,4 @@
-// Term and vote in three versions: the present ones, those being written, and those on disk. Other members learn only
+// Term and vote in three versions: the current ones, those being written, and those on disk. Other members learn only
 // of the last, which cannot be forgotten.
 
 import { invariant } from "../../base/index.js";
@@ -47,7 +47,7 @@ export class TermState {
     return this.isTermDurable && this.#durable.vote === this.vote;
   }
 
-  /** Whether the last batch contains the present term and vote. */
+  /** Whether the last batch contains the current term and vote. */
   get isTaken(): boolean {
     return this.#taken.term === this.term && this.#taken.vote === this.vote;
   }

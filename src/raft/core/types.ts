@@ -108,14 +108,14 @@ export interface Ticks {
 
 export interface CoreOptions extends Ticks {
   readonly id: number;
-  /** The most entry data in one write, which has at least one entry. */
+  /** The maximum entry data in one write, which has at least one entry. */
   readonly persistBytesMax: number;
-  /** The most data that one Ready hands out for applying, so that this happens in slices. */
+  /** The maximum data that one Ready hands out for applying, so that this happens in slices. */
   readonly applyBytesMax: number;
   readonly applyEntriesMax: number;
-  /** The most entry data in one append, besides its first entry. */
+  /** The maximum entry data in one append, besides its first entry. */
   readonly appendBytesMax: number;
-  /** The most unacknowledged appends to one follower: messages, and entry data in bytes. */
+  /** The maximum number of unacknowledged appends to one follower: messages, and entry data in bytes. */
   readonly inFlightMessagesMax: number;
   readonly inFlightBytesMax: number;
 }

@@ -16,8 +16,8 @@ export function lastOf(vote: Vote): Position {
 }
 
 /**
- * Of two candidates at once, the one with the better log goes on, else the one with the lower id. True: `other` wins
- * over `own`.
+ * Of two candidates at once, the one with the better log continues, otherwise the one with the lower id. True: `other`
+ * wins over `own`.
  */
 export function yieldsTo(own: { readonly id: number; readonly last: Position }, other: typeof own): boolean {
   const order = compareLogs(other.last, own.last);

@@ -13,7 +13,7 @@ const nonceBytes = 12;
 const tagBytes = 16;
 /** Version, salt and nonce; the tag is at the end. The cipher authenticates all of it. */
 const prefixBytes = 1 + saltBytes + nonceBytes;
-/** The most derived keys of earlier processes that are kept; deriving one again takes 10 µs. */
+/** The maximum number of derived keys of earlier processes that are kept; deriving one again takes 10 µs. */
 const keysMax = 64;
 const nonceMax = 2 ** 48;
 

@@ -6,7 +6,7 @@
  */
 export const turnMs = 5;
 
-/** Runs `fn` after the present code, before anything else in this process. */
+/** Runs `fn` after the current code, before anything else in this process. */
 export function atOnce(fn: () => void): void {
   queueMicrotask(fn);
 }

@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../base/index.js";
 
-/** The disk returned other data than was written. To start anyway could lose acknowledged entries. */
+/** The disk returned data that differs from the written data. Starting anyway could lose acknowledged entries. */
 export class LogDamagedError extends SwarmError {
   readonly file: string;
   readonly offset: number;

@@ -6,7 +6,7 @@ import { LogDamagedError, NewerFormatError } from "./errors.js";
 
 export const fileHeaderBytes = 64;
 
-/** The present format of log segments and snapshots. */
+/** The current format of log segments and snapshots. */
 export const logFormat = 1;
 /** The first version that reads `logFormat`. */
 export const logFormatVersion = "0.1.0";

@@ -99,7 +99,8 @@ class Reader {
       lastIndex = Math.max(lastIndex, this.#take(path, frame));
       this.last = { path, offset: frame.offset, bytes: bytes.subarray(frame.offset, frame.end) };
     }
-    // The sequence goes on here. So the earlier half-written end was only what follows the last frame of that segment.
+    // The sequence continues here. So the earlier half-written end was only what follows the last frame of that
+    // segment.
     if (frames.length > 0) this.tear = undefined;
     this.#judge(path, end);
     return { end: end.at, lastIndex };

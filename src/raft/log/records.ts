@@ -27,7 +27,7 @@ export function encodeBatch(batch: Batch): Uint8Array {
   return join(records);
 }
 
-/** Throws when the bytes are no batch. Their checksum was right, so a bug or a newer version wrote them. */
+/** Throws when the bytes are not a batch. Their checksum was right, so a bug or a newer version wrote them. */
 export function decodeBatch(bytes: Uint8Array): Batch {
   let start: Position | undefined;
   let hardState: HardState | undefined;

@@ -8,7 +8,7 @@ import { type Frame, frameAlignBytes, readFrame } from "./frame.js";
 export type ScanEnd =
   /** Only zeros follow, to the end of the file. */
   | { readonly kind: "clean"; readonly at: number }
-  /** The bytes at `at` are no frame. They end before `until`, and no good frame follows. */
+  /** The bytes at `at` are not a frame. They end before `until`, and no good frame follows. */
   | { readonly kind: "torn"; readonly at: number; readonly until: number }
   /** The frame at `at` is bad, and there is a good one at `goodAt`. */
   | { readonly kind: "damaged"; readonly at: number; readonly goodAt: number };

@@ -18,7 +18,7 @@ export function encodePart(part: SnapshotPart): Uint8Array {
   return bytes;
 }
 
-/** Throws when the bytes are no part. Their checksum was right, so a bug or a newer version wrote them. */
+/** Throws when the bytes are not a part. Their checksum was right, so a bug or a newer version wrote them. */
 export function decodePart(bytes: Uint8Array): SnapshotPart {
   const content = bytes.subarray(1);
   if (bytes[0] === kinds.meta) return { kind: "meta", meta: SnapshotMeta.decode(content) };

@@ -10,13 +10,13 @@ import type { Sealer } from "../sealer.js";
 import { decodePart, encodePart, type SnapshotPart } from "./part.js";
 
 /**
- * The largest chunk that a state machine may make. Encoding one must not hold the event loop, so they should be far
+ * The largest chunk that a state machine may make. Encoding one must not block the event loop, so they should be far
  * smaller.
  */
 export const snapshotChunkBytesMax = 4 * 1024 * 1024;
 /**
  * Frames are gathered up to this size before they are written, so that small chunks do not need a write each. After
- * each write other work has its turn.
+ * each write other work can run.
  */
 const writeBytes = 64 * 1024;
 /** Syncs come after this many bytes, so that the log's own syncs never wait for a whole snapshot. */
@@ -26,7 +26,7 @@ export interface OpenedSnapshot {
   readonly meta: SnapshotMeta;
   /** Read the chunks once. Each is verified before it is returned. At the end it is verified that none is missing. */
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** Call it when the chunks are not needed any more, read to the end or not. */
+  /** Call it when the chunks are no longer needed, read to the end or not. */
   readonly close: () => Promise<void>;
 }
 
@@ -52,8 +52,8 @@ export class Snapshots {
   }
 
   /**
-   * Keeps the own snapshot, of the log up to `index`, under another name before it is replaced. Of all old ones the
-   * newest `kept` stay. Only people read them, if they have to.
+   * Keeps this member's own snapshot, of the log up to `index`, under another name before it is replaced. The newest
+   * `kept` old snapshots remain. They are only for manual recovery.
    */
   async keepOld(index: number, kept: number): Promise<void> {
     const names = await this.#disk.list(this.#folder);
@@ -71,12 +71,12 @@ export class Snapshots {
     return `${this.#path}-${index}`;
   }
 
-  /** Stores another member's snapshot beside the own one, completely on disk, until `install`. */
+  /** Stores another member's snapshot beside this member's own snapshot, completely on disk, until `install`. */
   async receive(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
     await this.#writeFile(`${this.#path}.incoming`, meta, chunks, signal);
   }
 
-  /** Replaces the own snapshot with the one received last. */
+  /** Replaces this member's own snapshot with the one received last. */
   async install(): Promise<void> {
     await this.#switchTo(`${this.#path}.incoming`);
   }
@@ -119,7 +119,7 @@ export class Snapshots {
     }
   }
 
-  /** The present snapshot; undefined when there is none. It stays readable when a newer one replaces it. */
+  /** The current snapshot; undefined when there is none. It stays readable when a newer one replaces it. */
   async open(): Promise<OpenedSnapshot | undefined> {
     if (!(await this.#disk.list(this.#folder)).includes("snapshot")) return undefined;
     const file = await this.#disk.open(this.#path);

@@ -22,7 +22,7 @@ export interface SnapshotterModules {
   readonly raftLog: RaftLog;
   readonly stateMachine: StateMachine;
   readonly log: Log;
-  /** Called after a bug: the member cannot go on. */
+  /** Called after a bug: the member cannot continue. */
   readonly onBug: (error: InvariantError) => void;
 }
 
@@ -61,7 +61,7 @@ export class Snapshotter {
     this.#appliedBytes += bytes;
   }
 
-  /** Begins a snapshot of the present state, if one is due and none is under way. */
+  /** Begins a snapshot of the current state, if one is due and none is under way. */
   consider(): void {
     const { snapshotLogBytes } = this.#options;
     const snapshotEntries = this.#options.snapshots()?.entries || this.#options.snapshotEntries;
@@ -81,7 +81,7 @@ export class Snapshotter {
     });
   }
 
-  /** Makes no more snapshots until `begin`, and gives up the present one. */
+  /** Makes no more snapshots until `begin`, and gives up the current one. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#abort.abort(new Error("the member is stopping or receiving another snapshot"));

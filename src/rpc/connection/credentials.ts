@@ -21,7 +21,7 @@ export interface ManagerTarget {
 }
 
 /**
- * The present credentials. A server replaces its own when told; a client takes the present ones for each new channel.
+ * The current credentials. A server replaces its own when told; a client takes the current ones for each new channel.
  */
 export interface CredentialSource {
   readonly current: Credentials;

@@ -1,4 +1,4 @@
-// Connects to a manager. Each use gets a channel of its own, so that it starts with the present credentials and without
+// Connects to a manager. Each use gets a channel of its own, so that it starts with the current credentials and without
 // a delay after earlier failures.
 
 import { isIPv4 } from "node:net";

@@ -1,4 +1,4 @@
-// Opens a line: a TLS connection with the present credentials, whose handshake names the line's protocol.
+// Opens a line: a TLS connection with the current credentials, whose handshake names the line's protocol.
 
 import tls from "node:tls";
 import type { Clock } from "../../base/index.js";

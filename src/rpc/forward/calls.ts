@@ -21,7 +21,7 @@ export interface ForwardCalls {
   isWorker(nodeId: string): boolean;
 }
 
-/** Throws PermissionDenied for a node that is no manager any more. */
+/** Throws PermissionDenied for a node that is no longer a manager. */
 export function refuseWorker(nodeId: string, calls: ForwardCalls): void {
   if (!calls.isWorker(nodeId)) return;
   throw new SwarmError("PermissionDenied", `Permission denied: node ${nodeId} is no longer a manager`);

@@ -14,7 +14,7 @@ import { type ForwardAnswer, type ForwardRequest, gatheredBytesMax } from "./mes
 import { headersOf, requestMessages } from "./pieces.js";
 
 export interface LeaderLinkModules {
-  /** The present credentials. After a change, later calls use a new connection. */
+  /** The current credentials. After a change, later calls use a new connection. */
   readonly credentials: () => Credentials;
   readonly clock: Clock;
   readonly log: Log;

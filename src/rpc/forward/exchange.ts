@@ -33,7 +33,7 @@ interface Waiting {
 interface Open {
   readonly resolve: (answer: ForwardAnswer | undefined) => void;
   readonly reject: (reason: unknown) => void;
-  /** Ends when the caller does not wait any more. */
+  /** Ends when the caller no longer waits. */
   readonly over: Ending;
   readonly left: (reason: unknown) => void;
 }

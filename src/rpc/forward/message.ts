@@ -33,7 +33,7 @@ export interface NotLeadingAnswer {
   readonly notLeading: true;
 }
 
-/** The most bytes of a body in one message. */
+/** The maximum number of bytes of a body in one message. */
 export const chunkBytesMax = 256 * 1024;
 /** The longest body of a request, the same as in the API. */
 export const forwardedBytesMax = 4 * 1024 * 1024;

@@ -12,11 +12,11 @@ const noBytes = new Uint8Array(0);
  */
 export const shortRequestBytesMax = 64 * 1024;
 export const shortAnswerBytesMax = 256 * 1024;
-/** The most bytes of requests, or of answers' bodies, in one message of the line. */
+/** The maximum number of bytes of requests, or of answers' bodies, in one message of the line. */
 export const batchBytesMax = 1024 * 1024;
-/** The most requests of one manager that wait on the line. */
+/** The maximum number of requests of one manager that wait on the line. */
 export const exchangedMax = 1_000;
-/** The most bytes of answers' bodies that wait there to be read. */
+/** The maximum number of bytes of answers' bodies that wait there to be read. */
 export const unreadBytesMax = 16 * 1024 * 1024;
 
 /** A short request, in one piece. */
@@ -58,7 +58,7 @@ export function* requestMessages(request: ForwardRequest): Generator<ForwardedRe
 
 const continued = { requestId: "", method: "", path: "", query: "", headers: [] };
 
-/** Rejects with InvalidArgument if the messages are none that a manager sends. */
+/** Rejects with InvalidArgument if the messages are malformed. */
 export async function requestOf(messages: AsyncIterable<ForwardedRequest>): Promise<ForwardRequest> {
   let first: ForwardedRequest | undefined;
   const chunks: Uint8Array[] = [];

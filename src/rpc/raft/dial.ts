@@ -1,4 +1,4 @@
-// One attempt to reach another member, and the line that results. It is a new connection with the present credentials.
+// One attempt to reach another member, and the line that results. It is a new connection with the current credentials.
 
 import type { Clock, SwarmError, Timer } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
@@ -12,7 +12,7 @@ import type { Ends } from "./messages.js";
 export const raftProtocol = "skep-raft/1";
 /** The time from dialling to being accepted. */
 const openMs = 1_000;
-/** The most batches that the connection has taken and not written yet. */
+/** The maximum number of batches that the connection has taken and not written yet. */
 const writesMax = 2;
 /**
  * A peer that vanished is noticed after the sum of both times. TCP alone would repeat its packets less and less often.
@@ -31,8 +31,8 @@ export interface RaftDialModules {
   /** The other side has accepted the line. */
   readonly opened: () => void;
   /**
-   * The line is over. An error: the other side or a failure ended it; undefined: it ended in good order. Also called
-   * after `leave`.
+   * The line is over. An error: the other side or a failure ended it; undefined: it ended cleanly. Also called after
+   * `leave`.
    */
   readonly ended: (error: SwarmError | undefined) => void;
 }

@@ -14,8 +14,8 @@ import { LinkQueue } from "./queue.js";
 const backoffFirstMs = 10;
 const backoffMaxMs = 500;
 /**
- * A link that lasted this long ends a row of failures. So does one that broke (Unavailable) instead of being ended for
- * a reason.
+ * A link that lasted this long resets the count of failures. So does a link that broke (Unavailable) instead of being
+ * ended for a reason.
  */
 const steadyMs = 1_000;
 

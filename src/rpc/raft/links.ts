@@ -12,7 +12,7 @@ import { sendSnapshot } from "./snapshot-sender.js";
 const lookMs = 1_000;
 /** A link to a node that is no peer (any more) is closed after this long without a message. */
 const idleMs = 10_000;
-/** Troubles of a link are logged at most this often: a manager may be down for days. */
+/** Link problems are logged at most this often: a manager may be down for days. */
 const troublesMs = 60_000;
 
 export interface RaftLinksOptions {
@@ -28,7 +28,7 @@ export interface RaftLinksModules {
    * need not dial first.
    */
   peers(): readonly number[];
-  /** The present credentials, read for each new connection. */
+  /** The current credentials, read for each new connection. */
   readonly credentials: () => Credentials;
   readonly clock: Clock;
   readonly log: Log;
@@ -80,8 +80,8 @@ export class RaftLinks {
   }
 
   /**
-   * Sends a snapshot on a connection of its own, as fast as the other side takes it. Resolves once the other side has
-   * all of it on disk, or does not need it.
+   * Sends a snapshot on its own connection, as fast as the other side takes it. Resolves once the other side has all of
+   * it on disk, or does not need it.
    */
   sendSnapshot(message: Message, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
     const { clock, credentials } = this.#modules;

@@ -7,7 +7,7 @@ import type { PeerNode } from "../server/access.js";
 
 /** What this manager knows about which node may speak as which member. */
 export interface MemberDirectory {
-  /** This manager's own raft id; undefined while it is no member. */
+  /** This manager's own raft id; undefined while it is not a member. */
   readonly raftId: number | undefined;
   /** The node of a raft id; undefined: not known yet. */
   nodeIdOf(raftId: number): string | undefined;

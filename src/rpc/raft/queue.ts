@@ -10,7 +10,7 @@ const queueMessagesMax = 4_096;
 const batchBytesMax = 1024 * 1024;
 /** A batch of one message must stay below the receiver's `memberBytesMax`. */
 const messageBytesMax = 4_000_000;
-/** The most bytes of a message without its entries, and of an entry without its data. */
+/** The maximum number of bytes of a message without its entries, and of an entry without its data. */
 const frameBytes = 64;
 
 export class LinkQueue {

@@ -1,13 +1,16 @@
 // Cuts a snapshot's chunks into pieces and puts them together again. The sender keeps the pieces that the other side
-// has not confirmed, and can go on from there after a break. The receiver restores the chunks exactly.
+// has not confirmed, and can continue from there after a break. The receiver restores the chunks exactly.
 
 import { crc32 } from "node:zlib";
 import { SwarmError } from "../../base/index.js";
 import type { SnapshotPiece } from "../../gen/skep/raft/v1/transport.js";
 
-/** The size of a piece. It is so small that encoding or checking one does not hold the event loop. */
+/** The size of a piece. It is so small that encoding or checking one does not block the event loop. */
 export const pieceBytesMax = 256 * 1024;
-/** The most pieces that the other side has not confirmed. They are the memory of a transfer, on either side. */
+/**
+ * The maximum number of pieces that the other side has not confirmed. They are the memory of a transfer, on either
+ * side.
+ */
 export const unconfirmedPiecesMax = 16;
 /** The largest chunk that a state machine may make. */
 const chunkBytesMax = 4 * 1024 * 1024;
@@ -63,7 +66,7 @@ export class PieceSource {
     this.confirm(pieces);
   }
 
-  /** The chunks are not needed any more. */
+  /** The chunks are no longer needed. */
   async close(): Promise<void> {
     await this.#chunks.return?.();
   }

@@ -1,5 +1,5 @@
 // Receives snapshots from other members. If the connection breaks, the transfer is kept for a moment, so that the
-// sender can go on. The member behind it sees one continuous stream of chunks.
+// sender can continue. The member behind it sees one continuous stream of chunks.
 
 import { type Clock, messageOf, SwarmError, type Timer } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
@@ -8,7 +8,7 @@ import { PieceSink } from "./snapshot-pieces.js";
 
 /** A sender that does not come back within this time must begin again. */
 const resumeMs = 5_000;
-/** The most transfers at a time, with those that wait for their sender. Raft itself takes in one. */
+/** The maximum number of transfers at a time, with those that wait for their sender. Raft itself takes in one. */
 const transfersMax = 4;
 
 /** The connection that serves a transfer, and the signals that end it. */

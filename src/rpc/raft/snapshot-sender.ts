@@ -1,4 +1,4 @@
-// Sends a snapshot to another member, on a connection of its own, as fast as the other side takes it. After a break it
+// Sends a snapshot to another member, on its own connection, as fast as the other side takes it. After a break it
 // continues where the other side stopped.
 
 import { randomInt } from "node:crypto";
@@ -15,7 +15,7 @@ import { PieceSource } from "./snapshot-pieces.js";
 
 /** If the other side takes nothing for this long, the sender dials again, as after a break. */
 const stallMs = 30_000;
-/** The most breaks in a row without progress in between. */
+/** The maximum number of breaks in a row without progress in between. */
 const breaksMax = 5;
 const retryMs = 200;
 
@@ -160,7 +160,7 @@ class Connection {
   }
 }
 
-/** A refusal is no break: the binding answers with Aborted, and authorization with PermissionDenied. */
+/** A refusal is not a break: the binding answers with Aborted, and authorization with PermissionDenied. */
 function isBreak(error: unknown): error is SwarmError {
   return error instanceof SwarmError && breakKinds.includes(error.kind);
 }

@@ -10,7 +10,7 @@ export class AddressRow<G extends { readonly address: string }> {
     else ofAddress.add(guest);
   }
 
-  /** Afterwards the peer's address is last in the row. */
+  /** Afterwards the peer's address is last in the queue. */
   delete(guest: G): void {
     const ofAddress = this.#byAddress.get(guest.address);
     if (!ofAddress?.delete(guest)) return;

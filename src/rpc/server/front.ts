@@ -16,11 +16,14 @@ import { Distrust } from "./distrust.js";
 import { Handshakes } from "./handshakes.js";
 import { Hello } from "./hello.js";
 
-/** The most connections in all. It is twice the number of agents in the largest known swarm, which has 4,700 nodes. */
+/**
+ * The maximum number of connections in all. It is twice the number of agents in the largest known swarm, which has
+ * 4,700 nodes.
+ */
 const connectionsMax = 10_000;
 /**
- * The most connections that the kernel accepts while the event loop is busy. Further ones would try again a second
- * later.
+ * The maximum number of connections that the kernel accepts while the event loop is busy. Further ones would try again
+ * a second later.
  */
 const backlogMax = 4_096;
 /**
@@ -28,7 +31,7 @@ const backlogMax = 4_096;
  * end.
  */
 const handshakeMs = 5_000;
-/** The most open connections of peers without a valid certificate. */
+/** The maximum number of open connections of peers without a valid certificate. */
 const strangersMax = 100;
 /** The longest connection of a stranger. */
 const strangerMs = 30_000;

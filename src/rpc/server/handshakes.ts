@@ -8,8 +8,8 @@ import { AddressRow } from "./address-row.js";
 import { Tally } from "./tally.js";
 
 /**
- * The most connections whose handshake has not begun, in all and for one address. A thousand nodes may share an
- * address.
+ * The maximum number of connections whose handshake has not begun, in all and for one address. A thousand nodes may
+ * share an address.
  */
 export const waitingMax = 4_000;
 export const waitingPerAddressMax = 2_000;
@@ -18,11 +18,12 @@ export const waitingPerAddressMax = 2_000;
  * turn comes late.
  */
 const waitMs = 8_000;
-/** The most handshakes under way, in all and for one address. */
+/** The maximum number of handshakes under way, in all and for one address. */
 const handshakesMax = 1_000;
 export const handshakesPerAddressMax = 100;
 /**
- * The most handshakes that began just now. The next one begins when one of them ends, or takes longer than `placeMs`.
+ * The maximum number of handshakes that began just now. The next one begins when one of them ends, or takes longer than
+ * `placeMs`.
  */
 export const placesMax = 32;
 const placeMs = 1_000;

@@ -2,7 +2,7 @@
 
 /** The calls that an address may make at once, and the number that it gets back each second. */
 const callsPerSecond = 10;
-/** The most addresses remembered. Beyond that the one unseen for longest is forgotten. */
+/** The maximum number of addresses remembered. Beyond that the one unseen for longest is forgotten. */
 const addressesMax = 10_000;
 
 interface Bucket {

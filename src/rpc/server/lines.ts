@@ -11,7 +11,8 @@ import { type AuthorizationModules, type CallContext, denied } from "./authoriza
 const pingMs = 10_000;
 const pongMs = 10_000;
 /**
- * The most lines of one kind from one node. It needs one, and a new one while broken lines have not been noticed yet.
+ * The maximum number of lines of one kind from one node. It needs one, and a new one while broken lines have not been
+ * noticed yet.
  */
 const linesMax = 16;
 

@@ -23,7 +23,7 @@ const strangerBytesMax = 64 * 1024;
 const strangerStreamsMax = 4;
 /** The memory that HTTP/2 may use for a stranger's connection, for headers and frames. */
 const strangerSessionMegabytes = 1;
-/** If a machine died without a word, its connection is closed this long after the last sign of life. */
+/** If a machine died without notice, its connection is closed this long after the last sign of life. */
 const keepaliveMs = 10_000;
 const keepaliveTimeoutMs = 10_000;
 /** When the server stops, calls under way may still take this long. */
@@ -76,7 +76,7 @@ export class RpcServer {
     return port;
   }
 
-  /** Connections there are. */
+  /** The number of open connections. */
   get counts(): Front["counts"] {
     return this.#front.counts;
   }

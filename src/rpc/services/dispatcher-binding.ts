@@ -17,7 +17,7 @@ export function dispatcherBinding(manager: ManagerCalls, log: Log): Binding {
     {
       session: (call: ServerDuplexStream<AgentMessage, ManagerMessage>) => {
         const leader = manager.leader();
-        // The session is not accepted at all: the agent may be dialling the leader at the same time, and goes on with
+        // The session is not accepted at all: the agent may be dialling the leader at the same time, and continues with
         // that.
         if (leader === undefined) call.emit("error", statusOf(new NotTheLeader(manager.leaderAddr()), log));
         else void serveStream(call, (stream) => answerSession(stream, leader), log);

@@ -27,7 +27,7 @@ export interface SessionStream {
   send(message: AgentMessage): Promise<void>;
   /** To be read once. Ends when the manager ends the session, throws when the connection breaks. */
   readonly messages: AsyncIterable<ManagerMessage>;
-  /** Sends log lines to the same manager, on a stream of their own (logs-client.ts). */
+  /** Sends log lines to the same manager, on their own stream (logs-client.ts). */
   publish(batches: AsyncIterable<LogBatch>, signal: AbortSignal): Promise<void>;
   /** Opens the stream of a command to the same manager (exec-client.ts). Absent for a removed node. */
   readonly attach?: (reports: AsyncIterable<ExecReport>) => AsyncIterable<ExecOrder>;

@@ -10,9 +10,9 @@ import { members } from "../server/access.js";
 import { type Binding, defineBinding } from "../server/binding.js";
 import type { ManagerCalls } from "./manager-calls.js";
 
-/** The most batches that a node may send without an answer: one is read while the other is sent. */
+/** The maximum number of batches that a node may send without an answer: one is read while the other is sent. */
 export const batchesUnderWayMax = 2;
-/** The most answers that may wait for a node that does not read them. It gets one per batch. */
+/** The maximum number of answers that may wait for a node that does not read them. It gets one per batch. */
 const answersMax = 100;
 
 export function logsBinding(manager: ManagerCalls, log: Log): Binding {

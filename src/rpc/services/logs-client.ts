@@ -1,5 +1,5 @@
-// The client of the Logs service. Each subscription has a stream on a connection of its own, because a slow stream
-// would hold up others on the same connection. Only a few batches are under way at a time.
+// The client of the Logs service. Each subscription has a stream on its own connection, because a slow stream would
+// hold up others on the same connection. Only a few batches are under way at a time.
 
 import { type ClientDuplexStream, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { SwarmError, Wake } from "../../base/index.js";

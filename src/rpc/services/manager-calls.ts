@@ -24,7 +24,7 @@ export interface DispatcherCalls {
 export interface MembersCalls {
   /** The manager `nodeId` asks to become a member of the consensus under a raft id, or announces another address. */
   join(nodeId: string, request: JoinMembersRequest): Promise<JoinMembersResponse>;
-  /** The manager leaves; resolves once it does not count as a member any more. */
+  /** The manager leaves; resolves once it no longer counts as a member. */
   leave(nodeId: string): Promise<void>;
 }
 

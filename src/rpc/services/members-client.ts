@@ -7,7 +7,7 @@ import { clientTo } from "../connection/dial.js";
 import { NotTheLeader } from "../connection/status.js";
 import { callOnce, type UnaryOptions } from "../connection/unary.js";
 
-/** Joining waits for a commit. Leaving waits until the caller does not count as a member any more. */
+/** Joining waits for a commit. Leaving waits until the caller no longer counts as a member. */
 const membersMs = 10_000;
 /** A manager that does not lead names the leader. That one may have lost the leadership since. */
 const redirectsMax = 3;
@@ -28,7 +28,7 @@ export function joinMembers(
   );
 }
 
-/** Leaves the consensus for good. Resolves once this node does not count as a member any more. */
+/** Leaves the consensus for good. Resolves once this node no longer counts as a member. */
 export async function leaveMembers(addr: string, as: Credentials, signal: AbortSignal): Promise<void> {
   await callLeader(addr, as, signal, (client, options) =>
     callOnce<LeaveMembersResponse>(client, (...call) => client.leave({}, ...call), options),
