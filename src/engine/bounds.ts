@@ -24,7 +24,7 @@ export const stopGraceDefaultSeconds = 10;
 export const apiVersionMax = "1.50";
 export const apiVersionMin = "1.41";
 
-/** The most bytes of an inspection, a list or an error text. */
+/** The maximum number of bytes of an inspection, a list or an error text. */
 export const answerBytesMax = 64 * 1024 * 1024;
 /** The longest JSON value in a stream of events or progress. */
 export const streamValueBytesMax = 1024 * 1024;

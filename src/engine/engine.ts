@@ -23,7 +23,7 @@ export interface CreateContainer {
   readonly StopTimeout?: number;
   readonly Healthcheck?: {
     readonly Test?: readonly string[];
-    /** Nanoseconds, for all four. 0 or absent: the image's value, else the engine's default. */
+    /** Nanoseconds, for all four. 0 or absent: the image's value, otherwise the engine's default. */
     readonly Interval?: number;
     readonly Timeout?: number;
     readonly StartPeriod?: number;
@@ -153,7 +153,7 @@ export interface Container {
   readonly image: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly state: ContainerState;
-  /** The really published ports, including those that the engine chose. */
+  /** The ports that are actually published, including those that the engine chose. */
   readonly ports: readonly PublishedPort[];
   /** The networks in which the container was given an address. */
   readonly endpoints: readonly ContainerEndpoint[];
@@ -228,7 +228,7 @@ export interface EngineInfo {
   readonly inSwarm: boolean;
 }
 
-/** The counters of a running container since its start, and its present memory. */
+/** The counters of a running container since its start, and its current memory. */
 export interface ContainerStats {
   /** When the engine read the counters, by its own clock. */
   readonly readMs: number;
@@ -289,15 +289,15 @@ export interface Engine {
   ): Promise<void>;
   /** Creates a container and returns its id. AlreadyExists when the name is taken. */
   create(name: string, config: CreateContainer, signal: AbortSignal): Promise<string>;
-  /** Starting a running container is no error. */
+  /** Starting a running container is not an error. */
   start(id: string, signal: AbortSignal): Promise<void>;
   /**
-   * Sends the stop signal, then SIGKILL after `graceSeconds` (undefined: the container's own, else 10). A stopped
-   * container is no error.
+   * Sends the stop signal, then SIGKILL after `graceSeconds` (undefined: the container's own, otherwise 10). A stopped
+   * container is not an error.
    */
   stop(id: string, graceSeconds: number | undefined, signal: AbortSignal): Promise<void>;
   kill(id: string, signalName: string, signal: AbortSignal): Promise<void>;
-  /** Removes the container by force, with its anonymous volumes. A missing container is no error. */
+  /** Removes the container by force, with its anonymous volumes. A missing container is not an error. */
   remove(id: string, signal: AbortSignal): Promise<void>;
   /** Finds a container by id or exact name; undefined when there is none. */
   inspect(idOrName: string, signal: AbortSignal): Promise<Container | undefined>;
@@ -318,7 +318,7 @@ export interface Engine {
   removeVolume(name: string, signal: AbortSignal): Promise<void>;
   /** Makes a network of this host and returns its id. AlreadyExists when the name is taken. */
   createNetwork(config: CreateNetwork, signal: AbortSignal): Promise<string>;
-  /** A missing network is no error; a network with running containers is refused. */
+  /** A missing network is not an error; a network with running containers is refused. */
   removeNetwork(id: string, signal: AbortSignal): Promise<void>;
   /** Networks that have all these labels ("" = any value). */
   networks(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly EngineNetwork[]>;

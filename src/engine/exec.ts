@@ -1,10 +1,10 @@
-// A further process in a running container.
+// An additional process in a running container.
 
 export interface ExecConfig {
   readonly containerId: string;
   readonly argv: readonly string[];
   readonly env: readonly string[];
-  /** Empty: as the container. */
+  /** Empty means the container's own setting. */
   readonly user: string;
   readonly dir: string;
   readonly hasInput: boolean;

@@ -10,7 +10,7 @@ export type { Survival } from "./disk_inode.js";
 export interface SimDiskOptions {
   /** Needed if operations take time. */
   readonly clock?: Clock;
-  /** The most bytes of all files together; absent: no limit. */
+  /** The maximum number of bytes of all files together; absent: no limit. */
   readonly capacityBytes?: number;
   /** Counts the operations of several disks together. */
   readonly work?: { count: number };

@@ -32,7 +32,7 @@ export type Linearizability =
   /** Within the bound, neither an order was found, nor a proof that there is none. */
   | { readonly ok: undefined; readonly explain: string };
 
-/** The most configurations tried for one key: about a second, and some 200 MB. */
+/** The maximum number of configurations tried for one key: about a second, and some 200 MB. */
 export const configurationsMax = 1_000_000;
 
 export function checkLinearizable<State, Input, Output>(

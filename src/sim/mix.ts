@@ -27,7 +27,7 @@ export function drawMix(delaysMs: readonly number[], random: SeededRandom): Mix 
   };
 }
 
-/** The most old messages kept, to be repeated. */
+/** The maximum number of old messages kept, to be repeated. */
 const replayMax = 200;
 /** The share of lost messages that their sender notices. */
 const noticedShare = 0.3;

@@ -6,7 +6,7 @@ import type { Clock, Timer } from "../base/index.js";
 /** The beginning of virtual wall time: 2026-01-01T00:00:00Z. */
 export const wallStartMs = Date.UTC(2026, 0, 1);
 
-/** The most cancelled timers in the heap; then it is rebuilt without them. */
+/** The maximum number of cancelled timers in the heap; then it is rebuilt without them. */
 const cancelledMax = 1024;
 
 interface Entry {
@@ -71,7 +71,7 @@ export class VirtualClock implements Clock {
     return true;
   }
 
-  /** Resolves when no promise can go on without time passing. */
+  /** Resolves when no promise can continue without time passing. */
   settle(): Promise<void> {
     // A macrotask runs only when the microtask queue is empty, however long the chain was.
     return new Promise((resolve) => setImmediate(resolve));

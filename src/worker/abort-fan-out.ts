@@ -1,5 +1,5 @@
-// Gives each of many listeners an abort signal of its own. One signal with hundreds of listeners is slow to leave, and
-// makes Node warn of a leak.
+// Gives each of many listeners an abort signal of its own. One signal with hundreds of listeners is slow to unsubscribe
+// from, and makes Node warn of a leak.
 
 export class AbortFanOut {
   readonly #parts = new Set<AbortController>();

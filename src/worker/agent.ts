@@ -64,10 +64,10 @@ export class Agent {
   readonly #options: AgentOptions;
   readonly #modules: AgentModules;
   #session: AgentSession | undefined;
-  /** Rings when the present session ends. */
+  /** Notified when the current session ends. */
   #sessionOver = new Wake();
   #isWelcome = false;
-  /** Monotonic time at which the present or last session was accepted, if it was. */
+  /** Monotonic time at which the current or last session was accepted, if it was. */
   #welcomeAtMs: number | undefined;
   /** Whether something changed between opening the session and its acceptance. The leader is told after that. */
   #isUntold = false;

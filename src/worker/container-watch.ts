@@ -1,5 +1,5 @@
-// Follows what happens to this node's containers. The engine's events are only hints; lists of containers say what is
-// true. It lists them after every connection to the engine, and periodically, because events get lost.
+// Follows what happens to this node's containers. The engine's events are only hints; lists of containers are
+// authoritative. It lists them after every connection to the engine, and periodically, because events get lost.
 
 import { backoffMs, type Clock, LastingTrouble, type Log, messageOf, type Random, sleep, Wake } from "../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine } from "../engine/index.js";

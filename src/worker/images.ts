@@ -14,11 +14,11 @@ const answerMs = 2_000;
 const reuseMs = 10_000;
 /** For this long after a registry did not answer, tasks whose image is here do not wait for it. */
 const silenceMs = 60_000;
-/** The most ended pulls that are remembered. */
+/** The maximum number of ended pulls that are remembered. */
 const endedMax = 1_000;
 /** A pull that no task waits for ends after this time. The next task of the same update may need it until then. */
 const unwantedMs = 10_000;
-/** The most images pulled at once: more would only share the same line and disk. */
+/** The maximum number of images pulled at once: more would only share the same network link and disk. */
 const pullsMax = 3;
 
 interface Pull {
@@ -59,8 +59,8 @@ export class Images {
   }
 
   /**
-   * Resolves when the task may use its image; rejects with the registry's error. `signal` ends the wait; the pull goes
-   * on while others wait.
+   * Resolves when the task may use its image; rejects with the registry's error. `signal` ends the wait; the pull
+   * continues while others wait.
    */
   async ensure(
     task: TaskAssignment,

@@ -5,7 +5,7 @@
  * What must stay true:
  * W1  no task ever has two containers: the container has the task's name, and an existing one is taken over.
  * W2  a status is stored here before it is reported, and a reported status never goes back.
- * W3  without a leader nothing is removed and no new task is started; running tasks go on.
+ * W3  without a leader nothing is removed and no new task is started; running tasks continue.
  * W4  after a leader's first whole set, containers of tasks that are not in it are stopped and removed. Nothing else on
  *     the engine is touched.
  * W5  a stop never waits for a start, and a heartbeat waits for neither.

@@ -5,7 +5,7 @@ import type { StatusReport, TaskStatusReport } from "../gen/skep/v1/dispatcher.j
 import { TaskStatusReport as TaskStatusReportCodec } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
 
-/** The most statuses in one report: the leader writes as many in one transaction. */
+/** The maximum number of statuses in one report: the leader writes as many in one transaction. */
 const reportTasksMax = 500;
 /** A message of a session has at most 64 kB, and the rest is room for its frame. */
 const reportBytesMax = 60_000;
@@ -57,7 +57,7 @@ export class Reporter {
     this.#schedule();
   }
 
-  /** The task is gone, and its status is not reported any more. */
+  /** The task is gone, and its status is no longer reported. */
   forget(taskId: string): void {
     this.#known.delete(taskId);
     this.#pending.delete(taskId);

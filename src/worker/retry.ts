@@ -22,8 +22,8 @@ const redirectsMax = 3;
 /** A session that lasted this long counts as a good one. It is longer than the silence after which a node is lost. */
 const steadyMs = 5_000;
 /**
- * The most failures remembered after a short session. With these the next waits are 0.8 s and 1.6 s, which is still
- * less than that silence.
+ * The maximum number of failures remembered after a short session. With these the next waits are 0.8 s and 1.6 s, which
+ * is still less than that silence.
  */
 const keptFailures = 3;
 /** After a failed try the next one waits this many times as long for an answer. */

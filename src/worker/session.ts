@@ -21,7 +21,7 @@ import type { AttachExec } from "./exec.js";
 const welcomeMs = 5_000;
 /** After this many beats without a message of the manager, the session ends before the next beat. */
 const unansweredMax = 2;
-/** … but first there is this much time to read messages that came while this process stood still. */
+/** Before the session ends, the agent has this much time to read messages that arrived during a stall. */
 const lastLookMs = 100;
 /** When nothing more can be sent, the manager's last message is awaited for this long. */
 const lastWordMs = 1_000;
@@ -187,8 +187,8 @@ export class AgentSession {
   }
 
   /**
-   * Without a missing part the set would stay wrong forever. So the session ends, and the next one starts from the
-   * tasks the node has.
+   * If a part is missing, the set would stay wrong forever. So the session ends, and the next one starts from the tasks
+   * the node has.
    */
   #assign(assignments: Assignments): void {
     if (assignments.number !== this.#assignmentsNumber + 1) {

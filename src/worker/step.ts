@@ -12,7 +12,7 @@ export interface StepInput {
   /** The last status this node gave the task. */
   readonly status: TaskStatus;
   readonly container: Observed;
-  /** Whether a leader has assigned the task since this process started. Only then anything new is started. */
+  /** Whether a leader has assigned the task since this process started. Nothing new is started before that. */
   readonly isConfirmed: boolean;
   /** Whether the machine or its engine restarted while the container ran. Then the task is started again, once. */
   readonly isInterrupted: boolean;

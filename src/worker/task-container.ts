@@ -78,7 +78,7 @@ export class TaskContainer {
     await starts.run(this.#options.order, () => engine.start(this.#ref, signal), waits);
   }
 
-  /** A container that does not exist any more counts as stopped. */
+  /** A container that no longer exists counts as stopped. */
   async stop(graceSeconds: number | undefined, signal: AbortSignal): Promise<void> {
     const { engine, stops } = this.#modules;
     try {

@@ -23,7 +23,10 @@ import { statusOf, withProgress } from "./task-status.js";
 const retry = { firstMs: 200, maxMs: 5_000 };
 /** When the task is told to stop, a create or start under way may still take this long. */
 const patienceMs = 2_000;
-/** An engine that dies this soon after a task's start may have died of it: a healthcheck first runs after 30 s. */
+/**
+ * An engine that dies this soon after a task's start may have been crashed by that task: a healthcheck first runs after
+ * 30 s.
+ */
 const suspectMs = 60_000;
 /** Time between two reports of a pull's progress. */
 const progressMs = 5_000;
@@ -58,7 +61,7 @@ export class TaskRun {
   /** Whether the machine or the engine restarted while the container ran. Then it is started again. */
   #isInterrupted: boolean;
   /**
-   * Whether the engine may have been away since the container last ran. Then it must be found out what ended the
+   * Whether the engine may have been away since the container last ran. Then the worker must find out what ended the
    * container.
    */
   #mayBeOutage: boolean;
@@ -142,7 +145,7 @@ export class TaskRun {
   }
 
   /**
-   * The container was started, by this daemon or by somebody else. A task that ended is not driven any more, but its
+   * The container was started, by this daemon or by somebody else. A task that ended is no longer driven, but its
    * container must not run.
    */
   started(sighting: Sighting): void {

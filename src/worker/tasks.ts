@@ -35,7 +35,7 @@ import type { RunningTask } from "./usage/sampler.js";
  * 1.17 s with two, and 1.30 s with four.
  */
 const startsMin = 2;
-/** The most stops at once. They mostly wait for a grace period to pass. */
+/** The maximum number of stops at once. They mostly wait for a grace period to pass. */
 const stopsMax = 64;
 /** After a reboot, tasks wait this long for a leader. Then they are started again from the node's memory. */
 const rebootWaitMs = 5_000;
@@ -75,14 +75,14 @@ export class Tasks {
   readonly payloads: NodePayloads;
   readonly #containers: ContainerWatch;
   readonly #runs = new Map<string, TaskRun>();
-  /** Containers of no task that are being removed, by id. */
+  /** Stray containers that are being removed, by id. */
   readonly #strays = new Set<string>();
-  /** Containers of no task that could not be removed yet, by id. */
+  /** Stray containers that could not be removed yet, by id. */
   readonly #stays = new Set<string>();
   readonly #count: Gauge;
   /** Ends when the daemon does. */
   readonly #abortFanOut = new AbortFanOut();
-  /** Rejects after an error that the daemon cannot go on with. */
+  /** Rejects after a fatal error. */
   readonly #broken: Promise<never>;
   #break: (error: unknown) => void = () => {};
   #order = 0;
@@ -147,7 +147,7 @@ export class Tasks {
     if (!isRebooted) this.#rememberBoot();
   }
 
-  /** Looks after the tasks until the signal is aborted. Aborting stops nothing, so containers run on. */
+  /** Looks after the tasks until the signal is aborted. Aborting stops nothing, so containers keep running. */
   async run(signal: AbortSignal): Promise<void> {
     try {
       await Promise.all([this.#broken, this.#containers.run(signal), this.#startAgainAfterReboot(signal)]);

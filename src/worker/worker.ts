@@ -37,7 +37,7 @@ export interface WorkerOptions {
   readonly bootId: string;
   /** The address at which other nodes reach this one; empty: the address that a manager sees. */
   readonly advertiseAddr: string;
-  /** The most creates and starts at once. Absent: as many as the engine has processors, but at least 2. */
+  /** The maximum number of creates and starts at once. Absent: as many as the engine has processors, but at least 2. */
   readonly startsMax?: number;
 }
 
@@ -175,8 +175,8 @@ export class Worker {
   }
 
   /**
-   * Runs until the signal is aborted; containers run on. Rejects with the signal's reason, or with the error that ended
-   * it.
+   * Runs until the signal is aborted; containers keep running. Rejects with the signal's reason, or with the error that
+   * ended it.
    */
   async run(signal: AbortSignal): Promise<void> {
     this.#life = signal;
@@ -210,7 +210,7 @@ export class Worker {
     return this.#agent.goodbye(GoodbyeReason.LEAVE);
   }
 
-  /** Removes every container and network of this node. Call it after `leaving`, when the node is no member any more. */
+  /** Removes every container and network of this node. Call it after `leaving`, when the node is no longer a member. */
   async removeAll(signal: AbortSignal): Promise<void> {
     await this.#tasks.removeAll(signal);
     await this.#nodeLocal.prune(signal);

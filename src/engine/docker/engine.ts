@@ -105,8 +105,8 @@ export class DockerEngine implements Engine {
   }
 
   async stop(id: string, graceSeconds: number | undefined, signal: AbortSignal): Promise<void> {
-    // Without `graceSeconds` the container's own grace period counts, which may have any length. Then only the liveness
-    // check bounds the call.
+    // Without `graceSeconds` the container's own grace period applies, which may have any length. Then only the
+    // liveness check bounds the call.
     const bound = graceSeconds === undefined ? {} : { boundMs: graceSeconds * 1000 + bounds.stopMarginMs };
     const request = { what: `stop ${id}`, signal, query: { t: graceSeconds }, ...bound };
     await this.#send("POST", path`/containers/${id}/stop`, request);
@@ -140,7 +140,7 @@ export class DockerEngine implements Engine {
     const request = { what: `inspect ${idOrName}`, signal, quick: true };
     const answer = await absentIsUndefined(this.#send("GET", path`/containers/${idOrName}/json`, request));
     const found = answer && containerOf(parseJson(answer.body));
-    // The engine also accepts a start of an id, and a name may look like one.
+    // The engine also accepts an id prefix, and a name may look like one.
     return found?.id === idOrName || found?.name === idOrName ? found : undefined;
   }
 

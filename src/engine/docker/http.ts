@@ -40,7 +40,7 @@ export interface RawConnection {
   readonly ended: AbortSignal;
 }
 
-/** The most open connections: each stop under way and each stream needs one. */
+/** The maximum number of open connections: each stop under way and each stream needs one. */
 const connectionsMax = 1024;
 
 /** Ends calls when the engine falls silent. `watch` protects a call until the returned function is called. */
@@ -226,7 +226,7 @@ function segment(value: string): string {
   try {
     if (value !== "" && value !== "." && value !== "..") return encodeURIComponent(value);
   } catch {
-    // Half a surrogate pair cannot be escaped, so it is no valid name either.
+    // Half a surrogate pair cannot be escaped, so it is not a valid name either.
   }
   throw new SwarmError("InvalidArgument", `invalid container or image name: ${JSON.stringify(value)}`);
 }

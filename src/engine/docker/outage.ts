@@ -1,5 +1,5 @@
 // Finds out from the engine's events why a container ended. An engine keeps its last events in memory, so a new process
-// does not know those of the old one. If no event tells of a container's end, it ended with the old process.
+// does not know those of the old one. If no event reports a container's end, it ended with the old process.
 
 import type { Outage } from "../engine.js";
 import { object, text } from "./json.js";

@@ -7,7 +7,7 @@ import type { PullProgress } from "../engine.js";
 
 /** The engine's messages for a layer that is still loading. */
 const isLoading = /^(Pulling fs layer|Waiting|Downloading|Retrying)/;
-/** … and for a layer that is loaded completely. */
+/** The engine's messages for a fully loaded layer. */
 const isLoaded = /^(Verifying Checksum|Download complete|Extracting|Pull complete|Already exists)/;
 const minuteMs = 60_000;
 

@@ -1,5 +1,4 @@
-// Follows a pull through the engine's stream of progress. A failure is one of its lines, and the status is 200 all the
-// same.
+// Follows a pull through the engine's stream of progress. A failure is one of its lines, and the status is 200 anyway.
 
 import type { Clock } from "../../base/index.js";
 import type { PullProgress } from "../engine.js";
@@ -50,7 +49,7 @@ export async function followPull(
 
 /** Adds up the layers. The engine reports each one by itself, but users wait for all of them. */
 class PullSums {
-  /** Layers by the present action: their last amounts. */
+  /** Layers by the current action: their last amounts. */
   readonly #layers = new Map<string, Map<string, PullProgress>>();
 
   /** The progress of all layers with the same action. */

@@ -1,8 +1,8 @@
 // Splits an image reference for the engine's calls. Its syntax is checked elsewhere.
 
 /**
- * `fromImage` and `tag` of a pull. Without a tag the engine would pull all tags, so `latest` is added. A digest counts
- * before a tag.
+ * `fromImage` and `tag` of a pull. Without a tag the engine would pull all tags, so `latest` is added. A digest takes
+ * precedence over a tag.
  */
 export function pullParts(image: string): { readonly fromImage: string; readonly tag: string } {
   const { name, tag, digest } = cut(image);

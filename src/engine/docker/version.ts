@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import { apiVersionMax, apiVersionMin } from "../bounds.js";
 
-/** The older of both newest versions. FailedPrecondition when the engine is too old. */
+/** The lower of the two sides' newest versions. Throws FailedPrecondition when the engine is too old. */
 export function negotiated(engines: string): string {
   if (!/^\d+\.\d+$/.test(engines) || compareVersions(engines, apiVersionMin) < 0) {
     throw new SwarmError(

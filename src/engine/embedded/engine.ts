@@ -259,7 +259,7 @@ export class EmbeddedEngine implements Engine {
   }
 
   /**
-   * All events from number `from` on, except those that were dropped. Without `follow` it ends after the present ones.
+   * All events from number `from` on, except those that were dropped. Without `follow` it ends after the current ones.
    */
   async *eventStream(from: number, follow: boolean, signal: AbortSignal): AsyncGenerator<EngineEvent, void, undefined> {
     const life = await this.#power.enter(signal);
@@ -287,12 +287,12 @@ export class EmbeddedEngine implements Engine {
     this.#answersToLose = count;
   }
 
-  /** Stops the engine's process: connections stay open, and nothing is answered. Containers run on. */
+  /** Stops the engine's process: connections stay open, and nothing is answered. Containers keep running. */
   freeze(): void {
     this.#power.freeze();
   }
 
-  /** Kills the engine's process: every call and stream fails. Containers run on. */
+  /** Kills the engine's process: every call and stream fails. Containers keep running. */
   crash(): void {
     this.#power.crash();
   }

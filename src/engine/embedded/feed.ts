@@ -45,7 +45,7 @@ export class Feed<T> {
   }
 
   /**
-   * The items from number `from` on; without `follow` only the present ones. Ends with the error of `life` or of the
+   * The items from number `from` on; without `follow` only the current ones. Ends with the error of `life` or of the
    * signal.
    */
   async *read(from: number, follow: boolean, life: Life, signal: AbortSignal): AsyncGenerator<T, void, undefined> {

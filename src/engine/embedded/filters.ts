@@ -79,7 +79,7 @@ function parsed(text: string): object {
     const value = JSON.parse(text) as unknown;
     if (typeof value === "object" && value !== null) return value;
   } catch {
-    // Text that is no JSON gets the same answer.
+    // Text that is not JSON gets the same answer.
   }
   throw invalid();
 }

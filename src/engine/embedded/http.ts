@@ -190,7 +190,7 @@ async function* eventBytes(
       if (event.wallMs >= (sinceMs ?? 0) && event.wallMs <= untilMs && matches(event)) yield encoded(eventJson(event));
     }
   } catch (error) {
-    // The requested time is over, which is no failure.
+    // The requested time is over, which is not a failure.
     if (!end.signal.aborted || signal.aborted) throw error;
   } finally {
     timer.cancel();

@@ -2,7 +2,7 @@ import { apiVersionMax } from "../bounds.js";
 import type { EngineInfo } from "../engine.js";
 import type { EmbeddedOptions } from "./options.js";
 
-/** Shows what it is: no Docker Engine has this version. */
+/** Identifies the embedded engine, because no Docker Engine has this version. */
 export const embeddedVersion = "0.1.0-embedded";
 
 const gib = 1024 ** 3;

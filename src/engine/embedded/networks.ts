@@ -26,7 +26,7 @@ export class LocalNetworks {
     this.#all.set(id, { id, name: config.Name, labels: config.Labels, config });
   }
 
-  /** Removing a missing network is no error. */
+  /** Removing a missing network is not an error. */
   remove(id: string, machines: readonly Machine[]): void {
     const network = this.#all.get(id);
     if (!network) return;

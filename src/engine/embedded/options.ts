@@ -11,7 +11,7 @@ export interface EmbeddedOptions {
   readonly startMs?: number;
   /** The time between the stop signal and the end of a process that obeys it. */
   readonly stopMs?: number;
-  /** The most starts per second for the whole engine; absent: no limit. */
+  /** The maximum number of starts per second for the whole engine; absent: no limit. */
   readonly startsPerSecond?: number;
   /** The hostname in `info`. */
   readonly hostname?: string;

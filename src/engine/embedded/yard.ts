@@ -10,7 +10,7 @@ import { firstEphemeralPort, grantPorts, portKey } from "./ports.js";
 import type { Life } from "./power.js";
 import { rfc3339Nano } from "./times.js";
 
-/** The most events and log lines kept; Docker keeps 256 events. */
+/** The maximum number of events and log lines kept; Docker keeps 256 events. */
 const eventsKept = 4096;
 const logLinesKept = 1000;
 

@@ -1,5 +1,6 @@
 // Chooses the manager that a simulated agent dials, by the rules of daemon/connector.ts. That is its own manager while
-// it leads, else the known leader, else the others in turn. One that does not answer soon goes to the end of the list.
+// it leads, otherwise the known leader, otherwise the others in turn. One that does not answer soon goes to the end of
+// the list.
 
 import { type Clock, messageOf, SwarmError } from "../../base/index.js";
 import type { ManagerPeer } from "../../gen/skep/v1/dispatcher.js";

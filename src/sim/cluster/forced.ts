@@ -1,4 +1,4 @@
-// Loses all managers but one for good, with their machines. The last one goes on alone (`--force-new-cluster`). The
+// Loses all managers but one for good, with their machines. The last one continues alone (`--force-new-cluster`). The
 // user then demotes and removes the nodes of the others.
 
 import { NodeRole } from "../../gen/skep/v1/specs.js";

@@ -243,7 +243,7 @@ export class SimHost {
     void this.#modules.onDaemon?.("started");
   }
 
-  /** kill -9: containers run on, and the line to the manager is reset. */
+  /** kill -9: containers keep running, and the line to the manager is reset. */
   killDaemon(): void {
     this.#kill();
     void this.#modules.onDaemon?.("killed");

@@ -123,7 +123,7 @@ export class SimKernel {
     return true;
   }
 
-  /** Somebody removed a bridge or made another one, so the port is not attached any more. */
+  /** Somebody removed a bridge or made another one, so the port is no longer attached. */
   wasAltered(): void {
     this.#isAltered = true;
   }

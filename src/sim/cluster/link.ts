@@ -7,7 +7,7 @@ import type { Connection } from "../../worker/index.js";
 import type { SimProgram } from "./program.js";
 import { type PublishAccept, publishOver } from "./publication.js";
 
-/** The most messages that may wait for a reader. */
+/** The maximum number of messages that may wait for a reader. */
 const queueMax = 10_000;
 /** A connection without an answer is given up after this time. */
 const connectMs = 5_000;
@@ -127,7 +127,7 @@ export class Link {
     return wire.agentEnd(program);
   }
 
-  /** Dials there and back; false when nobody listens, or nobody answers in time. */
+  /** Makes one round trip; false when nobody listens, or nobody answers in time. */
   #dial(
     { wire, accept, carry }: { readonly wire: Wire; readonly accept: WireAccept; readonly carry: Carry },
     program: SimProgram,

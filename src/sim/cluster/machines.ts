@@ -25,10 +25,10 @@ export interface MachinesOptions {
   /** The delay in one direction. */
   readonly linkDelayMs: number;
   readonly raftSizes?: NonNullable<ManagerOptions["raftSizes"]>;
-  /** What managers say to each other travels as bytes. */
+  /** Whether messages between managers are encoded as bytes. */
   readonly isEncoded: boolean;
   readonly log: Log;
-  /** What a part of a manager writes goes through this first. */
+  /** Intercepts the writes of each part of a manager. */
   readonly plant: (part: string, tx: Transaction) => Transaction;
 }
 
@@ -42,7 +42,7 @@ export interface MachinesModules {
 const managerPort = 2377;
 /** The worker's log text when it finds its overlay networks altered. */
 const repairText = "overlay networks were altered";
-/** Errors that a part may log: its disk failed, or it does not lead any more. */
+/** Errors that a part may log: its disk failed, or it no longer leads. */
 const isHonest = /EIO|ENOSPC|does not lead the swarm|leadership was lost/;
 
 export class Machines {

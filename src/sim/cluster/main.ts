@@ -25,7 +25,7 @@ export interface ClusterSeeds {
 const batchSeeds = 5;
 /** A long run reports its progress after this many seeds. */
 const progressSeeds = 1_000;
-/** The most failures that are made smaller, because one bug often fails many seeds. */
+/** The maximum number of failures that are made smaller, because one bug often fails many seeds. */
 const shrunkMax = 3;
 
 export interface ClusterBatch {

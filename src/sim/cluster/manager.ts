@@ -114,7 +114,7 @@ export class SimManager {
     return this.#running?.manager.store;
   }
 
-  /** Calls `fn` when the present process has died. */
+  /** Calls `fn` when the current process has died. */
   onceDown(fn: () => void): void {
     if (this.#running) this.#running.program.onEnd(fn);
     else fn();
@@ -184,7 +184,7 @@ export class SimManager {
     return this.#isDoubtful || (lost !== undefined && (voters?.includes(lost) ?? true));
   }
 
-  /** `--force-new-cluster`: goes on alone with its own data. */
+  /** `--force-new-cluster`: continues alone with its own data. */
   async force(): Promise<void> {
     this.crash();
     this.#peers = [];

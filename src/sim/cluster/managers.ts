@@ -64,7 +64,7 @@ export class SimManagers {
     return leader;
   }
 
-  /** The same, but also a leader that stood still and has not confirmed its leadership yet. */
+  /** The same, but also a leader that stalled and has not confirmed its leadership yet. */
   get raftLeader(): SimManager | undefined {
     const leaders = this.all.filter(({ manager }) => manager?.isRaftLeader === true);
     return leaders.sort((a, b) => termOf(b) - termOf(a))[0];
@@ -175,7 +175,7 @@ export class SimManagers {
     return this.ask(door, request);
   }
 
-  /** A request by a manager. It asks itself if it knows the leader, else any other that it reaches. */
+  /** A request by a manager. It asks itself if it knows the leader, otherwise any other that it reaches. */
   async askFor<T>(from: SimManager, request: (leading: Leading) => Promise<T>): Promise<T> {
     const { network } = this.#modules;
     const reached = this.all.filter(

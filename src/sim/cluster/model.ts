@@ -1,5 +1,5 @@
-// What the user of a simulated cluster wants at present. Everything must become so once the faults are over. If a
-// request was given up, both results are possible until the user looks.
+// The desired state of a simulated cluster, which it must reach once the faults are over. If the user abandoned a
+// request, both results are possible until the next read.
 
 import type { ServiceWish } from "./spec.js";
 import { GaveUp } from "./user.js";

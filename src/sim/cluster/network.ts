@@ -21,7 +21,7 @@ export class SimNetwork {
     return this.#cuts.size === 0 || !this.#cuts.has(`${from}→${to}`);
   }
 
-  /** There: from the first to the second. */
+  /** The forward direction is from the first machine to the second. */
   carriesBetween(one: string, other: string, way: Way): boolean {
     return way === "there" ? this.carries(one, other) : this.carries(other, one);
   }

@@ -171,7 +171,7 @@ class Run {
     await cluster.advance(noticedMs);
   }
 
-  /** Waits until the user's wishes are fulfilled, and checks that they stay so. */
+  /** Waits until the cluster reaches the desired state, and checks that it stays there. */
   async converge(stableMs: number): Promise<number> {
     const { cluster } = this;
     await cluster
@@ -348,7 +348,7 @@ class Run {
     }
   }
 
-  /** Rested addresses are deleted at any time, and each node learns it a little later. */
+  /** Expired addresses are deleted at any time, and each node learns it a little later. */
   #areNetworksLate(): boolean {
     const nowMs = this.cluster.clock.monotonic();
     if (this.#unequal() === undefined) this.#unequalSinceMs = undefined;

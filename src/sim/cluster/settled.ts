@@ -25,8 +25,8 @@ export function eligible(wish: ServiceWish, cluster: SimCluster): readonly SimHo
 }
 
 /**
- * Finds out which of the candidates the service is. Throws when it is none of them: then a request did what nobody
- * asked for.
+ * Finds out which of the candidates the service is. Throws when it is none of them: then a request had an unintended
+ * effect.
  */
 export function actual(name: string, candidates: readonly Candidate[], { store }: SimCluster): Candidate {
   const service = [...store.table("service").by("name", name)][0];
@@ -43,7 +43,7 @@ export function actual(name: string, candidates: readonly Candidate[], { store }
 
 /** The first thing that is still missing; undefined when the state is final. */
 export function unsettled(cluster: SimCluster, model: Model): string | undefined {
-  // A leader that stood still goes on while it confirms its leadership.
+  // A leader that stalled continues while it confirms its leadership.
   if (!cluster.managers.raftLeader) return "nobody leads";
   return (
     unsettledManagers(cluster) ??

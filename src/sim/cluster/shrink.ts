@@ -11,7 +11,7 @@ export interface Shrunk {
   readonly runs: number;
 }
 
-/** The most tries. One takes a tenth of a second, or some seconds if the wanted state never comes. */
+/** The maximum number of tries. One takes a tenth of a second, or a few seconds if the wanted state never comes. */
 const shrinkRunsMax = 120;
 
 /** The part of a failure that stays the same in smaller plans: the broken rule without names and numbers. */

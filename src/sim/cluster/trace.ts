@@ -8,7 +8,7 @@ import type { AgentSays, ManagerSays } from "./link.js";
 import { Names } from "./names.js";
 import type { Written } from "./recorder.js";
 
-/** The most lines kept; a long run keeps its last ones. */
+/** The maximum number of lines kept; a long run keeps its last ones. */
 const linesMax = 20_000;
 
 export class Trace {

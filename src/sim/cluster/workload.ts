@@ -14,7 +14,7 @@ import { drawPorts, drawWish, wantedOf, zoneLabel, zones } from "./wishes.js";
 
 const servicesMax = 4;
 const replicasMax = 9;
-/** The most nodes that result from joins. */
+/** The maximum number of nodes that result from joins. */
 const hostsMax = 8;
 const managersMax = 5;
 const impatientShare = 0.3;

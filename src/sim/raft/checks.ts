@@ -67,7 +67,7 @@ export class Checks {
     return this.#committedMax;
   }
 
-  /** Checks the present state of one member. */
+  /** Checks the current state of one member. */
   look(id: number, life: number, core: Visible): void {
     const { commit, lastIndex } = core;
     let seen = this.#seen.get(id);

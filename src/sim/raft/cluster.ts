@@ -55,7 +55,7 @@ export class RaftCluster {
   }
 
   /**
-   * Whether one member may be lost for good while the others go on. No other member may be lost or in doubt, and no
+   * Whether one member may be lost for good while the others continue. No other member may be lost or in doubt, and no
    * change may be under way. And all must know the same voters.
    */
   get mayLoseOne(): boolean {
@@ -99,7 +99,7 @@ export class RaftCluster {
     if (this.#wanted.has(member.id)) this.replace(member.id);
   }
 
-  /** Loses all members but one for good. That one goes on alone with its data, then others join it. */
+  /** Loses all members but one for good. That one continues alone with its data, then others join it. */
   force(survivor: SimMember): void {
     for (const [id, member] of this.members) {
       member.crash("kill");

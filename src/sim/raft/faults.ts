@@ -16,7 +16,7 @@ export interface FaultModules {
   readonly isIdKept: boolean;
 }
 
-/** The most members at one time. */
+/** The maximum number of members at one time. */
 const membersMax = 7;
 
 const slowRate = 4;

@@ -21,7 +21,7 @@ export interface RaftSeeds {
 const batchSeeds = 20;
 /** A long run reports its progress after this many seeds. */
 const progressSeeds = 5000;
-/** The most failures that are made smaller, because one bug often fails many seeds. */
+/** The maximum number of failures that are made smaller, because one bug often fails many seeds. */
 const shrunkMax = 3;
 
 interface Batch {

@@ -54,7 +54,7 @@ export interface Plan {
   readonly diskMs: number;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** The most entry data in one append; a batch on disk may have twice as much. */
+  /** The maximum entry data in one append; a batch on disk may have twice as much. */
   readonly appendBytes: number;
   /** The size of the log's segments. Small ones are full soon, and are dropped after a snapshot. */
   readonly segmentBytes: number;

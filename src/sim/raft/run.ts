@@ -49,7 +49,7 @@ const settleMs = 100 * tickMs;
 const livenessMs = 500 * tickMs;
 /** More steps than any run needs: beyond that it is an endless loop. */
 const stepsMax = 500_000;
-/** The most orders tried for one register; good histories need few. */
+/** The maximum number of orders tried for one register; good histories need few. */
 const configurationsMax = 8_000;
 
 export function runRaftSeed(seed: number, plants: Plants = {}): Promise<RaftRun> {
@@ -122,7 +122,7 @@ class Run {
     this.#healedMs = Math.round(this.#clock.monotonic() - sinceMs);
   }
 
-  /** All members have everything now. So the one that goes on alone has lost nothing. */
+  /** All members have everything now. So the one that continues alone has lost nothing. */
   async #force(): Promise<void> {
     const { wanted } = this.#cluster;
     const members = [...this.#cluster.members.values()].filter(({ id }) => wanted.includes(id));

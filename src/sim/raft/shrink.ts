@@ -11,7 +11,7 @@ export interface Shrunk {
   readonly runs: number;
 }
 
-/** The most tries. One takes some 20 ms, or as long as a liveness phase that fails. */
+/** The maximum number of tries. One takes some 20 ms, or as long as a liveness phase that fails. */
 export const shrinkRunsMax = 300;
 
 /** The part of a failure that stays the same in smaller plans. */

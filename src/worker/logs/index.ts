@@ -4,7 +4,7 @@
  * What must stay true:
  * - only containers with this node's and this cluster's labels are read;
  * - the engine is read only as fast as the leader takes the lines, so a slow client costs no memory here;
- * - without a session nothing is read, and each new session says anew which logs are wanted.
+ * - without a session nothing is read, and each new session says again which logs are wanted.
  *
  * Start at readings.ts (which subscriptions to read). reading.ts reads one subscription, batches.ts packs its lines.
  */

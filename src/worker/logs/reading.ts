@@ -19,9 +19,12 @@ import { batchesOf, bytesOf, type Item } from "./batches.js";
  * How long a line waits for older ones of other containers. That is short, because they share a clock and an engine.
  */
 const windowMs = 50;
-/** The most bytes of lines that wait for their order. */
+/** The maximum number of bytes of lines that wait for their order. */
 const heldBytesMax = 1024 * 1024;
-/** The most containers read at once, for all subscriptions. Other work needs connections to the engine, too. */
+/**
+ * The maximum number of containers read at once, for all subscriptions. Other work needs connections to the engine,
+ * too.
+ */
 const containersMax = 256;
 
 /** The number of containers being read, for all subscriptions. */

@@ -6,9 +6,9 @@ import type { LogBatch, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { ownLabels } from "../container/names.js";
 import { type Readers, Reading } from "./reading.js";
 
-/** The most subscriptions read at once. A leader asks for no more, either. */
+/** The maximum number of subscriptions read at once. A leader asks for no more, either. */
 const readingsMax = 100;
-/** How long to wait after the way to the manager broke. */
+/** How long to wait after the connection to the manager broke. */
 const retryMs = 1_000;
 
 /** Sends batches to the leader. Resolves when the leader has them all, or wants no more. */

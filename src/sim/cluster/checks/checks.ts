@@ -19,7 +19,7 @@ import { type Instant, SlotsCheck } from "./slots.js";
 import { SurplusCheck } from "./surplus.js";
 import { WaitingCheck } from "./waiting.js";
 
-/** The most violations kept of one run: the first ones show what went wrong. */
+/** The maximum number of violations kept of one run: the first ones show what went wrong. */
 const violationsMax = 50;
 
 export interface Leadership {

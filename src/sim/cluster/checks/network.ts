@@ -1,4 +1,4 @@
-// Checks the addresses of overlay networks: their owners, their rest, and the rows that hosts remember.
+// Checks the addresses of overlay networks: their owners, their reuse delay, and the rows that hosts remember.
 
 import type { Address, Network } from "../../../gen/skep/v1/objects.js";
 import { TaskState } from "../../../gen/skep/v1/objects.js";
@@ -9,7 +9,7 @@ import type { SimHost } from "../host.js";
 import { networksOf } from "./network-tables.js";
 import type { Instant } from "./slots.js";
 
-/** An ended address must rest for this long. */
+/** A released address must stay unused for this long. */
 const restMs = 30_000;
 
 type Host = Pick<SimHost, "name" | "nodeId" | "kernel">;

@@ -89,7 +89,7 @@ function slotOf({ serviceId, slot, nodeId, jobIteration }: Task, view: View): st
   return `${serviceId}/${isGlobal ? nodeId : slot}${jobIteration === undefined ? "" : `/${jobIteration}`}`;
 }
 
-/** Whether the task belongs to the job's present execution. */
+/** Whether the task belongs to the job's current execution. */
 function isOfPresentRun({ serviceId, jobIteration }: Task, view: View): boolean {
   if (modeOf(serviceId, view) !== "replicatedJob") return false;
   return (jobIteration ?? 0) === (view.table("service").get(serviceId)?.jobStatus?.iteration ?? 0);

@@ -1,4 +1,4 @@
-// Checks that a task which waits shows the reason, and since when, within a few seconds.
+// Checks that a waiting task shows the reason and the start of its wait within a few seconds.
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { stateText } from "../../../model/index.js";

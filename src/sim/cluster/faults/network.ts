@@ -39,7 +39,7 @@ function leaderAlone(cluster: SimCluster): ReturnType<Fault> {
   return cut(cluster, [leader.name], managers, "both", `leader ${leader.name} reaches no other manager`);
 }
 
-/** With its slow clock, the leader goes on long after the others have given it up. So do its agents and users. */
+/** With its slow clock, the leader continues long after the others have given it up. So do its agents and users. */
 function slowLeaderAlone(cluster: SimCluster): ReturnType<Fault> {
   const alone = leaderAlone(cluster);
   const host = cluster.members.find(({ name }) => name === cluster.managers.leader?.name);
