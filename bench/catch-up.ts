@@ -2,7 +2,7 @@
 // everything and votes. It also measures how long any manager's event loop stands still while a snapshot is made, sent,
 // received and installed.
 //   npm run bench -- catch-up [--tasks 100000] [--services 20]
-// The tasks wait for a missing node. Exits 1 when a loop stood still for more than 20 ms, or a write is lost.
+// The tasks wait for a missing node. Exits 1 when a loop stalled for more than 20 ms, or a write is lost.
 
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -124,7 +124,7 @@ async function applied({ skep }: ManagerHost): Promise<number> {
   return (await skep.metric("skep_raft_applied_index")) ?? 0;
 }
 
-/** Prints how long each manager's loop stood still since `since`: by the clock, and by the manager's own computing. */
+/** Prints how long each manager's loop stalled since `since`: by the clock, and by the manager's own computing. */
 function tell(when: string, since: number): void {
   for (const host of managers.all) {
     const stalls = stallsOf(host, since);

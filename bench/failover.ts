@@ -31,9 +31,9 @@ const MANAGERS = 3;
 const LOAD = { perSecond: 20, registers: 32 };
 /** A swarm has failed when it is not back after this time. */
 const BACK_MS = 60_000;
-/** Writes go on for this long after the first accepted write, so that a second pause is noticed, too. */
+/** Writes continue for this long after the first accepted write, so that a second pause is noticed, too. */
 const AFTER_MS = 500;
-/** The pause before each stroke, so that the swarm is at rest. */
+/** The pause before each fault, so that the swarm is at rest. */
 const CALM_MS = 500;
 const BROKEN = 1_000;
 /** Mean pause between two breaks. A connection lives about ten times as long on average. */
@@ -92,7 +92,7 @@ async function measure(kind: Kind): Promise<void> {
   for (const each of [...lost, ...belied]) (kind === "skep" ? faults : said).push(`${kind}: ${each}`);
 }
 
-/** Runs one stroke at the leader, and waits until all three managers are back. */
+/** Injects one fault at the leader, and waits until all three managers are back. */
 async function round(managers: Managers, load: WriteLoad, stroke: Stroke): Promise<number> {
   const leader = await managers.untilHealthy();
   await new Promise((resolve) => setTimeout(resolve, CALM_MS * (1 + Math.random())));

@@ -1,5 +1,5 @@
 // The event loop while a large snapshot is made, sent and installed. A store with 100,000 tasks runs over real members
-// on this disk, encrypted, with a write every few milliseconds. Nothing may hold the loop for 20 ms.
+// on this disk, encrypted, with a write every few milliseconds. Nothing may block the loop for 20 ms.
 // Run: node scripts/run.mjs bench/snapshot.ts [tasks]
 
 import fs from "node:fs";

@@ -25,9 +25,9 @@ const { values: flags } = parseArgs({
 });
 const everyMs = Number(flags.every) * 1_000;
 const changesMax = Math.round((Number(flags.hours) * 3_600_000) / everyMs);
-/** How often the processes are measured, at even distances. */
+/** How often the processes are measured, at regular intervals. */
 const looksCount = 24;
-/** The second half may exceed the first by this share, and by an amount that means nothing. */
+/** The second half may exceed the first by this share, and by a negligible amount. */
 const grownMax: Readonly<Record<keyof Footprint, { readonly share: number; readonly amount: number }>> = {
   resident: { share: 0.1, amount: 0 },
   live: { share: 0.1, amount: 0 },

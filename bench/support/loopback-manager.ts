@@ -106,7 +106,7 @@ export class LoopbackManager {
     await exited;
   }
 
-  /** Ends the daemon in good order, so that node writes its profile. */
+  /** Ends the daemon cleanly, so that node writes its profile. */
   async end(): Promise<void> {
     this.http.close();
     if (this.#process.exitCode !== null || this.#process.signalCode !== null) return;

@@ -15,7 +15,7 @@ const complaintsMax = 20;
 export type Workers = readonly ReturnType<typeof workerProcess>[];
 
 export interface LoopbackSwarmOptions {
-  /** The name's beginning of the folder in SKEP_BENCH_DIR or else in the system's temporary folder. */
+  /** The prefix of the folder's name in SKEP_BENCH_DIR or else in the system's temporary folder. */
   readonly prefix: string;
   readonly managers: number;
   readonly nodes: number;

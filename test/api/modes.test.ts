@@ -32,7 +32,7 @@ describe.each(binaries)("docker $version", ({ path }) => {
     const modules = { store, writer, clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
     loops = new Scope(silentLog, () => undefined);
     const agents = new FakeAgents(modules);
-    // Tasks of jobs complete soon. All others run on.
+    // Tasks of jobs complete soon. All others keep running.
     agents.fateOf = (task) => (task.jobIteration === undefined ? {} : { ends: { afterMs: 20, as: "COMPLETE" } });
     loops.start("agents", (signal) => agents.run(signal));
     loops.start("orchestrator", (signal) => new Orchestrator({}, modules).run(signal));

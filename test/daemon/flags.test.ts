@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { parseDaemonFlags, UsageExit } from "../../src/daemon/flags.js";
 import { inheritedSockets } from "../../src/daemon/inherited.js";
 
-it("defaults are those of the architecture paper", () => {
+it("uses the defaults when no flag is given", () => {
   expect(parseDaemonFlags([])).toEqual({
     dataDir: "/var/lib/skep",
     taskSocket: "skep",

@@ -162,7 +162,7 @@ describe("a thousand agents that lose their leader at once", () => {
     20_000,
   );
 
-  // The earlier behaviour: all handshakes begin at once, an attempt ends after 2 s, and the next follows within 1 s.
+  // A naive strategy: all handshakes begin at once, an attempt ends after 2 s, and the next follows within 1 s.
   test("never came back when all handshakes began at once and agents gave up after 2 s", async () => {
     const clock = new VirtualClock();
     const random = new SeededRandom(7);

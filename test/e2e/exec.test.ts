@@ -1,4 +1,4 @@
-// `skep service exec` on its longest way: from a manager that does not lead, through the leader, to a worker.
+// `skep service exec` on its longest path: from a manager that does not lead, through the leader, to a worker.
 
 import { createHash, randomBytes } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";

@@ -91,7 +91,7 @@ onRealHosts("the leader of three managers goes", () => {
 });
 
 interface Back {
-  /** The time until the stroke had taken effect. */
+  /** The time until the fault had taken effect. */
   readonly tookMs: number;
   heal(): Promise<unknown>;
 }

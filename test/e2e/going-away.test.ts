@@ -89,7 +89,7 @@ onRealHosts("going away", () => {
     const { tookMs } = await totalBecomes(3, [h3(), h4()]);
     tell("DOWN → replaced", tookMs);
     expect(await idsOf(h2())).toEqual(before);
-    // Its container runs on, but the manager cannot know that.
+    // Its container keeps running, but the manager cannot know that.
     expect(await listed("pinned")).toEqual(["0/1", "0/1"]);
     await h2().linkUp();
     const back = performance.now();

@@ -7,7 +7,7 @@ import { eventually, type Host, type Hosts, type Result, startHosts, web } from 
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { nodeStates, untilRunning } from "./support/swarm.js";
 
-/** The most time that a join may take, as in Docker. */
+/** The maximum time that a join may take, as in Docker. */
 const joinMaxMs = 22_000;
 
 let hosts: Hosts;

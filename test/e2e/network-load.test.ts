@@ -116,7 +116,7 @@ onRealHosts("no request is lost", () => {
     return JSON.parse(await fetchText(`127.0.0.1:${reportPort}`)) as LoadReport;
   }
 
-  /** First waits until each connection has got another answer, so that no request that hangs is overlooked. */
+  /** First waits until each connection has received another answer, so that no request that hangs is overlooked. */
   async function reportWithoutFailures(after: string): Promise<LoadReport> {
     const { value: first } = await eventually(read, { what: "the client reports", withinMs: waitMs, everyMs: 200 });
     const hasMoved = ({ answered, failed }: LoadReport): boolean =>

@@ -10,7 +10,7 @@ import { onRealHosts } from "./support/on-real-hosts.js";
 import { startSwarm } from "./support/swarm.js";
 
 const brief = ["--stop-grace-period", "1s"];
-/** The most services that the test creates on the full disk. Each has about 100 kB. */
+/** The maximum number of services that the test creates on the full disk. Each has about 100 kB. */
 const writesMax = 300;
 
 let hosts: Hosts;

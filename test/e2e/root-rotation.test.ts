@@ -142,7 +142,7 @@ async function untilRotated(nodes: readonly Host[] = hosts.all): Promise<string>
   return (await eventually(rotated, { what: "the rotation is over", withinMs, everyMs: 200 })).value;
 }
 
-/** It accepts only clients with a certificate from the swarm's present root or from its own root. */
+/** It accepts only clients with a certificate from the swarm's current root or from its own root. */
 async function startCfssl(root: PemFiles): ReturnType<Host["start"]> {
   const folder = hosts.run.path;
   const server = serverCertificate(folder, root, h1.address);

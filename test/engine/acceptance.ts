@@ -24,7 +24,7 @@ export interface Subject {
   readonly absentImage: string;
   /** Runs a test's body to its end while time passes. */
   run(body: () => Promise<void>): Promise<void>;
-  /** Kills the engine's process. Containers run on. */
+  /** Kills the engine's process. Containers keep running. */
   crash(): Promise<void>;
   /** Starts the engine again. */
   recover(): Promise<void>;

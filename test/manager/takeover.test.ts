@@ -1,5 +1,5 @@
 // Nothing holds the event loop, even with 100,000 tasks in the store. A new leader, or a loop that lost events, reads a
-// limited number of rows per turn, then gives way.
+// limited number of rows per turn, then yields.
 
 import { afterEach, beforeAll, describe, expect, test } from "vitest";
 import { Wake } from "../../src/base/index.js";

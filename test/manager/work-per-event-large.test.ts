@@ -24,8 +24,8 @@ import { countReads } from "../support/reads.js";
 
 const slots = 20_000;
 /**
- * The most rows that the orchestrator may read for an event: the tasks of some slots, the service, its spec and a node,
- * a few times.
+ * The maximum number of rows that the orchestrator may read for an event: the tasks of some slots, the service, its
+ * spec and a node, a few times.
  */
 const eventReads = 100;
 /** The same limit per slot, for an event that concerns every slot. */

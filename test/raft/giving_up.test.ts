@@ -1,4 +1,4 @@
-// A leader that cannot go on never acknowledges entries that are not on disk, and the others need not wait for a
+// A leader that cannot continue never acknowledges entries that are not on disk, and the others need not wait for a
 // timeout.
 
 import { describe, expect, test } from "vitest";

@@ -1,5 +1,5 @@
 // A member that comes back under its old id without its promises (raft-bugs.md, 23 and 38). The daemon prevents this.
-// If it happens all the same, no acknowledged write may be lost, and no other member may fail.
+// If it happens anyway, no acknowledged write may be lost, and no other member may fail.
 
 import { expect, test } from "vitest";
 import { LogLostError } from "../../src/raft/index.js";

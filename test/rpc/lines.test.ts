@@ -56,7 +56,7 @@ interface Caller {
   readonly line: Line;
   readonly heard: string[];
   isIn: boolean;
-  /** Why the line ended; undefined if it ended in good order. */
+  /** Why the line ended; undefined if it ended cleanly. */
   readonly over: Promise<SwarmError | undefined>;
 }
 

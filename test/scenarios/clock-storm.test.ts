@@ -10,7 +10,7 @@ import { type Orchestration, orchestration } from "../support/orchestration.js";
 const seeds = Array.from({ length: 20 }, (_, seed) => seed + 1);
 const nodesTotal = 4;
 const stepsTotal = 60;
-/** A second request to stop starts the grace period anew here. Twice this time is less than a replacement waits. */
+/** A second request to stop starts the grace period again here. Twice this time is less than a replacement waits. */
 const stopMaxMs = 30_000;
 const minute = 60_000;
 

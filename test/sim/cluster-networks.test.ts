@@ -156,7 +156,7 @@ describe("a bug in overlay networks is found", () => {
     await cluster.do(cluster.user.setImage("web", "nginx:2"));
     await cluster.advance(25_000);
     expect(problems(cluster)).toEqual([]);
-    // By then, the old addresses have rested. Later, the daemon would find the fault by itself.
+    // By then, the old addresses have expired. Later, the daemon would find the fault by itself.
     const isFound = cluster
       .eventually("it is found", () => problems(cluster).length > 0, 20_000)
       .then(() => cluster.advance(1_000))

@@ -53,7 +53,7 @@ export class FakeAgents {
     await this.#setState(nodeId, NodeState.DOWN);
   }
 
-  /** The host is cut off. Its containers run on, and nothing reaches it. */
+  /** The host is cut off. Its containers keep running, and nothing reaches it. */
   async cut(nodeId: string): Promise<void> {
     this.#off.add(nodeId);
     await this.#setState(nodeId, NodeState.DOWN);

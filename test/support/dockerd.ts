@@ -110,7 +110,7 @@ export class Dockerd {
     });
   }
 
-  /** Kills the daemon with SIGKILL, as a crash would. Its containers run on. */
+  /** Kills the daemon with SIGKILL, as a crash would. Its containers keep running. */
   async crash(): Promise<void> {
     const pid = this.pid;
     process.kill(pid, "SIGKILL");

@@ -28,7 +28,7 @@ export class ManagerLinks {
     this.#ends.set(id, end);
   }
 
-  /** Cuts a link in one direction. The returned function mends it. */
+  /** Cuts a link in one direction. The returned function restores it. */
   cut(from: number, to: number): () => void {
     const link = linkOf(from, to);
     this.#cuts.set(link, (this.#cuts.get(link) ?? 0) + 1);

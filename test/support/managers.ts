@@ -275,7 +275,7 @@ export class ManagersSwarm {
     this.kill(name);
   }
 
-  /** Cuts all links between these managers and the others. The returned function mends them. */
+  /** Cuts all links between these managers and the others. The returned function restores them. */
   isolate(...names: readonly string[]): () => void {
     const inside = names.map((name) => this.machine(name).raftId);
     const outside = [...this.machines.values()].map(({ raftId }) => raftId).filter((id) => !inside.includes(id));

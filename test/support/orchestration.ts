@@ -13,7 +13,7 @@ export interface Orchestration extends MemoryStore {
   readonly agents: FakeAgents;
   /** Errors of the loops that ended by themselves. */
   readonly failures: readonly Error[];
-  /** All loops stop. Another leader takes over and starts them anew. */
+  /** All loops stop. Another leader takes over and starts them again. */
   failOver(): Promise<void>;
   /** Stops the loops, so that a test can look at the state they left. */
   stopLoops(): Promise<void>;

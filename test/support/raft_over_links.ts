@@ -26,7 +26,7 @@ export interface OverLinks {
   readonly links: RaftLinks;
   readonly server: TestServer;
   readonly failures: Error[];
-  /** Stops the member in good order. */
+  /** Stops the member cleanly. */
   close(): Promise<void>;
 }
 

@@ -80,7 +80,7 @@ export class Bench {
     return Promise.race(this.#running);
   }
 
-  /** The daemon ends, and its containers run on. */
+  /** The daemon ends, and its containers keep running. */
   async end(): Promise<void> {
     this.#abort.abort(new Error("the daemon ends"));
     await Promise.allSettled(this.#running);

@@ -1,4 +1,4 @@
-// Wrong input of every kind, for every way in. garbage.md has the answers.
+// Invalid input of every kind, for every entry point. garbage.md has the answers.
 
 export interface GarbageCase {
   readonly kind: string;

@@ -4,13 +4,13 @@ export interface EventuallyOptions {
   /** Names the awaited event in the error message. */
   readonly what: string;
   readonly withinMs: number;
-  /** The pause between two looks; 50 ms when absent. */
+  /** The pause between two polls; 50 ms when absent. */
   readonly everyMs?: number;
 }
 
 /**
- * Looks until `look` neither throws nor returns false, null or undefined; answers with what it returned and how long it
- * took. After the bound it fails with what the last look said.
+ * Polls until `look` neither throws nor returns false, null or undefined. Returns its result and the elapsed time.
+ * After the time limit it fails with the result of the last poll.
  */
 export async function eventually<T>(
   look: () => Promise<T> | T,

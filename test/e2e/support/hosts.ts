@@ -14,7 +14,7 @@ export interface StartHostsOptions {
   readonly isLiveRestore?: boolean;
   /**
    * The major version of Docker Engine, "26" or "28", fetched by scripts/engines.sh. Without it SKEP_ENGINE counts,
-   * else the installed one.
+   * otherwise the installed one.
    */
   readonly engine?: string;
 }

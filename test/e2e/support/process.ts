@@ -65,7 +65,7 @@ export function childrenOf(pid: number | undefined): readonly number[] {
   }
 }
 
-/** Sends a signal. It is no error if the process is gone. */
+/** Sends a signal. It is not an error if the process is gone. */
 export function kill(pid: number | undefined, signal: NodeJS.Signals): void {
   try {
     if (pid !== undefined) process.kill(pid, signal);

@@ -1,6 +1,6 @@
-// A Docker registry (v2, HTTP, basic auth) as small as engines put up with; blobs and manifests are files in a folder.
+// A Docker registry (v2, HTTP, basic auth) with only the calls that engines need; blobs and manifests are files in a folder.
 //   node registry-server.mjs PORT FOLDER USER:PASSWORD
-// One more port above it accepts connections and never says a word.
+// The next port accepts connections and never answers.
 import { createHash, randomBytes } from "node:crypto";
 import {
   createReadStream,

@@ -467,7 +467,7 @@ describe("a stall of the leader", () => {
     await on.writer.update((tx) => tx.put("node", aNode({ id: "n", state: "UNKNOWN" })));
     let heldMs = 0;
     const { clock } = on;
-    // In a process that stood still, timers run late.
+    // In a process that stalled, timers run late.
     const stalling = {
       now: () => clock.now(),
       monotonic: () => clock.monotonic(),
