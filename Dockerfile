@@ -1,4 +1,4 @@
-# A container that plays a host: a Docker Engine and the Skep daemon in it. For trying a cluster out on one machine; a real host
+# This image acts as a host, with a Docker Engine and the Skep daemon. It is for trying a cluster on one machine; a real host
 # runs the daemon beside its engine, see packaging/skep.service.
 #   docker build -t skep-node .
 #   docker run -d --privileged --name h1 --hostname h1 skep-node

@@ -1,5 +1,5 @@
 # Three managers and two workers as containers, each with an engine of its own: a cluster to try on one machine.
-# Stands up with docker-compose 1.29. SKEP_BASE and SKEP_CONTEXT: another base image and another context, see Dockerfile.
+# Works with docker-compose 1.29. SKEP_BASE and SKEP_CONTEXT: another base image and another context, see Dockerfile.
 #   docker-compose -f docker-compose.test.yml up -d --build
 #   docker-compose -f docker-compose.test.yml exec m1 skep swarm init --advertise-addr 10.31.0.11
 # test/e2e/compose.test.ts does all of this.
@@ -8,7 +8,8 @@ version: "3.7"
 x-node: &node
   image: skep-node:latest
   init: true
-  # What an engine inside needs; `privileged: true` would do on most machines, and does not where the machine itself lacks a capability.
+  # The inner engine needs these settings. `privileged: true` works on most machines, but fails if the machine itself
+  # lacks a capability.
   cap_add:
     [
       SYS_ADMIN,

@@ -3,8 +3,8 @@ import process from "node:process";
 import { defineConfig } from "vitest/config";
 
 /**
- * For a test or a hook that hangs. Stories are told on virtual time and bounded there, so this is no measure of speed: a machine
- * that is busy with something else may take minutes.
+ * Ends a test or a hook that hangs. It does not measure speed, because a busy machine may take minutes. Scenarios have
+ * their own limits in virtual time.
  */
 const hangsMs = 300_000;
 
@@ -33,7 +33,7 @@ export default defineConfig({
   test: {
     // Some files wait for real sockets and processes. Meanwhile another file can use the core.
     maxWorkers: 2 * availableParallelism(),
-    // What was transformed once is there for the next project and the next run.
+    // Caches transformed files for the next project and the next run.
     experimental: { fsModuleCache: true, fsModuleCachePath: ".cache/vitest" },
     // `.ci/run` adds the reports up.
     reporters: process.env["CI"]

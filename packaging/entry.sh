@@ -1,9 +1,9 @@
 #!/bin/sh
-# First program of a container that plays a host: makes what an engine needs writable, starts a Docker Engine, brings the
-# images that lie in /images into it, then runs the Skep daemon with the arguments of the container.
+# The entry point of a container that acts as a host. It makes the engine's paths writable, starts a Docker Engine and
+# loads the images in /images. Then it runs the Skep daemon with the container's arguments.
 set -eu
 
-# Without `privileged` these come read-only.
+# Without `privileged` these are mounted read-only.
 for path in /sys /proc/sys /sys/fs/cgroup /sys/fs/cgroup/*; do
   mount -o remount,bind,rw "$path" 2>/dev/null || true
 done
@@ -14,7 +14,7 @@ if [ -f /sys/fs/cgroup/cgroup.controllers ]; then
   sed -e 's/ / +/g' -e 's/^/+/' </sys/fs/cgroup/cgroup.controllers >/sys/fs/cgroup/cgroup.subtree_control || true
 fi
 
-# What a container that was killed left behind.
+# Removes the files that a killed container left behind.
 rm -f /var/run/docker.pid /var/run/docker/containerd/containerd.pid
 dockerd --host unix:///var/run/docker.sock >/var/log/dockerd.log 2>&1 &
 tries=0

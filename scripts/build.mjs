@@ -54,7 +54,7 @@ const ui = await build({
 });
 
 // One file for the daemon: Node spends most of a start finding, reading and scanning the many small files of its
-// packages. What is CommonJS inside asks for `require` and `__dirname`, which ES modules do not have.
+// packages. The bundled CommonJS code needs `require` and `__dirname`, which ES modules do not have.
 const daemon = await build({
   ...shared,
   entryPoints: ["src/daemon/index.ts"],

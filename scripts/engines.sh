@@ -40,11 +40,11 @@ fetch() {
   # shellcheck disable=SC2086 # The names are words of their own.
   (cd "$work/$major" && apt_of "$suite" apt-get download -qq $packages)
   for package in "$work/$major"/*.deb; do dpkg -x "$package" "$new"; done
-  # Whole or not at all, because another run may look for it at the same time.
+  # The folder appears atomically, because another run may look for it at the same time.
   mv -T "$new" "$store/$major" 2>/dev/null || rm -rf "$new"
 }
 
-# An apt of its own in $work, so that the machine's sources and lists stay as they are.
+# Uses a separate apt configuration in $work, so that the machine's sources and lists stay as they are.
 read_suite() {
   local state="$work/$1" mirror
   [ ! -d "$state" ] || return 0
@@ -54,7 +54,7 @@ read_suite() {
   mkdir -p "$state/lists/partial" "$state/archives/partial"
   : >"$state/status"
   echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" >"$state/sources.list"
-  # A suite that the mirror does not have is no error here: 'fetch' says what is missing.
+  # A suite that the mirror does not have is not an error here: 'fetch' says what is missing.
   apt_of "$1" apt-get update -qq || true
 }
 

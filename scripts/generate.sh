@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Regenerates src/gen from proto/. With --check nothing is touched: it fails when what is committed differs from what
-# proto/ says, or when proto/ breaks the wire format recorded in buf.image.binpb. With --accept the recorded format is
-# replaced by today's (only when the break is meant and no cluster holds data of the old one).
+# Regenerates src/gen from proto/. With --check it changes nothing. It then fails if src/gen is out of date, or if
+# proto/ breaks the wire format recorded in buf.image.binpb. With --accept it replaces the recorded format. Use that
+# only if the break is intended and no cluster holds data in the old format.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/node_modules/.bin:$PATH"

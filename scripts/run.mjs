@@ -1,7 +1,7 @@
-// Runs a TypeScript entry of this repository on plain Node: bundled in memory-speed by esbuild, packages left outside.
+// Runs a TypeScript entry of this repository on plain Node: esbuild bundles it first, without its packages.
 //   node scripts/run.mjs bench/swarm.ts [argument…]
-//   node scripts/run.mjs bench [swarm [argument…]]       by its name in a folder; without one it says which there are
-// In this very process, so that a signal reaches the program whoever sends it.
+//   node scripts/run.mjs bench [swarm [argument…]]       by its name in a folder; without a name it lists the entries
+// The entry runs in this process, so that every signal reaches it.
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import process from "node:process";

@@ -1,4 +1,4 @@
-// Chooses the engine for the demo: Docker's if one answers and has (or can pull) an image, else the embedded one.
+// Chooses the engine for the demo: Docker's if one answers and has (or can pull) an image, otherwise the embedded one.
 
 import { type Answer, call } from "./http.js";
 
