@@ -82,7 +82,7 @@ onRealHosts("skep top", () => {
     const isStuck = async () =>
       (await get<readonly Task[]>("/tasks")).some(({ Status }) => Status.Err?.startsWith("no suitable node"));
     await appears(/▲ web +3 +2 +1 /, isStuck, () => tmux.press("y"));
-    await tmux.shows(/web\.3 waits.*Would help/s);
+    await tmux.shows(/web\.3 has been waiting.*Possible fix/s);
     await tmux.press("Enter");
     await tmux.shows(/Memory .* peak .*▲ web\.3 +pending/s);
   });
