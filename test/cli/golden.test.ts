@@ -112,7 +112,7 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   ],
   "service update": linesOf({ ...ownFlags, ...swapFlags, ...accessUpdateFlags }),
   "service rollback": [
-    "--to uint Revision to roll back to, from 'skep service history' (default the previous revision)",
+    "--to uint Revision to roll back to, see 'skep service history' (default the previous revision)",
   ],
 };
 
