@@ -1,7 +1,7 @@
 #!/usr/bin/env -S node --max-semi-space-size=32 --
-// Starts the built CLI, and the daemon when that is asked for; bin/skep starts this with a heap that suits the host. The `--` above
-// keeps Node 20 from taking our `--env-file` for its own; why new objects get more room: docs/decisions.md. On
-// Node 22 and newer compiled code is kept, which makes the next start faster.
+// Starts the built CLI, which loads the daemon on demand. bin/skep runs this file with a heap that suits the host. The
+// `--` above stops Node 20 from reading our `--env-file` as its own flag. docs/decisions.md explains the heap flags.
+// Node 22 and newer cache the compiled code, which makes the next start faster.
 import * as module from "node:module";
 import { setFlagsFromString } from "node:v8";
 
@@ -9,8 +9,8 @@ module.enableCompileCache?.();
 const { main } = await import("../dist/cli.js").catch(explain);
 await main(process.argv.slice(2), importDaemon);
 
-// All of the daemon is compiled at once (0.12 s, 40 MB) and stays so. Else a manager would compile what only a leader does in
-// the moment it becomes one, while everybody waits for it: that was half of what a failover took.
+// Compiles the whole daemon at startup (0.12 s, 40 MB) and keeps the compiled code. Otherwise a new leader would
+// compile the leader's code while clients wait, which doubles the time of a failover.
 async function importDaemon() {
   setFlagsFromString("--no-flush-bytecode");
   setFlagsFromString("--no-lazy");
