@@ -1,5 +1,5 @@
 // The time without a leader after its process dies, on virtual time, with random delays of disks and links.
-// docs/internals/raft.md has the budget for real processes. This test shows that the protocol itself adds no wait.
+// docs/benchmarks.md has the target for real processes. This test shows that the protocol itself adds no wait.
 
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../src/sim/index.js";
