@@ -33,7 +33,7 @@ export function ProblemCard({
       {children}
       {wouldHelp.slice(0, count).map((text, at) => (
         <p class="long">
-          <b>{at === 0 ? "Would help:" : "Or:"}</b> <Sentence text={text} />
+          <b>{at === 0 ? "Possible fix:" : "Or:"}</b> <Sentence text={text} />
         </p>
       ))}
     </article>
