@@ -40,16 +40,19 @@ onRealHosts("host access", () => {
     expect(await skep("service ps --no-trunc tool")).toContain("assigned node no longer allows pid");
   });
 
-  test("a privileged task has the capabilities of `docker run --privileged`", async ({ skip }) => {
+  test("a privileged task behaves as `docker run --privileged` does", async () => {
     const capabilities = "grep CapEff /proc/self/status";
     const plain = await h2.docker(`run --rm --privileged busybox ${capabilities}`.split(" "), {
       to: "engine",
       mayFail: true,
     });
-    skip(plain.code !== 0, `this engine cannot start a privileged container here: ${plain.stderr}`);
     await skep("node update --allow privileged h2");
-    await create("root --privileged busybox sleep 600");
-    expect(await inside(await containerOf("root"), capabilities)).toBe(plain.stdout);
+    await create("root --privileged --restart-condition none busybox sleep 600");
+    if (plain.code === 0) return expect(await inside(await containerOf("root"), capabilities)).toBe(plain.stdout);
+    // Engine 20.10 asks for all capabilities, also for those that its machine lacks. The task then shows the same error.
+    const refusal = "unable to apply caps";
+    expect(plain.stderr).toContain(refusal);
+    await expect.poll(() => skep("service ps --no-trunc root"), patience).toContain(refusal);
   });
 
   test("a request for GPUs reaches the engine, and the task shows that no driver fits", async () => {
