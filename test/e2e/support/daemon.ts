@@ -22,7 +22,7 @@ export interface DaemonOptions {
   readonly engineSocketPath: string;
 }
 
-const START_MS = 20_000;
+const START_MS = 60_000;
 
 export class Daemon {
   readonly socketPath: string;
