@@ -8,10 +8,13 @@ import type { Change } from "../kernel.js";
 import { execute } from "./programs.js";
 
 export async function endStaleFlows(changes: readonly Change[]): Promise<void> {
+  // A new uplink comes with a new balancer, which has no flows.
+  const isNew = changes.some(({ kind }) => kind === "add uplink");
   for (const change of changes) {
     if (change.kind === "guard") await endOnHost(new Set(), change.ports);
     if (change.kind === "publish") await endOnHost(change.from, change.to);
-    if (change.kind === "balance" && (!change.from || losesUdpBackend(change.from.fronts, change.to.fronts))) {
+    if (change.kind !== "balance" || isNew) continue;
+    if (!change.from || losesUdpBackend(change.from.fronts, change.to.fronts)) {
       await endFlows((flows) => staleInBalancer(flows, change.to.fronts), inBalancer);
     }
   }
