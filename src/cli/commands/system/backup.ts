@@ -39,7 +39,7 @@ export const backup = verb({
     world.stderr.write(
       keyFile !== undefined
         ? `Only the key in ${keyFile} opens it. Keep a copy of the key in another place.\n`
-        : "It holds the swarm's keys: anyone who can read it can become a manager.\n",
+        : "It holds the swarm's keys: anyone who can read it can become a manager.\nWithout autolock or --key-file, its reader also gets all secrets.\n",
     );
     return undefined;
   },
