@@ -1,4 +1,4 @@
-// A stack is no object of its own. It is the set of objects that have its name in a label.
+// A stack is not a stored object. It is the set of objects that have its name in a label.
 
 export const stackLabel = "com.docker.stack.namespace";
 /** The image of a service as its Compose file names it. */

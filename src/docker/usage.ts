@@ -1,6 +1,6 @@
 // The answers of /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage. Docker has no such calls.
 
-/** The resources that containers use. Rates are means since the sample before. */
+/** The resources that containers use. Rates are averages since the previous sample. */
 export interface UsageSample {
   /** 1e9 is one busy processor. */
   readonly NanoCPUs: number;

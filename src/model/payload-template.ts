@@ -5,7 +5,7 @@ import { Budget, fn, parseTemplate } from "../gotemplate/index.js";
 import type { PayloadKind, PayloadUse } from "./payloads.js";
 import { contextOf, join, type TemplateFacts } from "./templates.js";
 
-/** The most work for one file. */
+/** The work limit for one file. */
 const payloadStepsMax = 1_000_000;
 const expandedBytesMax = 4 * 1024 * 1024;
 

@@ -13,12 +13,12 @@
  * R5  every wait has a bound: handshakes, strangers' connections, unary calls, the opening of a session, the shutdown.
  * R6  Raft gets only messages that come from the named member, are meant for this one, and are possible in Raft
  *     (raft/messages.ts).
- * R7  while a peer is slow, only a bounded amount is held for it: links drop messages and report it, snapshots wait for
- *     the other side.
+ * R7  while a peer is slow, only a bounded amount is held for it. Links drop messages and report the loss. Snapshots
+ *     wait for the other side.
  *
  * Start at server/server.ts. `server/` accepts connections and authorizes calls; `connection/` dials and carries bytes.
- * The other folders hold both ends of a service: `services/` for agents, the certificate authority, logs and new
- * managers, `forward/` for requests to the leader, `raft/` for the consensus.
+ * The other folders hold both ends of a service. `services/` serves agents, the certificate authority, logs and new
+ * managers. `forward/` carries requests to the leader, and `raft/` carries the consensus.
  */
 
 export { remoteAddress } from "./connection/address.js";

@@ -77,7 +77,7 @@ function onRow(state: State, key: string, board: Board, { kind, id, name }: Row)
   return key === "l" && task ? open(state, { kind: "log", id: task.ServiceID, taskId: id, name }) : undefined;
 }
 
-/** For a service, any running task serves. */
+/** For a service, any running task will do. */
 function shell(state: State, board: Board, row: Row | undefined): Outcome {
   const task = [...board.tasks.values()].find(
     (each) => (each.ID === row?.id || each.ServiceID === row?.id) && taskHealth(board, each) === "ok",

@@ -32,7 +32,7 @@ export function press(before: State, key: string, board: Board, size: Size): Out
   return moved ? { state: moved } : act(state, key, board, rows[selectedIndex(rows, cursorOf(page))]);
 }
 
-/** `y` counts only when the plan is there. */
+/** `y` counts only when the plan is shown. */
 function confirm(state: State, key: string, name: string): Outcome | undefined {
   const { prepared } = state.page.loaded;
   if (key === "y" && prepared) return { state: back(state), effect: { kind: "apply", prepared, name } };

@@ -16,7 +16,7 @@ import { type Line, type Size, type Span, span, wrap } from "./text.js";
 
 /** The part of a page that its tables may fill. */
 const tableShare = 0.6;
-/** On a lower page, the tasks need the room of the sparklines. */
+/** On a shorter page, the tasks need the room of the sparklines. */
 const chartsFromRows = 18;
 
 /** Exactly `size.rows` lines. */
@@ -128,7 +128,7 @@ function factsLine({ services, nodes }: Board, id: string): Line {
   return [span(`${State}, ${Availability} · ${Addr} · reserved ${cpus}, ${memory}`)];
 }
 
-/** Says why the page's subject is not as asked. With little room, each problem gets one line. */
+/** Says why the page's subject differs from its desired state. With little room, each problem gets one line. */
 function reasonLines({ board, problems }: Content, id: string | undefined, { rows, columns }: Size): readonly Line[] {
   const service = board.services.get(id ?? "");
   if (service) {

@@ -1,4 +1,4 @@
-// Where the user is: a stack of pages, and perhaps a question in the last line.
+// The user's position: a stack of pages, and perhaps a question in the last line.
 
 import type { UsageHistory } from "../../docker/index.js";
 import type { Change, PreparedChange } from "../board/changes.js";
@@ -10,7 +10,7 @@ export interface State {
   /** The pages to go back to, the nearest first. */
   readonly parents: readonly Page[];
   readonly prompt?: Prompt | undefined;
-  /** Stands in the last line until the next key. */
+  /** Appears in the last line until the next key. */
   readonly notice?: Span | undefined;
 }
 
@@ -18,7 +18,7 @@ export interface Page {
   /** Stays the same object while the page is open. */
   readonly subject: Subject;
   readonly filter: string;
-  /** The number of the table that has the keys. */
+  /** The number of the table that has the keyboard focus. */
   readonly focus: number;
   readonly cursors: Readonly<Record<number, Cursor>>;
   readonly showsEnded: boolean;
@@ -82,7 +82,7 @@ export function cursorOf(page: Page, table = page.focus): Cursor {
   return page.cursors[table] ?? { index: 0, sortKey: "name" };
 }
 
-/** Whether the text contains the page's filter, in any case. */
+/** Whether the text contains the page's filter, ignoring case. */
 export function matches({ filter }: Page, text: () => string): boolean {
   return filter === "" || text().toLowerCase().includes(filter.toLowerCase());
 }

@@ -83,7 +83,7 @@ function escapeControls(text: string): string {
   });
 }
 
-/** The longest start of an escaped text that fits into `most` columns. */
+/** The longest prefix of an escaped text that fits into `most` columns. */
 function prefixOf(text: string, most: number): { readonly text: string; readonly width: number } {
   if (most <= 0) return { text: "", width: 0 };
   if (narrow.test(text.slice(0, most + 1))) return { text: text.slice(0, most), width: Math.min(most, text.length) };

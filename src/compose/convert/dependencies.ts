@@ -12,7 +12,7 @@ export interface Dependency {
   readonly restarts: boolean;
 }
 
-/** The most services of a stack. */
+/** The maximum number of services in a stack. */
 export const stackServicesMax = 1_000;
 
 /** The dependencies of each service, by its key. A service comes after its dependencies. */

@@ -42,7 +42,7 @@ export function filesOf(
   return sortedBy(files, ({ name }) => name);
 }
 
-/** Includes those that no service uses, as Docker does. Some programs find them by their labels. */
+/** Includes secrets and configs that no service uses, as Docker does. Some programs find them by their labels. */
 export async function payloadsOf(kind: PayloadKind, scope: Scope): Promise<readonly StackPayload[]> {
   const payloads = new Map<string, StackPayload>();
   for (const [, payload] of scope.root.at(`${kind}s`).entries) {

@@ -1,4 +1,4 @@
-// What the conversion of a service knows about its stack.
+// The facts about a stack that the conversion of a service needs.
 import { type Labels, stackLabel } from "../../docker/index.js";
 import type { Reading } from "../read/documents.js";
 import type { Value } from "./value.js";

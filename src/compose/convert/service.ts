@@ -15,7 +15,7 @@ import { resourcesOf } from "./resources.js";
 import { labelsOf, type Scope, serviceNameOf } from "./scope.js";
 import { defined, ifAny, type Value } from "./value.js";
 
-/** What the other services of the stack decide about a service. */
+/** The properties of a service that depend on the other services of the stack. */
 export interface Role {
   /** Its names in its networks. */
   readonly names: readonly string[];

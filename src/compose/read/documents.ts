@@ -84,7 +84,7 @@ function longForm(document: Tree, reading: Reading): Tree {
   return expand(project, tree, reading);
 }
 
-/** The including file can override what it includes. Two included files must not disagree. */
+/** The including file can override the included files. Two included files must not disagree. */
 async function withIncluded(tree: Tree, reading: Reading): Promise<Tree> {
   const found = new Map(sections.map((section) => [section, new Map<string, Tree>()]));
   for (const entry of itemsOf(child(tree, "include"))) {

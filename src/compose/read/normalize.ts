@@ -1,4 +1,4 @@
-// Writes out what a merged file implies: the default network, names, and dependencies.
+// Writes out the implied parts of a merged file: the default network, names, and dependencies.
 import {
   child,
   entriesOf,

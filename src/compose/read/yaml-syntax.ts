@@ -1,4 +1,4 @@
-// Runs the YAML parser. It accepts what Docker's parser accepts, and explains the usual mistakes.
+// Runs the YAML parser. It accepts the same files as Docker's parser, and explains the usual mistakes.
 import { type Document, LineCounter, parseAllDocuments, visit, type YAMLError } from "yaml";
 import { refuse } from "../messages.js";
 

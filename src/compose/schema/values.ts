@@ -63,8 +63,8 @@ export const bytesOrUnlimited = quantity("a size, as 2g, or -1", (size) => (size
 export const cpus = quantity("a number of CPUs, as 0.5", parseNanoCpus);
 
 /**
- * Permission bits, as an octal text. A bare number is decimal in YAML, and `docker stack config` prints modes so. But
- * a bare 644 makes sense only as octal.
+ * Permission bits, as an octal text. A bare number is decimal in YAML, and `docker stack config` prints modes that way.
+ * But a bare 644 makes sense only as octal.
  */
 export const fileMode: Shape = {
   expand: (tree, { warnings }) => {

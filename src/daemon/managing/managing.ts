@@ -1,5 +1,5 @@
-// One run of this node's manager: the consensus and the loops that depend on it, the links to other managers, and the
-// port that other nodes call.
+// One run of this node's manager. It includes the consensus, its loops, the links to other managers, and the port that
+// other nodes call.
 
 import { messageOf, Scope, SwarmError, sleep } from "../../base/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";

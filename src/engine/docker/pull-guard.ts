@@ -1,4 +1,4 @@
-// Ends a pull without progress. Only changed messages count as progress: the containerd image store repeats the message
+// Ends a pull without progress. Only changed messages count as progress. The containerd image store repeats the message
 // of each layer ten times a second, even if the registry sends nothing.
 
 import { type Clock, SwarmError, type Timer } from "../../base/index.js";

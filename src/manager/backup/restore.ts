@@ -1,4 +1,4 @@
-// Restores a backup: verifies every byte while it fills a store of its own, then turns that into the state of a swarm
+// Restores a backup. It verifies every byte while it fills a separate store. That store becomes the state of a swarm
 // with one manager. It writes nothing to disk. The result is a snapshot for the first manager's log.
 
 import { type Clock, invariant, messageOf, SwarmError, silentMetrics } from "../../base/index.js";

@@ -4,7 +4,7 @@
  * What must stay true:
  * C1  the CA signs only for callers who have shown a token or a valid certificate of this swarm. The key of the node's
  *     last certificate counts, too.
- * C2  the transaction that records a certificate checks again whether it is allowed: signing takes time, and meanwhile
+ * C2  the transaction that records a certificate checks again whether it is allowed. Signing takes time, and meanwhile
  *     a token may have been rotated or a node removed.
  * C3  a certificate is sent only after the node row that records it is committed.
  * C4  no token, key or request is ever in a log line or an error.

@@ -3,8 +3,8 @@
  * stores their reports, and judges which nodes are alive.
  *
  * What must stay true:
- * D1  a node becomes DOWN only if it said that it leaves, or if it or its engine was silent for its grace period on
- *     this leader's clock. A broken stream, a new leader or a stall of this process is no reason.
+ * D1  a node becomes DOWN only if it said that it leaves, or if it or its engine was silent for its grace period. This
+ *     leader's clock measures that period. A broken stream, a new leader or a stall of this process is no reason.
  * D2  an agent is sent the difference between what it holds and the store, worked out when the stream can take it. So a
  *     reconnect, a new leader and a lost memory work the same way, and a slow agent queues nothing here.
  * D3  a status is stored only if it belongs to the node's own task and does not go back. It is acknowledged once it is
@@ -14,8 +14,8 @@
  *     one.
  * D6  a node knows a task's overlay networks and addresses before it hears of the task. Both sides compute a digest of
  *     each network's rows, so a difference is noticed and the network is sent again.
- * D7  a node hears that a running task should stop only after all nodes of the task's networks have taken it out of
- *     their balancers and names, or after 2 s.
+ * D7  a running task is told to stop only after all nodes of its networks have removed it from their balancers and
+ *     names. This wait ends after 2 s.
  *
  * Start at dispatcher.ts. These parts are pure: presence.ts and liveness.ts judge nodes, task-set.ts works out the
  * difference, accept-status.ts decides what is stored. networks/ tells nodes of networks; sessions.ts and session.ts

@@ -1,4 +1,4 @@
-// Decides when a session may send. With little to say, it sends at once. With much to say, sessions take turns: changes
+// Decides when a session may send. With little to say, it sends at once. Under load, sessions take turns. Changes
 // gather into fewer and larger messages, and one turn of the event loop serves only a few sessions. A thousand agents
 // with one task each cost the leader ten times as much as a hundred agents with ten each.
 

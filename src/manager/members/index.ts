@@ -2,9 +2,9 @@
  * The managers themselves: who takes part in the consensus, how well, and the loop that makes this follow the users'
  * wishes.
  *
- * Must stay true: members of the consensus change one at a time, and only here; a raft id that was a member once never
- * becomes one again. Start at role-manager.ts (the loop), then role-step.ts (its decisions). members.ts answers
- * managers that join and leave.
+ * Must stay true: members of the consensus change one at a time, and only here. The raft id of a former member is never
+ * used again. Start at role-manager.ts (the loop), then role-step.ts (its decisions). members.ts answers managers that
+ * join and leave.
  */
 export { asStoreError, type Consensus } from "./consensus.js";
 export { Directory, type KnownManager } from "./directory.js";

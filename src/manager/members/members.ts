@@ -48,7 +48,7 @@ export class Members {
 
   /**
    * Lets the node join under this raft id, or change its address; a repeat changes nothing. AlreadyExists: the raft id
-   * was a member before or belongs to another node, so the caller must draw a new one and begin with an empty log.
+   * was a member before or belongs to another node. The caller must draw a new id and begin with an empty log.
    * FailedPrecondition: the node is not meant to be a manager.
    */
   async join(nodeId: string, { raftId, addr, level }: JoinMembersRequest): Promise<JoinMembersResponse> {

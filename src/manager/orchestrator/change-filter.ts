@@ -127,8 +127,8 @@ function letsJobGoOn(row: Task | undefined, previous: Task | undefined): boolean
 }
 
 /**
- * Whether a change of a task can mean that its slot needs something: the task ended, is held back, recovered, or is on
- * a node it must leave.
+ * Whether a change of a task can mean that its slot needs work. That is the case if the task ended, is held back,
+ * recovered, or is on a node it must leave.
  */
 function mattersToSlot(view: View, row: Task, previous: Task | undefined): boolean {
   const state = stateOf(row);

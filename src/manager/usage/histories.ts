@@ -1,4 +1,4 @@
-// The series of one kind of object, up to a largest number.
+// The series of one kind of object, up to a maximum number.
 
 import type { UsageSample } from "../../docker/index.js";
 import { historyTicks, Series } from "./series.js";

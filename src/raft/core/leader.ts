@@ -62,8 +62,8 @@ export class Leader {
 
   /**
    * Whether this leader proposed its own removal. It appends nothing after that, so that it can vote for any member
-   * that has the change. Otherwise, of two voters, the other one might wait forever: it would need the vote of a
-   * member with a longer log that may not lead.
+   * that has the change. Otherwise the second of two voters might wait forever. It would need the vote of a member that
+   * has a longer log but may not lead.
    */
   get isLeaving(): boolean {
     return this.#isLeaving;

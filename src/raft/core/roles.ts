@@ -251,8 +251,8 @@ export class Roles {
    * An entry that one member knows to be committed is committed for every member that has it, whatever the term of the
    * message. Without this rule an election could hang. A leader may tell only the joining or leaving member that a
    * change is effective, and write on. Then its power fails before it has written that down. Now it needs the vote of
-   * this member, which has more of the log and refuses. The member cannot stand, either: a leaving member has no vote
-   * any more, and a joining member does not know yet that it has a vote. A member that learns of a change stands again
+   * this member, which has more of the log and refuses. The member cannot stand, either. A leaving member no longer has
+   * a vote, and a joining member does not know yet that it has a vote. A member that learns of a change stands again
    * once the change is applied (C1).
    */
   learnCommit(from: number, body: Body): void {

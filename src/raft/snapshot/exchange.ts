@@ -1,6 +1,6 @@
 // Exchanges snapshots between members. It sends the newest one, and stores a received one beside its own before it
-// replaces that. A snapshot that is being sent stays the same, even if a newer one is made meanwhile: the open file is
-// sent to its end (raft-bugs 32).
+// replaces that. A snapshot that is being sent stays the same, even if a newer snapshot is made meanwhile. The open
+// file is sent to its end (raft-bugs 32).
 
 import { invariant, type Log, messageOf, SwarmError } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";

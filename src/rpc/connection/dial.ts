@@ -39,8 +39,8 @@ const options: ChannelOptions = {
 type ClientClass<Client> = new (target: string, credentials: ChannelCredentials, options: ChannelOptions) => Client;
 
 /**
- * How to verify the other end, and as whom to call: as a member, as a joiner that knows the root, or as one that knows
- * nothing yet.
+ * How to verify the other end, and which identity to present. The caller is a member, or a joining node with or without
+ * the root.
  */
 export type Trust = { readonly as: Credentials } | { readonly root: string } | "unverified";
 

@@ -1,5 +1,5 @@
-// A transcript of a run, with virtual times: which part wrote which field in which transaction, the messages on each
-// line, and the calls of each engine.
+// A transcript of a run, with virtual times. It shows which part wrote which field in which transaction, the messages
+// on each line, and the calls of each engine.
 
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import type { RowChange, View } from "../../store/index.js";

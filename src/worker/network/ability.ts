@@ -3,7 +3,7 @@
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import type { DataPath } from "./kernel.js";
 
-/** The most routes that a host reports. One with more is a router. */
+/** The maximum number of routes that a host reports. A host with more routes is a router. */
 const routesMax = 256;
 
 /** The output of `ip -j`. */

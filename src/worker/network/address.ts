@@ -1,4 +1,4 @@
-// Values that are derived from an address, so that every host computes the same.
+// Values that are derived from an address, so that every host computes the same values.
 
 /** `02:42` and the four bytes of the address: 10.0.1.12 → 02:42:0a:00:01:0c. */
 export function macOf(ip: string): string {

@@ -77,15 +77,15 @@ export class Bridges {
   }
 
   /**
-   * Makes missing bridges and, if `mayRemove`, removes surplus ones. True when a bridge came or went. Rejects only when
-   * the engine does not answer.
+   * Makes missing bridges and, if `mayRemove`, removes surplus bridges. True when a bridge came or went. Rejects only
+   * when the engine does not answer.
    */
   async bring(wanted: ReadonlyMap<string, WantedBridge>, mayRemove: boolean, signal: AbortSignal): Promise<boolean> {
     if (!this.#isSure) await this.#look(signal);
     const left = mayRemove ? [...this.#known].filter(([id]) => !wanted.has(id)) : [];
     const missing = [...wanted.values()].filter(({ id }) => !this.#known.has(id));
     let isChanged = false;
-    // Surplus bridges go first: a new network may have the subnet or the VXLAN id of an old one.
+    // Surplus bridges go first: a new network may have the subnet or the VXLAN id of an old network.
     for (const [id, bridge] of left) isChanged = (await this.#remove(id, bridge, signal)) || isChanged;
     for (const each of missing) isChanged = (await this.#make(each, signal)) || isChanged;
     return isChanged;

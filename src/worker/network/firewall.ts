@@ -51,7 +51,10 @@ export function guardChains(udpPort: number): readonly BaseChain[] {
   ];
 }
 
-/** Skep's chains in iptables, as iptables lists them. They exist because nft cannot accept what another table drops. */
+/**
+ * Skep's chains in iptables, as iptables lists them. They exist because nft cannot accept a packet that another table
+ * drops.
+ */
 export function acceptRules(udpPort: number): readonly string[] {
   const names = ["udp", "tcp"].map(
     (each) => `-d ${uplinkAddress}/32 -i skn+ -p ${each} -m ${each} --dport ${namePort}`,
@@ -66,7 +69,7 @@ export function acceptRules(udpPort: number): readonly string[] {
 
 export const jumps = { input: `INPUT -j ${inputChain}`, forward: `FORWARD -j ${forwardChain}` } as const;
 
-/** One transaction, so that at no moment a frame is wrongly accepted or dropped. */
+/** Uses one transaction, so that no frame is wrongly accepted or dropped in between. */
 export function guardText({ udpPort, peers, ports }: Omit<Guard, "isWhole">): string {
   const sets = [
     "set peers { type ipv4_addr; }",

@@ -31,7 +31,7 @@ export function losesUdpBackend(from: Fronts, to: Fronts): boolean {
   );
 }
 
-/** Filters for `conntrack -D` that match the balancer's flows to targets that are no backends of their front. */
+/** Filters for `conntrack -D` that match the balancer's flows to targets that are not backends of their front. */
 export function staleInBalancer(flows: readonly Flow[], fronts: Fronts): readonly string[] {
   const backends = new Map<string, readonly string[]>();
   for (const [front, all] of fronts) {

@@ -1,5 +1,5 @@
-// Brings the kernel's tables in line with the wanted tables. It remembers what the kernel has, so that a change needs
-// no reading.
+// Brings the kernel's tables in line with the wanted tables. It remembers the kernel's entries, so a change does not
+// have to read them.
 
 import { type Clock, type Counter, type Gauge, type Log, type Metrics, messageOf } from "../../base/index.js";
 import { changesBetween } from "./difference.js";

@@ -46,7 +46,7 @@ const readyMs = 30_000;
 
 export interface NetworksModules {
   readonly engine: Engine;
-  /** Absent: this node's engine is not a real one. */
+  /** Absent: this node's engine is simulated. */
   readonly kernel: Kernel | undefined;
   /** Absent: names are not served. */
   readonly names: NameHost | undefined;
@@ -93,7 +93,7 @@ export class Networks {
   #programmed = 0;
   /** Whether a manager waits for an answer. */
   #isUrgent = false;
-  /** Whether a leader has told this node everything. Only then unknown bridges and entries are removed. */
+  /** Whether a leader has told this node everything. Only then are unknown bridges and entries removed. */
   #isConfirmed = false;
   #round: Promise<unknown> = Promise.resolve();
   readonly #names: Names;
@@ -137,7 +137,7 @@ export class Networks {
     return [...this.#held.values()].map(({ id, digest }) => ({ id, digest }));
   }
 
-  /** Loads what the node remembers. Call it before `run`. */
+  /** Loads the node's saved networks. Call it before `run`. */
   recall(networks: readonly LocalNetwork[]): void {
     for (const { id, head, rows } of networks) {
       const held = new NetworkRows(id, head);
@@ -148,7 +148,7 @@ export class Networks {
   }
 
   /**
-   * Takes in a change; `done` is called once the kernel has it. @throws SwarmError when the rows differ from the
+   * Applies a change, and calls `done` once the kernel has the change. @throws SwarmError when the rows differ from the
    * manager's afterwards: the next session then gets them whole.
    */
   apply(change: NetworkChange, done: () => void): void {
@@ -178,7 +178,7 @@ export class Networks {
   }
 
   /**
-   * Resolves once everything the leader told so far is programmed, with the task's way into its networks. @throws
+   * Resolves with the task's network settings, once all changes from the leader so far are programmed. @throws
    * SwarmError with the error of the engine or kernel, when this node cannot provide the networks.
    */
   async joining(addresses: readonly TaskAddress[], signal: AbortSignal): Promise<Joining> {
@@ -273,7 +273,7 @@ export class Networks {
     done();
   }
 
-  /** Resolves once the count includes everything that was told so far. */
+  /** Resolves once the count includes all changes received so far. */
   #until(count: () => number, signal: AbortSignal): Promise<void> {
     const told = this.#told;
     if (count() >= told) return Promise.resolve();
@@ -352,7 +352,7 @@ export class Networks {
     return hasAny ? this.#tables.readAtMs + sweepMs - this.#modules.clock.monotonic() : sweepMs;
   }
 
-  /** Starts a round when the last one has ended. */
+  /** Starts a round when the previous round has ended. */
   #bring(signal: AbortSignal): Promise<boolean> {
     const round = this.#round.then(() => this.#bringOnce(signal));
     this.#round = round.catch(() => undefined);
@@ -449,7 +449,7 @@ export class Networks {
     }
   }
 
-  /** Has the kernel read again soon after a firewall reload. */
+  /** Reads the kernel's tables again soon after a firewall reload. */
   async #watchFirewall(signal: AbortSignal): Promise<void> {
     const { kernel, clock } = this.#modules;
     let isDue = false;

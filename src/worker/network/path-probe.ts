@@ -11,10 +11,10 @@ import type { Warnings } from "./warnings.js";
 
 /** Time between two rounds. A round tries new paths, and paths whose result changed. */
 const roundMs = 3_000;
-/** Time until a path is tried again: one that works, and one with a warning. */
+/** Time until the next probe of a working path, and of a path with a warning. */
 const goodMs = 300_000;
 const badMs = 15_000;
-/** The most paths in one round. */
+/** The maximum number of paths in one round. */
 const pathsMax = 256;
 
 export interface ProbeTarget {

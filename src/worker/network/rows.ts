@@ -70,7 +70,7 @@ export class NetworkRows {
     for (const { row } of this.#rows.values()) if (row.row?.$case === "endpoint") yield row.row.value;
   }
 
-  /** Takes in a part. `isEqual`: the rows now equal the manager's. */
+  /** Applies a part. `isEqual`: the rows now equal the manager's. */
   apply(part: NetworkPart): RowsChange & { readonly isEqual: boolean } {
     this.#head = part.head ?? this.#head;
     const put = part.rows.map((bytes) => [this.put(bytes), bytes] as const);

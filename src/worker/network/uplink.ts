@@ -1,5 +1,5 @@
-// A small link between the host and the namespace of its balancer. It connects the host and its containers apart from
-// the networks' own bridges. Every host uses the same constants, because no host sees another's link.
+// A small link between the host and the namespace of its balancer. It connects the host and its containers
+// independently of the networks' own bridges. Every host uses the same constants, because no host sees another's link.
 
 /** The link's end at the host. */
 export const uplinkName = "skep0";

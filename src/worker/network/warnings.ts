@@ -4,7 +4,7 @@ import type { Gauge, Log, Metrics } from "../../base/index.js";
 import type { OverlayWarnings } from "../../gen/skep/v1/objects.js";
 import { deepEqual } from "../../model/index.js";
 
-/** The most warnings of one kind in the node's description. */
+/** The maximum number of warnings of one kind in the node's description. */
 const shownMax = 10;
 
 type Kind = "path" | "port";

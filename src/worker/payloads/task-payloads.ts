@@ -34,7 +34,7 @@ export class TaskPayloads {
     return state < TaskState.READY || !this.#hasFiles;
   }
 
-  /** Takes the task's own payloads out of those that came with its assignment. */
+  /** Picks the task's own payloads from the payloads that came with its assignment. */
   take(delivered: Given): void {
     const own = payloadUses(this.#task.spec?.container).flatMap(({ id }) => delivered.get(id) ?? []);
     this.#given = new Map(own.map((payload) => [payload.id, payload]));

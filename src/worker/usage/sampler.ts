@@ -10,7 +10,7 @@ import { usageBetween } from "./rates.js";
 
 /** The period is at least this long for each task. So the cost of sampling stops growing at 50 tasks. */
 const periodPerTaskMs = 200;
-/** The most calls at once. Engine 20.10 needs up to a second for a batch of any size. */
+/** The maximum number of calls at once. Engine 20.10 needs up to a second for a batch of any size. */
 const batchMax = 25;
 /** A rate needs two readings. So a new container is also read this long before its first round. */
 const firstSpanMs = 1_000;

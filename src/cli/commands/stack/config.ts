@@ -22,7 +22,8 @@ export const config = verb({
     await withProject(name, flags, world, async (project, { printProject, stackOf, ComposeError }) => {
       world.stdout.write(printProject(project, format));
       if (flags["skip-interpolation"] === true) return;
-      // The conversion finds the keys that a deploy ignores. A file that is only a part of a stack is no error here.
+      // The conversion finds the keys that a deploy ignores. A file that is only a part of a stack is not an error
+      // here.
       await stackOf(project, project.name ?? "STACK").catch((error: unknown) => {
         if (!(error instanceof ComposeError)) throw error;
         world.stderr.write(`WARNING: cannot be deployed as it is: ${error.message}\n`);

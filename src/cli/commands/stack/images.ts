@@ -30,7 +30,7 @@ export class Images {
     return this.#logins.get(image);
   }
 
-  /** Without an answer of the registry, an unchanged image keeps its digest. So an outage replaces no task. */
+  /** Without an answer from the registry, an unchanged image keeps its digest. So an outage replaces no task. */
   async pin(spec: ServiceSpec, present: ServiceSpec | undefined): Promise<ServiceSpec> {
     const { resolve } = this.#options;
     const image = taggedImage(imageOf(spec)) ?? imageOf(spec);

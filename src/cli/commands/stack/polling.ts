@@ -1,4 +1,4 @@
-// The pace of the commands that wait for a stack.
+// The polling intervals of the commands that wait for a stack.
 import { blindMaxMs, isPassing } from "../../progress/wait.js";
 import type { World } from "../../world.js";
 

@@ -82,7 +82,7 @@ function differences(wanted: NetworkCreateRequest, present: Network): readonly s
 async function findPayload({ kind, name }: StackPayload, client: Client): Promise<Payload | undefined> {
   try {
     const found = await client.get<Payload>(`/${kind}s/${segment(name)}`);
-    // The daemon also takes the name for the start of an id.
+    // The daemon also matches the name as an id prefix.
     return nameOf(found) === name ? found : undefined;
   } catch (error) {
     if (isNotFound(error)) return undefined;
@@ -123,7 +123,7 @@ function rotate(payload: StackPayload, stack: Stack, client: Client, query: Quer
   );
 }
 
-/** Returns the ids of all secrets and configs. If the daemon refuses a new object, the earlier ones are removed. */
+/** Returns the ids of all secrets and configs. If the daemon refuses a new object, the earlier objects are removed. */
 export async function applyResources(
   changes: ResourceChanges,
   stack: Stack,

@@ -49,8 +49,8 @@ export function withPayloadIds(spec: ServiceSpec, ids: ReadonlyMap<string, strin
 }
 
 /**
- * Keeps two values whose change would replace tasks for nothing. One is the count of forced updates. The other is a
- * bind mount from the stock CLI, which never asks to create the folder.
+ * Keeps two values whose change would replace tasks needlessly. The first is the count of forced updates. The second is
+ * a bind mount from the stock CLI, which never asks to create the folder.
  */
 export function following(spec: ServiceSpec, present: ServiceSpec, isRunning: boolean): ServiceSpec {
   const pathsOf = ({ Source, Target }: Mount): string => `${Source}:${Target}`;

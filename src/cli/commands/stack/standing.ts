@@ -1,4 +1,4 @@
-// Judges one service of a deploy from look to look, and says whether the services that depend on it may start. Pure.
+// Judges one service of a deploy at each poll, and says whether the services that depend on it may start. Pure.
 import type { Dependency } from "../../../compose/index.js";
 import type { Service, Task } from "../../../docker/index.js";
 import { type Look, type Observation, observe } from "../../progress/observe.js";
@@ -10,11 +10,11 @@ export interface Standing {
   /** `2/3 running` */
   readonly text: string;
   readonly hasStarted: boolean;
-  /** The most tasks that ran or had completed at any look. */
+  /** The most tasks that ran or had completed at any poll. */
   readonly best: number;
   /** Monotonic time of the last progress. */
   readonly movedAtMs: number;
-  /** The live tasks with their states, and the monotonic time since which they are the same. */
+  /** The live tasks with their states, and the monotonic time of their last change. */
   readonly tasksKey: string;
   readonly sameSinceMs: number;
 }
@@ -29,7 +29,7 @@ export interface ServiceLook extends Omit<Look, "isRollback"> {
 
 /** Tasks must run this long before the service counts as stable. */
 const stableMs = 5000;
-/** After this time a starting container has been started, and an ended task has got its successor. */
+/** After this time a starting container has been started, and an ended task has been replaced. */
 const settledMs = 2000;
 /** `service_started` holds a service back at most this long after the last progress of its dependency. */
 export const startWaitMaxMs = 10_000;
@@ -54,7 +54,7 @@ export function standingOf(before: Standing | undefined, given: ServiceLook): St
   const sameMs = nowMs - sameSinceMs;
   const outcome = seen.isConverged || sameMs < settledMs ? undefined : outcomeOf(service, tasks);
   const verdict = updateFailure(look) ?? outcome ?? convergence(look, seen, sameMs);
-  // A service that ends again and again is always starting. That is no progress.
+  // A service that ends again and again is always starting. That does not count as progress.
   const isMoving = seen.isUnderWay && !tasks.some((task) => hasFailed(task) || (!seen.isJob && hasCompleted(task)));
   const hasAdvanced = before === undefined || seen.arrived > before.best || isMoving;
   const isStarting = sameMs >= settledMs && tasks.some(({ Status }) => Status.State === "starting");
@@ -75,7 +75,7 @@ type Verdict = Pick<Standing, "phase" | "text">;
 function updateFailure({ service, isKept, tasks }: ServiceLook): Verdict | undefined {
   const { State = "", Message = "" } = service.UpdateStatus ?? {};
   if (State === "rollback_started") return { phase: "waiting", text: Message };
-  // An update takes a task that exits with 0 for a failure, even if the service is meant to run once.
+  // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
   if (State.endsWith("paused") && outcomeOf(service, tasks)?.phase !== "done")
     return { phase: "failed", text: Message };
   return State === "rollback_completed" && !isKept

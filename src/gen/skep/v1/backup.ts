@@ -25,8 +25,8 @@ export interface BackupHeader {
   /** Whether the chunks are encrypted. */
   readonly sealed: boolean;
   /**
-   * The key of the chunks, if the swarm has secrets and its owner has chosen no key. Like the key in the data folder of an
-   * unlocked manager, it hides the secrets from a search, but not from a reader of the whole file.
+   * The key of the chunks, if the swarm has secrets and its owner has chosen no key. It hides the secrets from a
+   * search, but not from a reader of the whole file. The key of an unlocked manager does the same.
    */
   readonly enclosedKey?: Buffer | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

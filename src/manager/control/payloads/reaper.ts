@@ -1,4 +1,4 @@
-// Deletes old versions of secrets and configs that nothing uses. The version before the current one stays for a rollback.
+// Deletes old versions of secrets and configs that nothing uses. The previous version stays for a rollback.
 
 import { type Clock, sleep, Wake } from "../../../base/index.js";
 import type { Payload } from "../../../gen/skep/v1/objects.js";
@@ -15,7 +15,7 @@ import { unusedAmong } from "./users.js";
 import { versionsOf } from "./versions.js";
 
 const versionsKept = 2;
-/** Time between two looks at old versions that are still in use. Watching every task would cost more. */
+/** Time between two checks of old versions that are still in use. Watching every task would cost more. */
 const recheckMs = 5_000;
 const deletedMax = 500;
 

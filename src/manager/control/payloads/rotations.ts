@@ -62,7 +62,7 @@ export class Rotations {
     });
   }
 
-  /** Goes back to the version before. Services follow by their rollback settings. */
+  /** Goes back to the previous version. Services follow by their rollback settings. */
   async rollBack(requestId: string, kind: PayloadKind, input: string): Promise<Rotated> {
     const status = rollbackStarted(wallTime(this.#modules.clock.now()));
     const move = { ...this.#moveOf(kind, input, new Set()), status };

@@ -1,4 +1,4 @@
-// Checks the secrets of a cluster at rest: each running task has the version that its spec names, and nothing else is
+// Checks the secrets of a cluster at rest. Each running task has the version that its spec names, and nothing else is
 // in the memory of a host.
 
 import { taskSpecOf, type View } from "../../../store/index.js";

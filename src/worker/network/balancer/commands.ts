@@ -86,7 +86,9 @@ export function balancerBatches(changes: readonly Change[]): readonly Batch[] {
   ];
 }
 
-/** A working balancer gets a backend only after the way to it exists. A balancer without rules need not wait. */
+/**
+ * A working balancer gets a backend only after the route to the backend exists. A balancer without rules need not wait.
+ */
 function balanceBatch({ from, to }: Extract<Change, { readonly kind: "balance" }>): Batch {
   const batch = inBalancer(nft(balanceText(from, to)));
   return from ? batch : parallel(batch);
@@ -114,7 +116,7 @@ function stepsOf(change: Change): Steps | undefined {
       return { inside: `addr replace ${change.ip}/32 dev ${leg}` };
     case "remove vip":
       return { inside: `addr del ${change.ip}/32 dev ${leg}` };
-    // A stand-in is a route and no address, so ARP never ties a task's address to the leg's MAC address.
+    // A stand-in is a route and not an address, so ARP never ties a task's address to the leg's MAC address.
     case "add stand-in":
       return {
         inside: `route replace local ${change.ip} dev ${leg} proto static`,

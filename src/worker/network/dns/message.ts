@@ -9,7 +9,7 @@ const taskSeconds = 1;
 const steadySeconds = 600;
 /** The longest answer over UDP for a client that names no size. */
 const plainBytesMax = 512;
-/** The longest answer over UDP for any client: larger ones are split, and fragments get lost. */
+/** The longest answer over UDP for any client. Larger answers are split, and fragments get lost. */
 const udpBytesMax = 1232;
 
 /** DNS's own numbers for the result of a query. */
@@ -24,7 +24,7 @@ export interface Query {
   readonly bytesMax: number | undefined;
 }
 
-/** Undefined: this is no query, so it gets no answer. A query for anything but names gets a code. */
+/** Undefined: the message is not a query, so it gets no answer. A query for anything but names gets a code. */
 export function parseQuery(message: Uint8Array): Query | undefined {
   try {
     const packet = dns.decode(Buffer.from(message));

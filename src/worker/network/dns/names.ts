@@ -1,5 +1,5 @@
-// Finds the names that a container may ask for: those of its own networks, and no others. Pure, except for an index
-// that is kept until the rows change.
+// Finds the names that a container may ask for. A container sees only the names in its own networks. Pure, except for
+// an index that is kept until the rows change.
 
 import { EndpointState, type NetworkEndpoint, type NetworkService } from "../../../gen/skep/v1/dispatcher.js";
 import { ipv4Behind, ipv6Of } from "../../../model/index.js";
@@ -24,7 +24,7 @@ export type Found =
 
 interface Index {
   readonly version: number;
-  /** Names in lower case. If two services have the same name, the first one counts. */
+  /** Names in lower case. If two services have the same name, the first service counts. */
   readonly services: ReadonlyMap<string, NetworkService>;
   /** By name: the addresses of all containers that have it. */
   readonly endpoints: ReadonlyMap<string, readonly string[]>;

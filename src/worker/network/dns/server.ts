@@ -6,7 +6,7 @@ import { answerTo, type Code, parseQuery, recordsOf } from "./message.js";
 import { findName } from "./names.js";
 import type { DnsOffer } from "./settings.js";
 
-/** A host's resolvers, and a way to ask those that only the host itself can reach. */
+/** A host's resolvers, and a way to ask the resolvers that only the host itself can reach. */
 export interface HostResolvers {
   /** Resolvers that containers can reach by themselves. */
   readonly reachable: readonly string[];
@@ -53,7 +53,7 @@ export class NameServer {
       case "foreign": {
         this.#queries.add(1, { result: "foreign" });
         // "absent" would be final for the engine's resolver. If the container can reach other resolvers, it must try
-        // the next one.
+        // the next resolver.
         if (found.isAlone) return say("absent");
         if (resolvers().reachable.length > 0) return say("refused");
         return (await resolvers().ask(message, isTcp)) ?? say("refused");

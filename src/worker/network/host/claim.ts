@@ -1,5 +1,6 @@
-// Several daemons may run on one host, but only one may manage its overlay networks. The owner of an abstract socket is
-// that one. Like devices and rules, the socket exists in one network namespace, and it ends with its process.
+// Several daemons may run on one host, but only one may manage its overlay networks. The daemon that owns an abstract
+// socket has this right. Like devices and rules, the socket exists in one network namespace, and it ends with its
+// process.
 
 import { createServer } from "node:net";
 

@@ -1,4 +1,4 @@
-// The framing of DNS over TCP: two bytes with the length stand before each message.
+// The framing of DNS over TCP: two bytes with the length precede each message.
 
 import type { Socket } from "node:net";
 

@@ -21,7 +21,7 @@ const probeLink = "skprobe";
 const probeVni = 16_777_215;
 
 export class HostKernel implements Kernel {
-  /** Calls run one after the other: two that change the same table would disturb each other. */
+  /** Calls run one after the other, because two calls that change the same table would disturb each other. */
   #last: Promise<unknown> = Promise.resolve();
   #isClaimed = false;
   readonly #wireguard = new WireGuard();

@@ -1,4 +1,4 @@
-// The socket for DNS on this host. The firewall redirects to it the queries that containers send to their gateway.
+// The socket for DNS on this host. The firewall redirects queries for a container's gateway to this socket.
 
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -8,7 +8,7 @@ import { framed, messagesOf } from "./frames.js";
 
 /** A TCP connection without a query is closed after this time. */
 const idleMs = 10_000;
-/** The most TCP connections at a time: queries over TCP are rare. */
+/** The maximum number of TCP connections at a time: queries over TCP are rare. */
 const connectionsMax = 1_000;
 
 /** Serves until the signal is aborted; rejects when it cannot start or go on. */

@@ -4,7 +4,10 @@ import { execFile } from "node:child_process";
 import { SwarmError } from "../../../base/index.js";
 import type { Batch } from "../batch.js";
 
-/** The longest call of a program. Ten thousand endpoints take a second, so after this time the kernel hangs. */
+/**
+ * The longest call of a program. Ten thousand endpoints take a second, so after this time the kernel is considered
+ * stuck.
+ */
 const commandMs = 30_000;
 const outputBytesMax = 256 * 1024 * 1024;
 
@@ -15,7 +18,10 @@ interface Result {
   readonly stderr: string;
 }
 
-/** "" when an optional command finds nothing to list. A program that could not run tells nothing, so it rejects. */
+/**
+ * "" when an optional command finds nothing to list. Rejects if the program could not run, because the state is then
+ * unknown.
+ */
 export async function output(batch: Batch): Promise<string> {
   const { code, stdout, stderr } = await execute(batch);
   if (code === 0) return stdout;

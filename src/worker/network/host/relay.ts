@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { connect, createServer, isIPv6, type Socket } from "node:net";
 import type { ListenAt } from "../port-listeners.js";
 
-/** The most TCP connections of all ports together, and the most UDP clients. */
+/** The maximum number of TCP connections of all ports together, and the maximum number of UDP clients. */
 const flowsMax = 4_096;
 /** A UDP client without traffic is forgotten after this time, as in the kernel. */
 const udpIdleMs = 120_000;
@@ -26,7 +26,7 @@ interface UdpFlow {
 export class Relay {
   readonly #options: RelayOptions;
   #connections = 0;
-  /** By port and client. The flow that was used last comes last. */
+  /** By port and client. The most recently used flow comes last. */
   readonly #flows = new Map<string, UdpFlow>();
 
   constructor(options: RelayOptions) {
@@ -132,7 +132,7 @@ export class Relay {
   }
 }
 
-/** Passes a reset on, so that the other side does not take a broken stream for a whole stream. */
+/** Passes a reset on, so that the other side does not mistake a broken stream for a whole stream. */
 function abort(socket: Socket): void {
   if (socket.connecting || !socket.writable) socket.destroy();
   else socket.resetAndDestroy();

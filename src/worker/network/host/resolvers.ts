@@ -9,7 +9,7 @@ import { framed, messagesOf } from "./frames.js";
 const path = "/etc/resolv.conf";
 /** With systemd-resolved, /etc/resolv.conf names only its stub on the loopback. This file names the real resolvers. */
 const systemdPath = "/run/systemd/resolve/resolv.conf";
-/** The most resolvers that a container's resolv.conf may have besides Skep's. */
+/** The maximum number of resolvers that a container's resolv.conf may have besides Skep's. */
 const reachableMax = 2;
 const dnsPort = 53;
 /** How long to wait for an answer; the container's own resolver gives up after 5 s. */

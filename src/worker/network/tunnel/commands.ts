@@ -50,10 +50,10 @@ export function removeTunnel(isOurs: boolean): readonly Batch[] {
 }
 
 export interface TunnelListings {
-  /** Of `ip -j addr show` and `iptables -S`. */
+  /** The output of `ip -j addr show` and `iptables -S`. */
   readonly links: string;
   readonly filter: string;
-  /** Of `listRules` and `listPeers`. */
+  /** The output of `listRules` and `listPeers`. */
   readonly rules: string;
   readonly dump: string;
 }
