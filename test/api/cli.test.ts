@@ -167,8 +167,8 @@ describe.each(binaries)("docker $version", ({ path }) => {
     const list = (await docker("network", "ls")).out.split("\n").map((line) => line.split(/\s{2,}/));
     expect(list[0]).toEqual(["NETWORK ID", "NAME", "DRIVER", "SCOPE"]);
     expect(list).toContainEqual([created.out.slice(0, 12), "front", "overlay", "swarm"]);
-    expect((await docker("network", "ls", "-q", "--filter", "driver=overlay")).out).toBe(
-      `${created.out.slice(0, 12)}\n`,
+    expect((await docker("network", "ls", "--format", "{{.Name}}", "--filter", "driver=overlay")).out).toBe(
+      "front\ningress\n",
     );
     const format = "{{.Name}} {{.Scope}} {{.Attachable}} {{range .IPAM.Config}}{{.Subnet}}{{end}} {{.Labels.tier}}";
     expect((await docker("network", "inspect", "--format", format, "front")).out).toBe(
@@ -186,10 +186,13 @@ describe.each(binaries)("docker $version", ({ path }) => {
     expect(await docker("network", "inspect", "front")).toMatchObject({ code: 1, out: "[]\n" });
   });
 
-  test("what is not built says what works", async () => {
-    const published = await docker("service", "create", "-d", "--publish", "80:80", "--no-resolve-image", "busybox");
-    expect(published).toMatchObject({ code: 1 });
-    expect(published.err).toContain("publish with mode=host");
+  test("a published port belongs to one service", async () => {
+    const create = ["service", "create", "-d", "--publish", "80:80", "--no-resolve-image", "--name"];
+    expect(await docker(...create, "first", "busybox")).toMatchObject({ code: 0 });
+    expect((await docker(...create, "second", "busybox")).err).toContain(
+      "port '80' is already in use by service 'first'",
+    );
+    await docker("service", "rm", "first");
   });
 
   test("swarm join-token, update, leave; info", async () => {

@@ -16,7 +16,7 @@ test("a login file that cannot be read is told, and nothing of it is shown; none
   expect(await sentFor({})).toEqual({ auth: {}, err: "" });
   expect(await sentFor({ "/c/config.json": '{"auths":{"r.example:5000":{"auth":"YTpzZWNyZXQ="' })).toEqual({
     auth: {},
-    err: "WARNING: Error loading config file: /c/config.json is no JSON; no login is sent\n",
+    err: "WARNING: Error loading config file: /c/config.json is not valid JSON; no login is sent\n",
   });
 });
 

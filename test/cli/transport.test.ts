@@ -79,7 +79,7 @@ describe("HTTP over a unix socket", () => {
     const tls = { verify: true, ca: "/nonexistent/ca.pem" };
     await expect(
       httpTransport()({ kind: "tcp", host: "localhost", port: 1, tls }, { method: "GET", path: "/", headers: {} }),
-    ).rejects.toThrow(/could not read the TLS ca file: .*\(--tlscacert names another\)/);
+    ).rejects.toThrow(/could not read the TLS ca file: .*\(--tlscacert selects another file\)/);
   });
 });
 
