@@ -193,8 +193,8 @@ describe("a joiner", () => {
 
   test("may call ten times a second, then is told to wait", async () => {
     const call = (): Promise<string> => fetchRoot(server.addr, signal);
-    const calls = await Promise.allSettled(Array.from({ length: 30 }, call));
-    const refused = calls.filter((each) => each.status === "rejected").map((each) => String(each.reason));
+    const refused: string[] = [];
+    for (let calls = 0; calls < 30; calls += 1) await call().catch((error) => refused.push(String(error)));
     expect(refused).toEqual(Array(20).fill("SwarmError: too many calls from 127.0.0.1: try again in a second"));
     expect(await say(swarm.manager)).toBe("hello");
     await timers.advance(1_000);
@@ -349,7 +349,7 @@ describe("the server's certificate", () => {
 });
 
 function open(credentials: Credentials): Promise<SessionStream> {
-  return openSession({ addr: server.addr, credentials }, { clock: systemClock, signal });
+  return openSession({ addr: server.addr, credentials }, { clock: new VirtualClock(), signal });
 }
 
 /** Makes one unary call. Returns "hello" or the error. */
