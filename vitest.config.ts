@@ -11,6 +11,13 @@ const hangsMs = 300_000;
 /** These tests use real sockets, TLS and processes, so they wait on the real clock. */
 const integration = ["test/{daemon,rpc,api/host}/**/*.test.ts", "test/api/{cli,modes}.test.ts"];
 
+/** These tests simulate long stories or large clusters, which takes most of the processor time. */
+const simulation = [
+  "test/{sim,scenarios}/**/*.test.ts",
+  "test/manager/{takeover,work-per-event*}.test.ts",
+  "test/cli/progress/standstill.test.ts",
+];
+
 /** These tests on real hosts build dist/ again or measure short times, so nothing runs beside them. */
 const alone = ["test/e2e/{compose,demo,failover,hosts,pack,passthrough,systemd,ui}.test.ts"];
 
@@ -41,8 +48,14 @@ export default defineConfig({
       : ["default"],
     projects: [
       {
-        test: { ...inProcess, name: "fast", include: ["test/**/*.test.ts"], exclude: ["test/e2e/**", ...integration] },
+        test: {
+          ...inProcess,
+          name: "fast",
+          include: ["test/**/*.test.ts"],
+          exclude: ["test/e2e/**", ...simulation, ...integration],
+        },
       },
+      { test: { ...inProcess, name: "simulation", include: simulation } },
       { test: { ...inProcess, name: "integration", include: integration } },
       {
         test: {

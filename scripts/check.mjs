@@ -23,7 +23,11 @@ const reading = [
   { name: "format", command: [bin("biome"), "check", "."], proof: /Checked (\d+) files/ },
   { name: "lock file", command: ["node", "scripts/complete-lock.mjs", "--check"] },
 ];
-const tests = { name: "tests", command: [bin("vitest"), "run", "--project", "fast"], live: true };
+const tests = {
+  name: "tests",
+  command: [bin("vitest"), "run", "--project", "fast", "--maxWorkers", "100%"],
+  live: true,
+};
 
 const started = Date.now();
 // All steps run side by side, since none keeps all cores busy to its end.
