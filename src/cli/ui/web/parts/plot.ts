@@ -1,11 +1,12 @@
 // Draws lines over time with uPlot. Only pages with a chart load this file.
+// It imports no other file of the pages: shared code becomes a chunk, which costs the first page a round trip.
 
 import uPlot from "uplot";
-import { clockTime } from "../format.js";
 
 export interface PlotOptions {
   readonly lines: number;
   readonly show: (value: number) => string;
+  readonly showTime: (seconds: number) => string;
   /** The possible distances between two grid lines, smallest first. */
   readonly steps: number[];
   readonly onPoint: (index: number | undefined) => void;
@@ -18,7 +19,7 @@ export interface Plot {
 
 const shortestSeconds = 120;
 
-export function createPlot(element: HTMLElement, { lines, show, steps, onPoint }: PlotOptions): Plot {
+export function createPlot(element: HTMLElement, { lines, show, showTime, steps, onPoint }: PlotOptions): Plot {
   const style = getComputedStyle(element);
   const colour =
     (name: string, alpha = "") =>
@@ -26,7 +27,6 @@ export function createPlot(element: HTMLElement, { lines, show, steps, onPoint }
       style.getPropertyValue(`--${name}`) + alpha;
   const size = () => ({ width: element.clientWidth, height: element.clientHeight });
   const axis = { stroke: colour("muted"), font: `11px ${style.fontFamily}`, ticks: { show: false } };
-  const minute = (seconds: number): string => clockTime(seconds * 1000).slice(0, 5);
   const options: uPlot.Options = {
     ...size(),
     padding: [8, 16, 0, 0],
@@ -43,7 +43,7 @@ export function createPlot(element: HTMLElement, { lines, show, steps, onPoint }
         size: 22,
         grid: { show: false },
         incrs: [60, 120, 300, 600, 1200, 3600],
-        values: (_, ticks) => ticks.map(minute),
+        values: (_, ticks) => ticks.map(showTime),
       },
       {
         ...axis,

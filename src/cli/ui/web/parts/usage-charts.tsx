@@ -47,7 +47,8 @@ function Chart({ measure, history }: { measure: Measure; history: UsageHistory }
   const [plot, setPlot] = useState<Plot>();
   const [pointed, onPoint] = useState<number>();
   useEffect(() => {
-    const options = { lines: lines.length, show, steps, onPoint };
+    const showTime = (seconds: number): string => clockTime(seconds * 1000).slice(0, 5);
+    const options = { lines: lines.length, show, showTime, steps, onPoint };
     void import("./plot.js").then(({ createPlot }) => element.current && setPlot(createPlot(element.current, options)));
   }, []);
   useEffect(() => plot?.destroy, [plot]);
