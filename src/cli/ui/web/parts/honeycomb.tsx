@@ -19,6 +19,8 @@ const healthWords: Readonly<Record<Health, string>> = {
 const cellsMax = 600;
 const [cellWidth, rowHeight] = [24, 21];
 const hexagon = "m0-11 9.5 5.5v11l-9.5 5.5-9.5-5.5v-11z";
+/** As large as `hexagon` with its outline. The outline is slow to draw, and small cells do not show its round corners. */
+const plainHexagon = "m0-12.2 10.6 6.1v12.2l-10.6 6.1-10.6-6.1v-12.2z";
 const signs: Partial<Record<Health, string>> = { warning: "m0-5v6m0 4v.1", failed: "m-3.5-3.5 7 7m0-7-7 7" };
 
 /** With so few columns a cell has room for some letters. */
@@ -68,7 +70,7 @@ export function Honeycomb({
         onClick={open}
       >
         {groups.map(([health, some]) => (
-          <Cells key={health} health={health} at={some} />
+          <Cells key={health} health={health} at={some} isSmall={columns > labelledColumns} />
         ))}
         {columns === labelledColumns &&
           cells.map(
@@ -107,7 +109,8 @@ export function CellLegend() {
 
 type Points = readonly { readonly x: number; readonly y: number }[];
 
-function Cells({ health, at }: { health: Health; at: Points }) {
+function Cells({ health, at, isSmall }: { health: Health; at: Points; isSmall?: boolean }) {
+  if (isSmall && health === "ok") return <path class="ok plain" d={pathOf(at, plainHexagon)} />;
   return (
     <>
       <path class={health} d={pathOf(at, hexagon)} />

@@ -1,6 +1,6 @@
 // All nodes with their tasks.
 
-import { useMemo } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import type { NodeOverview, TaskOverview } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { nodeHealth } from "../../../board/health.js";
@@ -13,7 +13,7 @@ import { useFilter, useLimit } from "./lists.js";
 import { useNearScreen } from "./near-screen.js";
 import { ResourceRows } from "./resources.js";
 
-/** These cards are drawn at once. The others are drawn when they come near the screen. */
+/** These cards are drawn at once. The others follow a frame later, and get their tasks near the screen. */
 const firstCards = 12;
 
 export function NodeGrid({ board }: { board: Board }) {
@@ -32,11 +32,13 @@ export function NodeGrid({ board }: { board: Board }) {
   );
   const most = Math.max(0, ...nodes.map(({ ID }) => byNode.get(ID)?.length ?? 0));
   const columns = columnsFor(most);
+  const [isPainted, setPainted] = useState(false);
+  useEffect(() => setPainted(true), []);
   const unplaced = byNode.get("");
   return (
     <Section title="Nodes" aside={input}>
       <div class="nodes">
-        {nodes.map((node, at) => (
+        {(isPainted ? nodes : nodes.slice(0, firstCards)).map((node, at) => (
           <NodeCard
             key={node.ID}
             board={board}
@@ -70,8 +72,10 @@ function NodeCard(props: {
   const { board, node, tasks, columns, isFirst } = props;
   const [element, isNear] = useNearScreen();
   const health = nodeHealth(node);
-  return (
-    <article ref={element} class={`card node ${health}`}>
+  const isDrawn = isFirst || isNear;
+  const used = board.usage.Nodes[node.ID];
+  const draw = () => (
+    <article ref={element} class={`card node ${health}${isFirst ? "" : " lazy"}`}>
       <div class="row">
         <a class="clip name" href={linkTo("node", node.ID)}>
           {node.Name}
@@ -79,16 +83,17 @@ function NodeCard(props: {
         {node.Role === "manager" && <span class="tag">{nodeRole(node)}</span>}
         <Status health={health}>{nodeState(node)}</Status>
       </div>
-      {(isFirst || isNear) && (
+      {isDrawn && (
         <>
           <Honeycomb board={board} tasks={tasks} columns={columns} />
-          {node.State !== "down" && (
-            <ResourceRows capacity={node.Capacity} reserved={node.Reserved} used={board.usage.Nodes[node.ID]} />
-          )}
+          {node.State !== "down" && <ResourceRows capacity={node.Capacity} reserved={node.Reserved} used={used} />}
         </>
       )}
     </article>
   );
+  // Preact skips a card whose inputs are the same. A card far from the screen does not depend on its tasks.
+  const serviceName = ({ ServiceID }: TaskOverview) => board.services.get(ServiceID)?.Name;
+  return useMemo(draw, isDrawn ? [node, isFirst, used, columns, ...tasks, ...tasks.map(serviceName)] : [node]);
 }
 
 function Legend() {
