@@ -52,6 +52,7 @@ onRealHosts("skep ui (needs chromium)", { skip }, () => {
     expect(await page.getByRole("img", { name: "connected" }).count()).toBe(1);
     await open("Services", "web");
     await page.locator("canvas").nth(2).waitFor();
+    await page.locator(".tasks td", { hasText: "B/s" }).first().waitFor();
   });
 
   test("a stuck task appears within a second, with its reason and a remedy", async () => {

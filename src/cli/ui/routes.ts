@@ -4,13 +4,13 @@ import { randomUUID } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { messageOf } from "../../base/index.js";
 import { differences, type ServiceHistory, type UsageHistory } from "../../docker/index.js";
-import { snapshotOf } from "../board/board.js";
 import { type Change, changeKinds, type PreparedChange, prepareChange } from "../board/changes.js";
 import type { BoardFeed } from "../board/feed.js";
 import type { Client } from "../client.js";
 import { changedValues } from "../commands/service/change-lines.js";
 import { CliError, DaemonError } from "../errors.js";
 import type { World } from "../world.js";
+import { firstMessage, nextMessage, taskUsageOf } from "./board-messages.js";
 import type { Files } from "./files.js";
 import { openEvents, readJson, sendJson, sendText } from "./http.js";
 import { LogStreams } from "./log-stream.js";
@@ -68,6 +68,8 @@ export class Routes {
       case "GET services/{id}/usage":
       case "GET nodes/{id}/usage":
         return sendJson(response, await this.#modules.client.getOwn<UsageHistory>(`/skep/v1/${noun}/${id}/usage`));
+      case "GET owners/{id}/usage":
+        return sendJson(response, taskUsageOf(this.#modules.feed.board, id));
       case "POST plans":
         return sendJson(response, await this.#plan(changeOf(await readJson(request))));
       case "POST plans/{id}/apply":
@@ -80,8 +82,12 @@ export class Routes {
   #streamBoard(response: ServerResponse): void {
     const { feed } = this.#modules;
     const send = openEvents<BoardMessage>(response);
-    send({ start: { allowsChanges: this.#options.allowsChanges }, update: snapshotOf(feed.board) });
-    const unsubscribe = feed.subscribe((update) => send({ update }));
+    let sent = feed.board;
+    send(firstMessage(sent, this.#options.allowsChanges));
+    const unsubscribe = feed.subscribe((update) => {
+      send(nextMessage(sent, update));
+      sent = feed.board;
+    });
     response.once("close", unsubscribe);
   }
 

@@ -4,6 +4,7 @@ import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { messageOf } from "../../../base/index.js";
 import { applyUpdate, type Board, emptyBoard } from "../../board/board.js";
 import type { BoardMessage } from "../messages.js";
+import { unpackTasks } from "../packed-tasks.js";
 
 export interface Session {
   readonly board: Board;
@@ -18,8 +19,7 @@ export function useSession(): Session {
   const [session, setSession] = useState<Session>({ board: emptyBoard, allowsChanges: false });
   const onError = (): void => setSession((old) => ({ ...old, board: { ...old.board, stale: stopped } }));
   useEvents<BoardMessage>("board", {
-    onMessage: ({ start, update }) =>
-      setSession((old) => ({ ...old, ...start, board: applyUpdate(start ? emptyBoard : old.board, update) })),
+    onMessage: (message) => setSession((old) => applyMessage(old, message)),
     onError,
   });
   useEffect(() => {
@@ -27,6 +27,11 @@ export function useSession(): Session {
     return () => clearTimeout(timer);
   }, [session]);
   return session;
+}
+
+function applyMessage(old: Session, { start, update }: BoardMessage): Session {
+  const board = start ? { ...emptyBoard, tasks: unpackTasks(start.tasks) } : old.board;
+  return { allowsChanges: (start ?? old).allowsChanges, board: applyUpdate(board, update) };
 }
 
 interface Handlers<T> {

@@ -1,13 +1,14 @@
 // The tasks of a service or a node.
 
 import { useMemo, useState } from "preact/hooks";
-import type { TaskOverview, UsageSample } from "../../../../docker/index.js";
+import type { TaskOverview, Usage, UsageSample } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { taskHealth } from "../../../board/health.js";
 import { byName, hasEnded, isWanted, nodeNameOf, taskNameOf } from "../../../board/select.js";
 import { capital } from "../../../words.js";
 import { ago, bytes, cpuPercent, rate } from "../format.js";
 import { linkTo } from "../route.js";
+import { useAnswer } from "../server.js";
 import { Empty, Section, Status } from "./basics.js";
 import { useFilter, useLimit } from "./lists.js";
 
@@ -15,6 +16,7 @@ import { useFilter, useLimit } from "./lists.js";
 export function TaskTable({ board, owner }: { board: Board; owner: string }) {
   const { query, matches, input } = useFilter("Filter tasks");
   const [showsEnded, setShowsEnded] = useState(false);
+  const { value: usage } = useAnswer<Usage["Tasks"]>(`owners/${owner}/usage`, board.usage);
   const tasks = useMemo(() => {
     const named = [...board.tasks.values()]
       .filter(
@@ -53,7 +55,7 @@ export function TaskTable({ board, owner }: { board: Board; owner: string }) {
           </thead>
           <tbody>
             {rows.map(({ task }) => (
-              <TaskRow key={task.ID} board={board} task={task} />
+              <TaskRow key={task.ID} board={board} task={task} usage={usage?.[task.ID]} />
             ))}
           </tbody>
         </table>
@@ -63,7 +65,7 @@ export function TaskTable({ board, owner }: { board: Board; owner: string }) {
   );
 }
 
-function TaskRow({ board, task }: { board: Board; task: TaskOverview }) {
+function TaskRow({ board, task, usage }: { board: Board; task: TaskOverview; usage: UsageSample | undefined }) {
   return (
     <tr>
       <td class="clip">
@@ -80,7 +82,7 @@ function TaskRow({ board, task }: { board: Board; task: TaskOverview }) {
       </td>
       <td class="wide muted clip">{ago(task.Since, board.atMs)}</td>
       <td class="wide number">{task.Revision}</td>
-      <UsageCells usage={board.usage.Tasks[task.ID]} />
+      <UsageCells usage={usage} />
     </tr>
   );
 }
