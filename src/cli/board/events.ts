@@ -24,7 +24,7 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
     } else if (Row === undefined) {
       const old = before[Table].get(ID);
       if (old) add(kinds[Table], old, [["idle", "was removed"]]);
-    } else if (Table === "nodes") add("node", Row, nodeNotes(before.nodes.get(ID), Row));
+    } else if (Table === "nodes") add("node", Row, nodeNotes(before.nodes.get(ID), Row, after.atMs));
     else if (Table === "services") add("service", Row, serviceNotes(before.services.get(ID), Row));
     else if (!before.networks.has(ID)) add("network", Row, [["ok", "was created"]]);
   }
@@ -40,10 +40,11 @@ const kinds = { nodes: "node", services: "service", networks: "network" } as con
 
 type Note = readonly [health: Health, text: string, storedMs?: number];
 
-function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview): Generator<Note> {
+function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview, nowMs: number): Generator<Note> {
   const { State, Message, Availability, Role, Manager } = node;
   if (old?.State !== State || old.Message !== Message) {
-    yield [nodeHealth(node), `is ${State}${Message && `: ${Message}`}`, node.Since];
+    const health = nodeHealth(node, nowMs);
+    yield [health, `is ${health === "busy" ? "joining" : State}${Message && `: ${Message}`}`, node.Since];
   }
   if (old === undefined) return;
   if (old.Availability !== Availability) yield ["idle", `was set to ${Availability}`];

@@ -7,10 +7,12 @@ import { timeOf } from "../words.js";
 import type { Board, Health, Tables } from "./board.js";
 import { byName, hasEnded, isWanted } from "./select.js";
 
-/** A task that waits for longer counts as stuck, whatever the reason is. */
+/** A task or a joining node that waits for longer counts as stuck, whatever the reason is. */
 const stuckAfterMs = 60_000;
 
-export function nodeHealth({ State, Manager, Availability, Message }: NodeOverview): Health {
+export function nodeHealth({ State, Manager, Availability, Message, Since }: NodeOverview, nowMs: number): Health {
+  // A node is unknown from its join until its first session.
+  if (State === "unknown" && nowMs - Since <= stuckAfterMs) return "busy";
   if (State === "down") return "failed";
   if (State !== "ready" || Manager === "unreachable" || Message !== "") return "warning";
   return Availability === "active" ? "ok" : "idle";
@@ -48,11 +50,13 @@ export interface Problem {
   readonly wouldHelp: readonly string[];
 }
 
-/** The worst problems come first. Services that only start or roll out come last, as `busy`. */
+/** The worst problems come first. Services that only start or roll out come last, as `busy`. A joining node is no problem. */
 export function problemsOf({ nodes, services, atMs }: Board): readonly Problem[] {
   const isProblem = (health: Health): boolean => health !== "ok" && health !== "idle";
   const all = [
-    ...byName([...nodes.values()].filter((node) => isProblem(nodeHealth(node)))).map(nodeProblem),
+    ...byName([...nodes.values()].filter((node) => ["failed", "warning"].includes(nodeHealth(node, atMs)))).map(
+      (node) => nodeProblem(node, atMs),
+    ),
     ...byName([...services.values()].filter((service) => isProblem(serviceHealth(service, atMs)))).map((service) =>
       serviceProblem(service, atMs),
     ),
@@ -60,13 +64,13 @@ export function problemsOf({ nodes, services, atMs }: Board): readonly Problem[]
   return ["failed", "warning", "busy"].flatMap((wanted) => all.filter(({ health }) => health === wanted));
 }
 
-export function nodeProblem(node: NodeOverview): Problem {
+export function nodeProblem(node: NodeOverview, nowMs: number): Problem {
   const { ID, Name, State, Message, Manager, Role } = node;
   const removal = `${Role === "manager" ? `'skep node demote ${Name}' and ` : ""}'skep node rm ${Name}'`;
   return {
     kind: "node",
     id: ID,
-    health: nodeHealth(node),
+    health: nodeHealth(node, nowMs),
     title: State === "ready" ? `${Name} works only in part.` : `${Name} is ${State}.`,
     reasons: [
       ...(Message === "" ? [] : [`Status: ${Message}.`]),

@@ -73,7 +73,7 @@ function nodeTable(board: Board): Table {
       kind: "node",
       id: node.ID,
       name: node.Name,
-      health: nodeHealth(node),
+      health: nodeHealth(node, board.atMs),
       cells: [
         node.State === "ready" && node.Availability !== "active" ? node.Availability : node.State,
         node.Manager === "leader" || node.Manager === "unreachable" ? node.Manager : node.Role,

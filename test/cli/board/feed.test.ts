@@ -32,6 +32,15 @@ test("the first board has all rows, and survives JSON", async () => {
   expect(applyUpdate(emptyBoard, JSON.parse(JSON.stringify(snapshotOf(board))))).toEqual(board);
 });
 
+test("a joining node becomes a problem only after a minute", async () => {
+  const { writer, openFeed } = await boardFixture();
+  await writer.update((tx) => tx.put("node", aNode({ id: "h3", state: "UNKNOWN" })));
+  const { board } = await openFeed();
+  const joinedMs = board.nodes.get("h3")?.Since ?? 0;
+  expect(problemsOf({ ...board, atMs: joinedMs + 60_000 })).toEqual([]);
+  expect(problemsOf({ ...board, atMs: joinedMs + 60_001 })).toMatchObject([{ title: "h3 is unknown." }]);
+});
+
 test("a quiet cluster sends no rows, and a changed task sends only the rows that it affects", async () => {
   const { feed, clock, writer } = await withWeb();
   const sent: string[] = [];

@@ -36,7 +36,8 @@ export function clockTime(atMs: number): string {
   return [time.getHours(), time.getMinutes(), time.getSeconds()].map((part) => `${part}`.padStart(2, "0")).join(":");
 }
 
-export function nodeState({ State, Availability, Manager }: NodeOverview): string {
+export function nodeState({ State, Availability, Manager }: NodeOverview, health: Health): string {
+  if (health === "busy") return "Joining";
   if (State !== "ready") return capital(State);
   if (Manager === "unreachable") return "Unreachable";
   return Availability === "active" ? "Ready" : capital(Availability);

@@ -12,14 +12,18 @@ import { UsageCharts } from "../parts/usage-charts.js";
 import type { Session } from "../server.js";
 
 export function NodePage({ board, allowsChanges, node }: Session & { node: NodeOverview }) {
-  const health = nodeHealth(node);
+  const health = nodeHealth(node, board.atMs);
   const about = [nodeRole(node), node.Addr, `engine ${node.EngineVersion || "unknown"}`, node.ID];
   return (
     <>
-      <PageHead title={node.Name} status={<Status health={health}>{nodeState(node)}</Status>} about={about.join(" · ")}>
+      <PageHead
+        title={node.Name}
+        status={<Status health={health}>{nodeState(node, health)}</Status>}
+        about={about.join(" · ")}
+      >
         {allowsChanges && <ChangeButton kind={node.Availability === "active" ? "drain" : "activate"} of={node} />}
       </PageHead>
-      {(health === "failed" || health === "warning") && <ProblemCard problem={nodeProblem(node)} />}
+      {(health === "failed" || health === "warning") && <ProblemCard problem={nodeProblem(node, board.atMs)} />}
       <div class="tiles">
         <ResourceTiles capacity={node.Capacity} reserved={node.Reserved} used={board.usage.Nodes[node.ID]} />
       </div>

@@ -71,7 +71,7 @@ function NodeCard(props: {
 }) {
   const { board, node, tasks, columns, isFirst } = props;
   const [element, isNear] = useNearScreen();
-  const health = nodeHealth(node);
+  const health = nodeHealth(node, board.atMs);
   const isDrawn = isFirst || isNear;
   const used = board.usage.Nodes[node.ID];
   const draw = () => (
@@ -81,7 +81,7 @@ function NodeCard(props: {
           {node.Name}
         </a>
         {node.Role === "manager" && <span class="tag">{nodeRole(node)}</span>}
-        <Status health={health}>{nodeState(node)}</Status>
+        <Status health={health}>{nodeState(node, health)}</Status>
       </div>
       {isDrawn && (
         <>
@@ -93,7 +93,10 @@ function NodeCard(props: {
   );
   // Preact skips a card whose inputs are the same. A card far from the screen does not depend on its tasks.
   const serviceName = ({ ServiceID }: TaskOverview) => board.services.get(ServiceID)?.Name;
-  return useMemo(draw, isDrawn ? [node, isFirst, used, columns, ...tasks, ...tasks.map(serviceName)] : [node]);
+  return useMemo(
+    draw,
+    isDrawn ? [node, health, isFirst, used, columns, ...tasks, ...tasks.map(serviceName)] : [node, health],
+  );
 }
 
 function Legend() {
