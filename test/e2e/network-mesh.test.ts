@@ -84,6 +84,8 @@ onRealHosts("virtual addresses and the routing mesh", () => {
   test("an outsider with routes to an open host reaches no task, no balancer and no name server", async () => {
     const { ip } = await taskOn(h1, "web");
     await sh(h1, "iptables -I FORWARD -j ACCEPT; iptables -P INPUT ACCEPT");
+    // The kernel would send only the first six refusals at once.
+    await sh(h1, "sysctl -w net.ipv4.icmp_ratelimit=0");
     const routes = (verb: string) => sh(h3, `ip route ${verb} 10.0.1.0/24 via ${h1.address}`);
     await routes("add");
     expect(await leaks(h3, `tcp://${ip}:80`, `tcp://${await vipOf("web")}:80`)).toEqual([]);
