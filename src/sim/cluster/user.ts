@@ -187,10 +187,11 @@ export class User {
     const { ask, clock } = this.#modules;
     const endMs = clock.monotonic() + this.#patienceMs;
     for (;;) {
+      const askedMs = clock.monotonic();
       try {
         return await ask(request);
       } catch (error) {
-        if (!mayRetry(error)) throw error;
+        if (!mayRetry(error) && !isEarlyTimeout(error, clock.monotonic() - askedMs)) throw error;
         if (clock.monotonic() > endMs) throw new GaveUp(messageOf(error));
       }
       await sleep(clock, retryMs);
@@ -204,6 +205,12 @@ function mayRetry(error: unknown): boolean {
   return (
     lostLeadership(error) !== undefined || (error instanceof Error && /leader|out of sequence/.test(error.message))
   );
+}
+
+/** A leader whose clock leaps ends a write before its time. A write that really takes so long remains a failure. */
+function isEarlyTimeout(error: unknown, tookMs: number): boolean {
+  const writeMaxMs = 20_000;
+  return error instanceof SwarmError && error.kind === "DeadlineExceeded" && tookMs < writeMaxMs;
 }
 
 function versionOf({ meta }: Node | Service): number {
