@@ -6,7 +6,7 @@ import { readdirSync } from "node:fs";
 import process from "node:process";
 import { build } from "esbuild";
 
-const tests = readdirSync("test", { recursive: true })
+const tests = readdirSync("test", { recursive: true, encoding: "utf8" })
   .filter((path) => path.endsWith(".test.ts") && !path.startsWith("e2e/"))
   .map((path) => `test/${path}`);
 const affected = new Set([
