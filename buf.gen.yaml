@@ -12,6 +12,7 @@ plugins:
       - removeEnumPrefix=true
       - unrecognizedEnum=false
       - useDate=false
+      - outputJsonMethods=false
       - outputServices=grpc-js
       - env=node
       - unknownFields=true

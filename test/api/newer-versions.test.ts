@@ -58,8 +58,9 @@ test.each([
 test("a network counts its addresses from 1.52 on", async () => {
   const subnet = "10.9.0.0/24";
   await fixture.writer.update((tx) => {
-    const spec = { ipam: [{ subnet, ipRange: "10.9.0.128/25" }] };
-    tx.put("network", Network.fromJSON({ id: "n", name: "net", spec, allocation: { subnet, gateway: "10.9.0.1" } }));
+    const ipam: readonly object[] = [{ subnet, ipRange: "10.9.0.128/25" }];
+    const allocation = { subnet, gateway: "10.9.0.1" };
+    tx.put("network", Network.fromPartial({ id: "n", name: "net", spec: { ipam }, allocation }));
     tx.put("address", Address.fromPartial({ id: "n/10.9.0.130", networkId: "n" }));
   });
   const status = async (version: string) =>

@@ -154,50 +154,6 @@ export const BackupHeader = {
     return message;
   },
 
-  fromJSON(object: any): BackupHeader {
-    return {
-      clusterId: isSet(object.clusterId) ? globalThis.String(object.clusterId) : "",
-      nodeId: isSet(object.nodeId) ? globalThis.String(object.nodeId) : "",
-      revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
-      madeAt: isSet(object.madeAt) ? fromJsonTimestamp(object.madeAt) : undefined,
-      skepVersion: isSet(object.skepVersion) ? globalThis.String(object.skepVersion) : "",
-      members: globalThis.Array.isArray(object?.members)
-        ? object.members.map((e: any) => BackupMember.fromJSON(e))
-        : [],
-      sealed: isSet(object.sealed) ? globalThis.Boolean(object.sealed) : false,
-      enclosedKey: isSet(object.enclosedKey) ? Buffer.from(bytesFromBase64(object.enclosedKey)) : undefined,
-    };
-  },
-
-  toJSON(message: BackupHeader): unknown {
-    const obj: any = {};
-    if (message.clusterId !== "") {
-      obj.clusterId = message.clusterId;
-    }
-    if (message.nodeId !== "") {
-      obj.nodeId = message.nodeId;
-    }
-    if (message.revision !== 0) {
-      obj.revision = Math.round(message.revision);
-    }
-    if (message.madeAt !== undefined) {
-      obj.madeAt = fromTimestamp(message.madeAt).toISOString();
-    }
-    if (message.skepVersion !== "") {
-      obj.skepVersion = message.skepVersion;
-    }
-    if (message.members?.length) {
-      obj.members = message.members.map((e) => BackupMember.toJSON(e));
-    }
-    if (message.sealed !== false) {
-      obj.sealed = message.sealed;
-    }
-    if (message.enclosedKey !== undefined) {
-      obj.enclosedKey = base64FromBytes(message.enclosedKey);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<BackupHeader>, I>>(base?: I): BackupHeader {
     return BackupHeader.fromPartial(base ?? ({} as any));
   },
@@ -274,28 +230,6 @@ export const BackupMember = {
     return message;
   },
 
-  fromJSON(object: any): BackupMember {
-    return {
-      raftId: isSet(object.raftId) ? globalThis.Number(object.raftId) : 0,
-      nodeId: isSet(object.nodeId) ? globalThis.String(object.nodeId) : "",
-      addr: isSet(object.addr) ? globalThis.String(object.addr) : "",
-    };
-  },
-
-  toJSON(message: BackupMember): unknown {
-    const obj: any = {};
-    if (message.raftId !== 0) {
-      obj.raftId = Math.round(message.raftId);
-    }
-    if (message.nodeId !== "") {
-      obj.nodeId = message.nodeId;
-    }
-    if (message.addr !== "") {
-      obj.addr = message.addr;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<BackupMember>, I>>(base?: I): BackupMember {
     return BackupMember.fromPartial(base ?? ({} as any));
   },
@@ -308,14 +242,6 @@ export const BackupMember = {
     return message;
   },
 };
-
-function bytesFromBase64(b64: string): Uint8Array {
-  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
-}
-
-function base64FromBytes(arr: Uint8Array): string {
-  return globalThis.Buffer.from(arr).toString("base64");
-}
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
@@ -331,28 +257,6 @@ type KeysOfUnion<T> = T extends T ? keyof T : never;
 export type Exact<P, I extends P> = P extends Builtin ? P
   : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
-function toTimestamp(date: Date): Timestamp {
-  const seconds = Math.trunc(date.getTime() / 1_000);
-  const nanos = (date.getTime() % 1_000) * 1_000_000;
-  return { seconds, nanos };
-}
-
-function fromTimestamp(t: Timestamp): Date {
-  let millis = (t.seconds || 0) * 1_000;
-  millis += (t.nanos || 0) / 1_000_000;
-  return new globalThis.Date(millis);
-}
-
-function fromJsonTimestamp(o: any): Timestamp {
-  if (o instanceof globalThis.Date) {
-    return toTimestamp(o);
-  } else if (typeof o === "string") {
-    return toTimestamp(new globalThis.Date(o));
-  } else {
-    return Timestamp.fromJSON(o);
-  }
-}
-
 function longToNumber(long: Long): number {
   if (long.gt(globalThis.Number.MAX_SAFE_INTEGER)) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
@@ -366,10 +270,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {

@@ -7,14 +7,7 @@
 /* eslint-disable */
 import _m0 from "protobufjs/minimal.js";
 import { Timestamp } from "../../google/protobuf/timestamp.js";
-import {
-  NodeAvailability,
-  nodeAvailabilityFromJSON,
-  nodeAvailabilityToJSON,
-  NodeRole,
-  nodeRoleFromJSON,
-  nodeRoleToJSON,
-} from "./specs.js";
+import { NodeAvailability, NodeRole } from "./specs.js";
 
 export const protobufPackage = "skep.v1";
 
@@ -80,15 +73,6 @@ export const GetRootRequest = {
     return message;
   },
 
-  fromJSON(_: any): GetRootRequest {
-    return {};
-  },
-
-  toJSON(_: GetRootRequest): unknown {
-    const obj: any = {};
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<GetRootRequest>, I>>(base?: I): GetRootRequest {
     return GetRootRequest.fromPartial(base ?? ({} as any));
   },
@@ -133,18 +117,6 @@ export const GetRootResponse = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): GetRootResponse {
-    return { certificate: isSet(object.certificate) ? globalThis.String(object.certificate) : "" };
-  },
-
-  toJSON(message: GetRootResponse): unknown {
-    const obj: any = {};
-    if (message.certificate !== "") {
-      obj.certificate = message.certificate;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<GetRootResponse>, I>>(base?: I): GetRootResponse {
@@ -249,40 +221,6 @@ export const IssueRequest = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): IssueRequest {
-    return {
-      csr: isSet(object.csr) ? globalThis.String(object.csr) : "",
-      joinToken: isSet(object.joinToken) ? globalThis.String(object.joinToken) : "",
-      availability: isSet(object.availability) ? nodeAvailabilityFromJSON(object.availability) : 0,
-      hostname: isSet(object.hostname) ? globalThis.String(object.hostname) : "",
-      expiredCertificate: isSet(object.expiredCertificate) ? globalThis.String(object.expiredCertificate) : "",
-      expiredProof: isSet(object.expiredProof) ? Buffer.from(bytesFromBase64(object.expiredProof)) : Buffer.alloc(0),
-    };
-  },
-
-  toJSON(message: IssueRequest): unknown {
-    const obj: any = {};
-    if (message.csr !== "") {
-      obj.csr = message.csr;
-    }
-    if (message.joinToken !== "") {
-      obj.joinToken = message.joinToken;
-    }
-    if (message.availability !== 0) {
-      obj.availability = nodeAvailabilityToJSON(message.availability);
-    }
-    if (message.hostname !== "") {
-      obj.hostname = message.hostname;
-    }
-    if (message.expiredCertificate !== "") {
-      obj.expiredCertificate = message.expiredCertificate;
-    }
-    if (message.expiredProof.length !== 0) {
-      obj.expiredProof = base64FromBytes(message.expiredProof);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<IssueRequest>, I>>(base?: I): IssueRequest {
@@ -394,40 +332,6 @@ export const IssueResponse = {
     return message;
   },
 
-  fromJSON(object: any): IssueResponse {
-    return {
-      nodeId: isSet(object.nodeId) ? globalThis.String(object.nodeId) : "",
-      clusterId: isSet(object.clusterId) ? globalThis.String(object.clusterId) : "",
-      role: isSet(object.role) ? nodeRoleFromJSON(object.role) : 0,
-      certificate: isSet(object.certificate) ? globalThis.String(object.certificate) : "",
-      rootCertificate: isSet(object.rootCertificate) ? globalThis.String(object.rootCertificate) : "",
-      notAfter: isSet(object.notAfter) ? fromJsonTimestamp(object.notAfter) : undefined,
-    };
-  },
-
-  toJSON(message: IssueResponse): unknown {
-    const obj: any = {};
-    if (message.nodeId !== "") {
-      obj.nodeId = message.nodeId;
-    }
-    if (message.clusterId !== "") {
-      obj.clusterId = message.clusterId;
-    }
-    if (message.role !== 0) {
-      obj.role = nodeRoleToJSON(message.role);
-    }
-    if (message.certificate !== "") {
-      obj.certificate = message.certificate;
-    }
-    if (message.rootCertificate !== "") {
-      obj.rootCertificate = message.rootCertificate;
-    }
-    if (message.notAfter !== undefined) {
-      obj.notAfter = fromTimestamp(message.notAfter).toISOString();
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<IssueResponse>, I>>(base?: I): IssueResponse {
     return IssueResponse.fromPartial(base ?? ({} as any));
   },
@@ -446,14 +350,6 @@ export const IssueResponse = {
   },
 };
 
-function bytesFromBase64(b64: string): Uint8Array {
-  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
-}
-
-function base64FromBytes(arr: Uint8Array): string {
-  return globalThis.Buffer.from(arr).toString("base64");
-}
-
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
 export type DeepPartial<T> = T extends Builtin ? T
@@ -467,32 +363,6 @@ export type DeepPartial<T> = T extends Builtin ? T
 type KeysOfUnion<T> = T extends T ? keyof T : never;
 export type Exact<P, I extends P> = P extends Builtin ? P
   : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
-function toTimestamp(date: Date): Timestamp {
-  const seconds = Math.trunc(date.getTime() / 1_000);
-  const nanos = (date.getTime() % 1_000) * 1_000_000;
-  return { seconds, nanos };
-}
-
-function fromTimestamp(t: Timestamp): Date {
-  let millis = (t.seconds || 0) * 1_000;
-  millis += (t.nanos || 0) / 1_000_000;
-  return new globalThis.Date(millis);
-}
-
-function fromJsonTimestamp(o: any): Timestamp {
-  if (o instanceof globalThis.Date) {
-    return toTimestamp(o);
-  } else if (typeof o === "string") {
-    return toTimestamp(new globalThis.Date(o));
-  } else {
-    return Timestamp.fromJSON(o);
-  }
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

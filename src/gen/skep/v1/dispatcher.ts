@@ -10,26 +10,8 @@ import _m0 from "protobufjs/minimal.js";
 import { Duration } from "../../google/protobuf/duration.js";
 import { ExecOffer } from "./exec.js";
 import { LogSubscriptions } from "./logs.js";
-import {
-  AttachmentRefusal,
-  AttachmentSpec,
-  Network,
-  Node,
-  NodeDescription,
-  TaskState,
-  taskStateFromJSON,
-  taskStateToJSON,
-  TaskStatus,
-} from "./objects.js";
-import {
-  EndpointSpec,
-  GenericResource,
-  LogDriver,
-  PortProtocol,
-  portProtocolFromJSON,
-  portProtocolToJSON,
-  TaskSpec,
-} from "./specs.js";
+import { AttachmentRefusal, AttachmentSpec, Network, Node, NodeDescription, TaskState, TaskStatus } from "./objects.js";
+import { EndpointSpec, GenericResource, LogDriver, PortProtocol, TaskSpec } from "./specs.js";
 
 export const protobufPackage = "skep.v1";
 
@@ -45,30 +27,6 @@ export type GoodbyeReason = typeof GoodbyeReason[keyof typeof GoodbyeReason];
 export namespace GoodbyeReason {
   export type RESTART = typeof GoodbyeReason.RESTART;
   export type LEAVE = typeof GoodbyeReason.LEAVE;
-}
-
-export function goodbyeReasonFromJSON(object: any): GoodbyeReason {
-  switch (object) {
-    case 0:
-    case "GOODBYE_REASON_RESTART":
-      return GoodbyeReason.RESTART;
-    case 1:
-    case "GOODBYE_REASON_LEAVE":
-      return GoodbyeReason.LEAVE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum GoodbyeReason");
-  }
-}
-
-export function goodbyeReasonToJSON(object: GoodbyeReason): string {
-  switch (object) {
-    case GoodbyeReason.RESTART:
-      return "GOODBYE_REASON_RESTART";
-    case GoodbyeReason.LEAVE:
-      return "GOODBYE_REASON_LEAVE";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum GoodbyeReason");
-  }
 }
 
 export const RefusalKind = {
@@ -95,50 +53,6 @@ export namespace RefusalKind {
   export type NODE_UNKNOWN = typeof RefusalKind.NODE_UNKNOWN;
 }
 
-export function refusalKindFromJSON(object: any): RefusalKind {
-  switch (object) {
-    case 0:
-    case "REFUSAL_KIND_UNSPECIFIED":
-      return RefusalKind.UNSPECIFIED;
-    case 1:
-    case "REFUSAL_KIND_NOT_LEADER":
-      return RefusalKind.NOT_LEADER;
-    case 2:
-    case "REFUSAL_KIND_NODE_REMOVED":
-      return RefusalKind.NODE_REMOVED;
-    case 3:
-    case "REFUSAL_KIND_SUPERSEDED":
-      return RefusalKind.SUPERSEDED;
-    case 4:
-    case "REFUSAL_KIND_PROTOCOL":
-      return RefusalKind.PROTOCOL;
-    case 5:
-    case "REFUSAL_KIND_NODE_UNKNOWN":
-      return RefusalKind.NODE_UNKNOWN;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum RefusalKind");
-  }
-}
-
-export function refusalKindToJSON(object: RefusalKind): string {
-  switch (object) {
-    case RefusalKind.UNSPECIFIED:
-      return "REFUSAL_KIND_UNSPECIFIED";
-    case RefusalKind.NOT_LEADER:
-      return "REFUSAL_KIND_NOT_LEADER";
-    case RefusalKind.NODE_REMOVED:
-      return "REFUSAL_KIND_NODE_REMOVED";
-    case RefusalKind.SUPERSEDED:
-      return "REFUSAL_KIND_SUPERSEDED";
-    case RefusalKind.PROTOCOL:
-      return "REFUSAL_KIND_PROTOCOL";
-    case RefusalKind.NODE_UNKNOWN:
-      return "REFUSAL_KIND_NODE_UNKNOWN";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum RefusalKind");
-  }
-}
-
 export const EndpointState = {
   /** IDLE - The endpoint exists and gets no new connections: it does not run yet, or is about to stop. */
   IDLE: 0,
@@ -156,40 +70,6 @@ export namespace EndpointState {
   export type SERVING = typeof EndpointState.SERVING;
   export type LOST = typeof EndpointState.LOST;
   export type ENDED = typeof EndpointState.ENDED;
-}
-
-export function endpointStateFromJSON(object: any): EndpointState {
-  switch (object) {
-    case 0:
-    case "ENDPOINT_STATE_IDLE":
-      return EndpointState.IDLE;
-    case 1:
-    case "ENDPOINT_STATE_SERVING":
-      return EndpointState.SERVING;
-    case 2:
-    case "ENDPOINT_STATE_LOST":
-      return EndpointState.LOST;
-    case 3:
-    case "ENDPOINT_STATE_ENDED":
-      return EndpointState.ENDED;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum EndpointState");
-  }
-}
-
-export function endpointStateToJSON(object: EndpointState): string {
-  switch (object) {
-    case EndpointState.IDLE:
-      return "ENDPOINT_STATE_IDLE";
-    case EndpointState.SERVING:
-      return "ENDPOINT_STATE_SERVING";
-    case EndpointState.LOST:
-      return "ENDPOINT_STATE_LOST";
-    case EndpointState.ENDED:
-      return "ENDPOINT_STATE_ENDED";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum EndpointState");
-  }
 }
 
 export interface AgentMessage {
@@ -691,67 +571,6 @@ export const AgentMessage = {
     return message;
   },
 
-  fromJSON(object: any): AgentMessage {
-    return {
-      message: isSet(object.open)
-        ? { $case: "open", value: AgentOpen.fromJSON(object.open) }
-        : isSet(object.heartbeat)
-        ? { $case: "heartbeat", value: AgentHeartbeat.fromJSON(object.heartbeat) }
-        : isSet(object.statuses)
-        ? { $case: "statuses", value: StatusReport.fromJSON(object.statuses) }
-        : isSet(object.description)
-        ? { $case: "description", value: NodeDescription.fromJSON(object.description) }
-        : isSet(object.goodbye)
-        ? { $case: "goodbye", value: AgentGoodbye.fromJSON(object.goodbye) }
-        : isSet(object.engine)
-        ? { $case: "engine", value: EngineHealth.fromJSON(object.engine) }
-        : isSet(object.networksDone)
-        ? { $case: "networksDone", value: NetworksDone.fromJSON(object.networksDone) }
-        : isSet(object.volumesPruned)
-        ? { $case: "volumesPruned", value: VolumesPruned.fromJSON(object.volumesPruned) }
-        : isSet(object.attachments)
-        ? { $case: "attachments", value: AttachmentReport.fromJSON(object.attachments) }
-        : isSet(object.usage)
-        ? { $case: "usage", value: UsageReport.fromJSON(object.usage) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: AgentMessage): unknown {
-    const obj: any = {};
-    if (message.message?.$case === "open") {
-      obj.open = AgentOpen.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "heartbeat") {
-      obj.heartbeat = AgentHeartbeat.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "statuses") {
-      obj.statuses = StatusReport.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "description") {
-      obj.description = NodeDescription.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "goodbye") {
-      obj.goodbye = AgentGoodbye.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "engine") {
-      obj.engine = EngineHealth.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "networksDone") {
-      obj.networksDone = NetworksDone.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "volumesPruned") {
-      obj.volumesPruned = VolumesPruned.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "attachments") {
-      obj.attachments = AttachmentReport.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "usage") {
-      obj.usage = UsageReport.toJSON(message.message.value);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<AgentMessage>, I>>(base?: I): AgentMessage {
     return AgentMessage.fromPartial(base ?? ({} as any));
   },
@@ -895,42 +714,6 @@ export const AgentOpen = {
     return message;
   },
 
-  fromJSON(object: any): AgentOpen {
-    return {
-      format: isSet(object.format) ? globalThis.Number(object.format) : 0,
-      description: isSet(object.description) ? NodeDescription.fromJSON(object.description) : undefined,
-      tasks: globalThis.Array.isArray(object?.tasks) ? object.tasks.map((e: any) => HeldAssignment.fromJSON(e)) : [],
-      advertiseAddr: isSet(object.advertiseAddr) ? globalThis.String(object.advertiseAddr) : "",
-      engine: isSet(object.engine) ? EngineHealth.fromJSON(object.engine) : undefined,
-      networks: globalThis.Array.isArray(object?.networks)
-        ? object.networks.map((e: any) => HeldNetwork.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: AgentOpen): unknown {
-    const obj: any = {};
-    if (message.format !== 0) {
-      obj.format = Math.round(message.format);
-    }
-    if (message.description !== undefined) {
-      obj.description = NodeDescription.toJSON(message.description);
-    }
-    if (message.tasks?.length) {
-      obj.tasks = message.tasks.map((e) => HeldAssignment.toJSON(e));
-    }
-    if (message.advertiseAddr !== "") {
-      obj.advertiseAddr = message.advertiseAddr;
-    }
-    if (message.engine !== undefined) {
-      obj.engine = EngineHealth.toJSON(message.engine);
-    }
-    if (message.networks?.length) {
-      obj.networks = message.networks.map((e) => HeldNetwork.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<AgentOpen>, I>>(base?: I): AgentOpen {
     return AgentOpen.fromPartial(base ?? ({} as any));
   },
@@ -997,24 +780,6 @@ export const HeldNetwork = {
     return message;
   },
 
-  fromJSON(object: any): HeldNetwork {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      digest: isSet(object.digest) ? globalThis.Number(object.digest) : 0,
-    };
-  },
-
-  toJSON(message: HeldNetwork): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.digest !== 0) {
-      obj.digest = Math.round(message.digest);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<HeldNetwork>, I>>(base?: I): HeldNetwork {
     return HeldNetwork.fromPartial(base ?? ({} as any));
   },
@@ -1073,24 +838,6 @@ export const HeldAssignment = {
     return message;
   },
 
-  fromJSON(object: any): HeldAssignment {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      version: isSet(object.version) ? globalThis.Number(object.version) : 0,
-    };
-  },
-
-  toJSON(message: HeldAssignment): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.version !== 0) {
-      obj.version = Math.round(message.version);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<HeldAssignment>, I>>(base?: I): HeldAssignment {
     return HeldAssignment.fromPartial(base ?? ({} as any));
   },
@@ -1137,18 +884,6 @@ export const AgentHeartbeat = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): AgentHeartbeat {
-    return { number: isSet(object.number) ? globalThis.Number(object.number) : 0 };
-  },
-
-  toJSON(message: AgentHeartbeat): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<AgentHeartbeat>, I>>(base?: I): AgentHeartbeat {
@@ -1206,24 +941,6 @@ export const StatusReport = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): StatusReport {
-    return {
-      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
-      tasks: globalThis.Array.isArray(object?.tasks) ? object.tasks.map((e: any) => TaskStatusReport.fromJSON(e)) : [],
-    };
-  },
-
-  toJSON(message: StatusReport): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    if (message.tasks?.length) {
-      obj.tasks = message.tasks.map((e) => TaskStatusReport.toJSON(e));
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<StatusReport>, I>>(base?: I): StatusReport {
@@ -1284,24 +1001,6 @@ export const TaskStatusReport = {
     return message;
   },
 
-  fromJSON(object: any): TaskStatusReport {
-    return {
-      taskId: isSet(object.taskId) ? globalThis.String(object.taskId) : "",
-      status: isSet(object.status) ? TaskStatus.fromJSON(object.status) : undefined,
-    };
-  },
-
-  toJSON(message: TaskStatusReport): unknown {
-    const obj: any = {};
-    if (message.taskId !== "") {
-      obj.taskId = message.taskId;
-    }
-    if (message.status !== undefined) {
-      obj.status = TaskStatus.toJSON(message.status);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<TaskStatusReport>, I>>(base?: I): TaskStatusReport {
     return TaskStatusReport.fromPartial(base ?? ({} as any));
   },
@@ -1360,24 +1059,6 @@ export const UsageReport = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): UsageReport {
-    return {
-      tasks: globalThis.Array.isArray(object?.tasks) ? object.tasks.map((e: any) => TaskUsage.fromJSON(e)) : [],
-      periodMs: isSet(object.periodMs) ? globalThis.Number(object.periodMs) : 0,
-    };
-  },
-
-  toJSON(message: UsageReport): unknown {
-    const obj: any = {};
-    if (message.tasks?.length) {
-      obj.tasks = message.tasks.map((e) => TaskUsage.toJSON(e));
-    }
-    if (message.periodMs !== 0) {
-      obj.periodMs = Math.round(message.periodMs);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<UsageReport>, I>>(base?: I): UsageReport {
@@ -1468,36 +1149,6 @@ export const TaskUsage = {
     return message;
   },
 
-  fromJSON(object: any): TaskUsage {
-    return {
-      taskId: isSet(object.taskId) ? globalThis.String(object.taskId) : "",
-      nanoCpus: isSet(object.nanoCpus) ? globalThis.Number(object.nanoCpus) : 0,
-      memoryBytes: isSet(object.memoryBytes) ? globalThis.Number(object.memoryBytes) : 0,
-      rxBytesPerSecond: isSet(object.rxBytesPerSecond) ? globalThis.Number(object.rxBytesPerSecond) : 0,
-      txBytesPerSecond: isSet(object.txBytesPerSecond) ? globalThis.Number(object.txBytesPerSecond) : 0,
-    };
-  },
-
-  toJSON(message: TaskUsage): unknown {
-    const obj: any = {};
-    if (message.taskId !== "") {
-      obj.taskId = message.taskId;
-    }
-    if (message.nanoCpus !== 0) {
-      obj.nanoCpus = Math.round(message.nanoCpus);
-    }
-    if (message.memoryBytes !== 0) {
-      obj.memoryBytes = Math.round(message.memoryBytes);
-    }
-    if (message.rxBytesPerSecond !== 0) {
-      obj.rxBytesPerSecond = Math.round(message.rxBytesPerSecond);
-    }
-    if (message.txBytesPerSecond !== 0) {
-      obj.txBytesPerSecond = Math.round(message.txBytesPerSecond);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<TaskUsage>, I>>(base?: I): TaskUsage {
     return TaskUsage.fromPartial(base ?? ({} as any));
   },
@@ -1547,18 +1198,6 @@ export const AgentGoodbye = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): AgentGoodbye {
-    return { reason: isSet(object.reason) ? goodbyeReasonFromJSON(object.reason) : 0 };
-  },
-
-  toJSON(message: AgentGoodbye): unknown {
-    const obj: any = {};
-    if (message.reason !== 0) {
-      obj.reason = goodbyeReasonToJSON(message.reason);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<AgentGoodbye>, I>>(base?: I): AgentGoodbye {
@@ -1616,24 +1255,6 @@ export const EngineHealth = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): EngineHealth {
-    return {
-      silentFor: isSet(object.silentFor) ? Duration.fromJSON(object.silentFor) : undefined,
-      error: isSet(object.error) ? globalThis.String(object.error) : "",
-    };
-  },
-
-  toJSON(message: EngineHealth): unknown {
-    const obj: any = {};
-    if (message.silentFor !== undefined) {
-      obj.silentFor = Duration.toJSON(message.silentFor);
-    }
-    if (message.error !== "") {
-      obj.error = message.error;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<EngineHealth>, I>>(base?: I): EngineHealth {
@@ -1788,72 +1409,6 @@ export const ManagerMessage = {
     return message;
   },
 
-  fromJSON(object: any): ManagerMessage {
-    return {
-      message: isSet(object.welcome)
-        ? { $case: "welcome", value: Welcome.fromJSON(object.welcome) }
-        : isSet(object.assignments)
-        ? { $case: "assignments", value: Assignments.fromJSON(object.assignments) }
-        : isSet(object.heartbeat)
-        ? { $case: "heartbeat", value: HeartbeatAck.fromJSON(object.heartbeat) }
-        : isSet(object.statuses)
-        ? { $case: "statuses", value: StatusAck.fromJSON(object.statuses) }
-        : isSet(object.state)
-        ? { $case: "state", value: SessionState.fromJSON(object.state) }
-        : isSet(object.refusal)
-        ? { $case: "refusal", value: Refusal.fromJSON(object.refusal) }
-        : isSet(object.logs)
-        ? { $case: "logs", value: LogSubscriptions.fromJSON(object.logs) }
-        : isSet(object.networks)
-        ? { $case: "networks", value: NetworkChange.fromJSON(object.networks) }
-        : isSet(object.pruneVolumes)
-        ? { $case: "pruneVolumes", value: VolumePrune.fromJSON(object.pruneVolumes) }
-        : isSet(object.exec)
-        ? { $case: "exec", value: ExecOffer.fromJSON(object.exec) }
-        : isSet(object.attachments)
-        ? { $case: "attachments", value: AttachmentRefusals.fromJSON(object.attachments) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: ManagerMessage): unknown {
-    const obj: any = {};
-    if (message.message?.$case === "welcome") {
-      obj.welcome = Welcome.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "assignments") {
-      obj.assignments = Assignments.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "heartbeat") {
-      obj.heartbeat = HeartbeatAck.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "statuses") {
-      obj.statuses = StatusAck.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "state") {
-      obj.state = SessionState.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "refusal") {
-      obj.refusal = Refusal.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "logs") {
-      obj.logs = LogSubscriptions.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "networks") {
-      obj.networks = NetworkChange.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "pruneVolumes") {
-      obj.pruneVolumes = VolumePrune.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "exec") {
-      obj.exec = ExecOffer.toJSON(message.message.value);
-    }
-    if (message.message?.$case === "attachments") {
-      obj.attachments = AttachmentRefusals.toJSON(message.message.value);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ManagerMessage>, I>>(base?: I): ManagerMessage {
     return ManagerMessage.fromPartial(base ?? ({} as any));
   },
@@ -1959,28 +1514,6 @@ export const Welcome = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Welcome {
-    return {
-      sessionId: isSet(object.sessionId) ? globalThis.String(object.sessionId) : "",
-      clusterId: isSet(object.clusterId) ? globalThis.String(object.clusterId) : "",
-      state: isSet(object.state) ? SessionState.fromJSON(object.state) : undefined,
-    };
-  },
-
-  toJSON(message: Welcome): unknown {
-    const obj: any = {};
-    if (message.sessionId !== "") {
-      obj.sessionId = message.sessionId;
-    }
-    if (message.clusterId !== "") {
-      obj.clusterId = message.clusterId;
-    }
-    if (message.state !== undefined) {
-      obj.state = SessionState.toJSON(message.state);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Welcome>, I>>(base?: I): Welcome {
@@ -2091,42 +1624,6 @@ export const SessionState = {
     return message;
   },
 
-  fromJSON(object: any): SessionState {
-    return {
-      node: isSet(object.node) ? Node.fromJSON(object.node) : undefined,
-      managers: globalThis.Array.isArray(object?.managers)
-        ? object.managers.map((e: any) => ManagerPeer.fromJSON(e))
-        : [],
-      rootCa: isSet(object.rootCa) ? globalThis.String(object.rootCa) : "",
-      certificateGeneration: isSet(object.certificateGeneration) ? globalThis.Number(object.certificateGeneration) : 0,
-      heartbeatPeriod: isSet(object.heartbeatPeriod) ? Duration.fromJSON(object.heartbeatPeriod) : undefined,
-      renewalSpreadMs: isSet(object.renewalSpreadMs) ? globalThis.Number(object.renewalSpreadMs) : undefined,
-    };
-  },
-
-  toJSON(message: SessionState): unknown {
-    const obj: any = {};
-    if (message.node !== undefined) {
-      obj.node = Node.toJSON(message.node);
-    }
-    if (message.managers?.length) {
-      obj.managers = message.managers.map((e) => ManagerPeer.toJSON(e));
-    }
-    if (message.rootCa !== "") {
-      obj.rootCa = message.rootCa;
-    }
-    if (message.certificateGeneration !== 0) {
-      obj.certificateGeneration = Math.round(message.certificateGeneration);
-    }
-    if (message.heartbeatPeriod !== undefined) {
-      obj.heartbeatPeriod = Duration.toJSON(message.heartbeatPeriod);
-    }
-    if (message.renewalSpreadMs !== undefined) {
-      obj.renewalSpreadMs = Math.round(message.renewalSpreadMs);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<SessionState>, I>>(base?: I): SessionState {
     return SessionState.fromPartial(base ?? ({} as any));
   },
@@ -2189,24 +1686,6 @@ export const ManagerPeer = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ManagerPeer {
-    return {
-      nodeId: isSet(object.nodeId) ? globalThis.String(object.nodeId) : "",
-      addr: isSet(object.addr) ? globalThis.String(object.addr) : "",
-    };
-  },
-
-  toJSON(message: ManagerPeer): unknown {
-    const obj: any = {};
-    if (message.nodeId !== "") {
-      obj.nodeId = message.nodeId;
-    }
-    if (message.addr !== "") {
-      obj.addr = message.addr;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ManagerPeer>, I>>(base?: I): ManagerPeer {
@@ -2297,36 +1776,6 @@ export const Assignments = {
     return message;
   },
 
-  fromJSON(object: any): Assignments {
-    return {
-      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
-      update: globalThis.Array.isArray(object?.update) ? object.update.map((e: any) => TaskAssignment.fromJSON(e)) : [],
-      remove: globalThis.Array.isArray(object?.remove) ? object.remove.map((e: any) => globalThis.String(e)) : [],
-      firstSetComplete: isSet(object.firstSetComplete) ? globalThis.Boolean(object.firstSetComplete) : false,
-      delivery: isSet(object.delivery) ? PayloadDelivery.fromJSON(object.delivery) : undefined,
-    };
-  },
-
-  toJSON(message: Assignments): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    if (message.update?.length) {
-      obj.update = message.update.map((e) => TaskAssignment.toJSON(e));
-    }
-    if (message.remove?.length) {
-      obj.remove = message.remove;
-    }
-    if (message.firstSetComplete !== false) {
-      obj.firstSetComplete = message.firstSetComplete;
-    }
-    if (message.delivery !== undefined) {
-      obj.delivery = PayloadDelivery.toJSON(message.delivery);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Assignments>, I>>(base?: I): Assignments {
     return Assignments.fromPartial(base ?? ({} as any));
   },
@@ -2388,26 +1837,6 @@ export const PayloadDelivery = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): PayloadDelivery {
-    return {
-      payloads: globalThis.Array.isArray(object?.payloads)
-        ? object.payloads.map((e: any) => AssignedPayload.fromJSON(e))
-        : [],
-      last: isSet(object.last) ? globalThis.Boolean(object.last) : false,
-    };
-  },
-
-  toJSON(message: PayloadDelivery): unknown {
-    const obj: any = {};
-    if (message.payloads?.length) {
-      obj.payloads = message.payloads.map((e) => AssignedPayload.toJSON(e));
-    }
-    if (message.last !== false) {
-      obj.last = message.last;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<PayloadDelivery>, I>>(base?: I): PayloadDelivery {
@@ -2476,28 +1905,6 @@ export const AssignedPayload = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): AssignedPayload {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      data: isSet(object.data) ? Buffer.from(bytesFromBase64(object.data)) : Buffer.alloc(0),
-      isTemplate: isSet(object.isTemplate) ? globalThis.Boolean(object.isTemplate) : false,
-    };
-  },
-
-  toJSON(message: AssignedPayload): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.data.length !== 0) {
-      obj.data = base64FromBytes(message.data);
-    }
-    if (message.isTemplate !== false) {
-      obj.isTemplate = message.isTemplate;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<AssignedPayload>, I>>(base?: I): AssignedPayload {
@@ -2708,93 +2115,6 @@ export const TaskAssignment = {
     return message;
   },
 
-  fromJSON(object: any): TaskAssignment {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      version: isSet(object.version) ? globalThis.Number(object.version) : 0,
-      serviceId: isSet(object.serviceId) ? globalThis.String(object.serviceId) : "",
-      serviceName: isSet(object.serviceName) ? globalThis.String(object.serviceName) : "",
-      serviceLabels: isObject(object.serviceLabels)
-        ? Object.entries(object.serviceLabels).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-      slot: isSet(object.slot) ? globalThis.Number(object.slot) : 0,
-      desiredState: isSet(object.desiredState) ? taskStateFromJSON(object.desiredState) : 0,
-      spec: isSet(object.spec) ? TaskSpec.fromJSON(object.spec) : undefined,
-      endpoint: isSet(object.endpoint) ? EndpointSpec.fromJSON(object.endpoint) : undefined,
-      logDriver: isSet(object.logDriver) ? LogDriver.fromJSON(object.logDriver) : undefined,
-      assignedGeneric: globalThis.Array.isArray(object?.assignedGeneric)
-        ? object.assignedGeneric.map((e: any) => GenericResource.fromJSON(e))
-        : [],
-      networks: globalThis.Array.isArray(object?.networks) ? object.networks.map((e: any) => globalThis.String(e)) : [],
-      status: isSet(object.status) ? TaskStatus.fromJSON(object.status) : undefined,
-      addresses: globalThis.Array.isArray(object?.addresses)
-        ? object.addresses.map((e: any) => TaskAddress.fromJSON(e))
-        : [],
-      nodeLocalNetworks: globalThis.Array.isArray(object?.nodeLocalNetworks)
-        ? object.nodeLocalNetworks.map((e: any) => Network.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: TaskAssignment): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.version !== 0) {
-      obj.version = Math.round(message.version);
-    }
-    if (message.serviceId !== "") {
-      obj.serviceId = message.serviceId;
-    }
-    if (message.serviceName !== "") {
-      obj.serviceName = message.serviceName;
-    }
-    if (message.serviceLabels) {
-      const entries = Object.entries(message.serviceLabels);
-      if (entries.length > 0) {
-        obj.serviceLabels = {};
-        entries.forEach(([k, v]) => {
-          obj.serviceLabels[k] = v;
-        });
-      }
-    }
-    if (message.slot !== 0) {
-      obj.slot = Math.round(message.slot);
-    }
-    if (message.desiredState !== 0) {
-      obj.desiredState = taskStateToJSON(message.desiredState);
-    }
-    if (message.spec !== undefined) {
-      obj.spec = TaskSpec.toJSON(message.spec);
-    }
-    if (message.endpoint !== undefined) {
-      obj.endpoint = EndpointSpec.toJSON(message.endpoint);
-    }
-    if (message.logDriver !== undefined) {
-      obj.logDriver = LogDriver.toJSON(message.logDriver);
-    }
-    if (message.assignedGeneric?.length) {
-      obj.assignedGeneric = message.assignedGeneric.map((e) => GenericResource.toJSON(e));
-    }
-    if (message.networks?.length) {
-      obj.networks = message.networks;
-    }
-    if (message.status !== undefined) {
-      obj.status = TaskStatus.toJSON(message.status);
-    }
-    if (message.addresses?.length) {
-      obj.addresses = message.addresses.map((e) => TaskAddress.toJSON(e));
-    }
-    if (message.nodeLocalNetworks?.length) {
-      obj.nodeLocalNetworks = message.nodeLocalNetworks.map((e) => Network.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<TaskAssignment>, I>>(base?: I): TaskAssignment {
     return TaskAssignment.fromPartial(base ?? ({} as any));
   },
@@ -2880,24 +2200,6 @@ export const TaskAssignment_ServiceLabelsEntry = {
     return message;
   },
 
-  fromJSON(object: any): TaskAssignment_ServiceLabelsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: TaskAssignment_ServiceLabelsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<TaskAssignment_ServiceLabelsEntry>, I>>(
     base?: I,
   ): TaskAssignment_ServiceLabelsEntry {
@@ -2960,24 +2262,6 @@ export const TaskAddress = {
     return message;
   },
 
-  fromJSON(object: any): TaskAddress {
-    return {
-      networkId: isSet(object.networkId) ? globalThis.String(object.networkId) : "",
-      ip: isSet(object.ip) ? globalThis.String(object.ip) : "",
-    };
-  },
-
-  toJSON(message: TaskAddress): unknown {
-    const obj: any = {};
-    if (message.networkId !== "") {
-      obj.networkId = message.networkId;
-    }
-    if (message.ip !== "") {
-      obj.ip = message.ip;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<TaskAddress>, I>>(base?: I): TaskAddress {
     return TaskAddress.fromPartial(base ?? ({} as any));
   },
@@ -3026,18 +2310,6 @@ export const HeartbeatAck = {
     return message;
   },
 
-  fromJSON(object: any): HeartbeatAck {
-    return { number: isSet(object.number) ? globalThis.Number(object.number) : 0 };
-  },
-
-  toJSON(message: HeartbeatAck): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<HeartbeatAck>, I>>(base?: I): HeartbeatAck {
     return HeartbeatAck.fromPartial(base ?? ({} as any));
   },
@@ -3083,18 +2355,6 @@ export const StatusAck = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): StatusAck {
-    return { number: isSet(object.number) ? globalThis.Number(object.number) : 0 };
-  },
-
-  toJSON(message: StatusAck): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<StatusAck>, I>>(base?: I): StatusAck {
@@ -3162,28 +2422,6 @@ export const VolumePrune = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): VolumePrune {
-    return {
-      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
-      label: isSet(object.label) ? globalThis.String(object.label) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: VolumePrune): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    if (message.label !== "") {
-      obj.label = message.label;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<VolumePrune>, I>>(base?: I): VolumePrune {
@@ -3255,28 +2493,6 @@ export const VolumesPruned = {
     return message;
   },
 
-  fromJSON(object: any): VolumesPruned {
-    return {
-      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
-      removed: globalThis.Array.isArray(object?.removed) ? object.removed.map((e: any) => globalThis.String(e)) : [],
-      errors: globalThis.Array.isArray(object?.errors) ? object.errors.map((e: any) => globalThis.String(e)) : [],
-    };
-  },
-
-  toJSON(message: VolumesPruned): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    if (message.removed?.length) {
-      obj.removed = message.removed;
-    }
-    if (message.errors?.length) {
-      obj.errors = message.errors;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<VolumesPruned>, I>>(base?: I): VolumesPruned {
     return VolumesPruned.fromPartial(base ?? ({} as any));
   },
@@ -3344,28 +2560,6 @@ export const Refusal = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Refusal {
-    return {
-      kind: isSet(object.kind) ? refusalKindFromJSON(object.kind) : 0,
-      message: isSet(object.message) ? globalThis.String(object.message) : "",
-      leaderAddr: isSet(object.leaderAddr) ? globalThis.String(object.leaderAddr) : "",
-    };
-  },
-
-  toJSON(message: Refusal): unknown {
-    const obj: any = {};
-    if (message.kind !== 0) {
-      obj.kind = refusalKindToJSON(message.kind);
-    }
-    if (message.message !== "") {
-      obj.message = message.message;
-    }
-    if (message.leaderAddr !== "") {
-      obj.leaderAddr = message.leaderAddr;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Refusal>, I>>(base?: I): Refusal {
@@ -3447,32 +2641,6 @@ export const NetworkChange = {
     return message;
   },
 
-  fromJSON(object: any): NetworkChange {
-    return {
-      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
-      parts: globalThis.Array.isArray(object?.parts) ? object.parts.map((e: any) => NetworkPart.fromJSON(e)) : [],
-      wantsAnswer: isSet(object.wantsAnswer) ? globalThis.Boolean(object.wantsAnswer) : false,
-      isContinued: isSet(object.isContinued) ? globalThis.Boolean(object.isContinued) : undefined,
-    };
-  },
-
-  toJSON(message: NetworkChange): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    if (message.parts?.length) {
-      obj.parts = message.parts.map((e) => NetworkPart.toJSON(e));
-    }
-    if (message.wantsAnswer !== false) {
-      obj.wantsAnswer = message.wantsAnswer;
-    }
-    if (message.isContinued !== undefined) {
-      obj.isContinued = message.isContinued;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NetworkChange>, I>>(base?: I): NetworkChange {
     return NetworkChange.fromPartial(base ?? ({} as any));
   },
@@ -3523,18 +2691,6 @@ export const NetworksDone = {
     return message;
   },
 
-  fromJSON(object: any): NetworksDone {
-    return { number: isSet(object.number) ? globalThis.Number(object.number) : 0 };
-  },
-
-  toJSON(message: NetworksDone): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NetworksDone>, I>>(base?: I): NetworksDone {
     return NetworksDone.fromPartial(base ?? ({} as any));
   },
@@ -3583,31 +2739,6 @@ export const AttachmentReport = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): AttachmentReport {
-    return {
-      attachments: isObject(object.attachments)
-        ? Object.entries(object.attachments).reduce<{ [key: string]: AttachmentSpec }>((acc, [key, value]) => {
-          acc[key] = AttachmentSpec.fromJSON(value);
-          return acc;
-        }, {})
-        : {},
-    };
-  },
-
-  toJSON(message: AttachmentReport): unknown {
-    const obj: any = {};
-    if (message.attachments) {
-      const entries = Object.entries(message.attachments);
-      if (entries.length > 0) {
-        obj.attachments = {};
-        entries.forEach(([k, v]) => {
-          obj.attachments[k] = AttachmentSpec.toJSON(v);
-        });
-      }
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<AttachmentReport>, I>>(base?: I): AttachmentReport {
@@ -3675,24 +2806,6 @@ export const AttachmentReport_AttachmentsEntry = {
     return message;
   },
 
-  fromJSON(object: any): AttachmentReport_AttachmentsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? AttachmentSpec.fromJSON(object.value) : undefined,
-    };
-  },
-
-  toJSON(message: AttachmentReport_AttachmentsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== undefined) {
-      obj.value = AttachmentSpec.toJSON(message.value);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<AttachmentReport_AttachmentsEntry>, I>>(
     base?: I,
   ): AttachmentReport_AttachmentsEntry {
@@ -3748,31 +2861,6 @@ export const AttachmentRefusals = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): AttachmentRefusals {
-    return {
-      refusals: isObject(object.refusals)
-        ? Object.entries(object.refusals).reduce<{ [key: string]: AttachmentRefusal }>((acc, [key, value]) => {
-          acc[key] = AttachmentRefusal.fromJSON(value);
-          return acc;
-        }, {})
-        : {},
-    };
-  },
-
-  toJSON(message: AttachmentRefusals): unknown {
-    const obj: any = {};
-    if (message.refusals) {
-      const entries = Object.entries(message.refusals);
-      if (entries.length > 0) {
-        obj.refusals = {};
-        entries.forEach(([k, v]) => {
-          obj.refusals[k] = AttachmentRefusal.toJSON(v);
-        });
-      }
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<AttachmentRefusals>, I>>(base?: I): AttachmentRefusals {
@@ -3838,24 +2926,6 @@ export const AttachmentRefusals_RefusalsEntry = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): AttachmentRefusals_RefusalsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? AttachmentRefusal.fromJSON(object.value) : undefined,
-    };
-  },
-
-  toJSON(message: AttachmentRefusals_RefusalsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== undefined) {
-      obj.value = AttachmentRefusal.toJSON(message.value);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<AttachmentRefusals_RefusalsEntry>, I>>(
@@ -3978,44 +3048,6 @@ export const NetworkPart = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): NetworkPart {
-    return {
-      networkId: isSet(object.networkId) ? globalThis.String(object.networkId) : "",
-      head: isSet(object.head) ? NetworkHead.fromJSON(object.head) : undefined,
-      rows: globalThis.Array.isArray(object?.rows) ? object.rows.map((e: any) => Buffer.from(bytesFromBase64(e))) : [],
-      removed: globalThis.Array.isArray(object?.removed) ? object.removed.map((e: any) => globalThis.String(e)) : [],
-      whole: isSet(object.whole) ? globalThis.Boolean(object.whole) : false,
-      gone: isSet(object.gone) ? globalThis.Boolean(object.gone) : false,
-      digest: isSet(object.digest) ? globalThis.Number(object.digest) : 0,
-    };
-  },
-
-  toJSON(message: NetworkPart): unknown {
-    const obj: any = {};
-    if (message.networkId !== "") {
-      obj.networkId = message.networkId;
-    }
-    if (message.head !== undefined) {
-      obj.head = NetworkHead.toJSON(message.head);
-    }
-    if (message.rows?.length) {
-      obj.rows = message.rows.map((e) => base64FromBytes(e));
-    }
-    if (message.removed?.length) {
-      obj.removed = message.removed;
-    }
-    if (message.whole !== false) {
-      obj.whole = message.whole;
-    }
-    if (message.gone !== false) {
-      obj.gone = message.gone;
-    }
-    if (message.digest !== 0) {
-      obj.digest = Math.round(message.digest);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<NetworkPart>, I>>(base?: I): NetworkPart {
@@ -4177,67 +3209,6 @@ export const NetworkHead = {
     return message;
   },
 
-  fromJSON(object: any): NetworkHead {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      vni: isSet(object.vni) ? globalThis.Number(object.vni) : 0,
-      subnet: isSet(object.subnet) ? globalThis.String(object.subnet) : "",
-      gateway: isSet(object.gateway) ? globalThis.String(object.gateway) : "",
-      mtu: isSet(object.mtu) ? globalThis.Number(object.mtu) : 0,
-      internal: isSet(object.internal) ? globalThis.Boolean(object.internal) : false,
-      ingress: isSet(object.ingress) ? globalThis.Boolean(object.ingress) : false,
-      driverOptions: isObject(object.driverOptions)
-        ? Object.entries(object.driverOptions).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-      udpPort: isSet(object.udpPort) ? globalThis.Number(object.udpPort) : 0,
-      subnet6: isSet(object.subnet6) ? globalThis.String(object.subnet6) : undefined,
-    };
-  },
-
-  toJSON(message: NetworkHead): unknown {
-    const obj: any = {};
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.vni !== 0) {
-      obj.vni = Math.round(message.vni);
-    }
-    if (message.subnet !== "") {
-      obj.subnet = message.subnet;
-    }
-    if (message.gateway !== "") {
-      obj.gateway = message.gateway;
-    }
-    if (message.mtu !== 0) {
-      obj.mtu = Math.round(message.mtu);
-    }
-    if (message.internal !== false) {
-      obj.internal = message.internal;
-    }
-    if (message.ingress !== false) {
-      obj.ingress = message.ingress;
-    }
-    if (message.driverOptions) {
-      const entries = Object.entries(message.driverOptions);
-      if (entries.length > 0) {
-        obj.driverOptions = {};
-        entries.forEach(([k, v]) => {
-          obj.driverOptions[k] = v;
-        });
-      }
-    }
-    if (message.udpPort !== 0) {
-      obj.udpPort = Math.round(message.udpPort);
-    }
-    if (message.subnet6 !== undefined) {
-      obj.subnet6 = message.subnet6;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NetworkHead>, I>>(base?: I): NetworkHead {
     return NetworkHead.fromPartial(base ?? ({} as any));
   },
@@ -4312,24 +3283,6 @@ export const NetworkHead_DriverOptionsEntry = {
     return message;
   },
 
-  fromJSON(object: any): NetworkHead_DriverOptionsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: NetworkHead_DriverOptionsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NetworkHead_DriverOptionsEntry>, I>>(base?: I): NetworkHead_DriverOptionsEntry {
     return NetworkHead_DriverOptionsEntry.fromPartial(base ?? ({} as any));
   },
@@ -4390,27 +3343,6 @@ export const NetworkRow = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): NetworkRow {
-    return {
-      row: isSet(object.endpoint)
-        ? { $case: "endpoint", value: NetworkEndpoint.fromJSON(object.endpoint) }
-        : isSet(object.service)
-        ? { $case: "service", value: NetworkService.fromJSON(object.service) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: NetworkRow): unknown {
-    const obj: any = {};
-    if (message.row?.$case === "endpoint") {
-      obj.endpoint = NetworkEndpoint.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "service") {
-      obj.service = NetworkService.toJSON(message.row.value);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<NetworkRow>, I>>(base?: I): NetworkRow {
@@ -4533,44 +3465,6 @@ export const NetworkEndpoint = {
     return message;
   },
 
-  fromJSON(object: any): NetworkEndpoint {
-    return {
-      ip: isSet(object.ip) ? globalThis.String(object.ip) : "",
-      host: isSet(object.host) ? globalThis.String(object.host) : "",
-      state: isSet(object.state) ? endpointStateFromJSON(object.state) : 0,
-      taskId: isSet(object.taskId) ? globalThis.String(object.taskId) : "",
-      serviceId: isSet(object.serviceId) ? globalThis.String(object.serviceId) : "",
-      names: globalThis.Array.isArray(object?.names) ? object.names.map((e: any) => globalThis.String(e)) : [],
-      wireguardKey: isSet(object.wireguardKey) ? globalThis.String(object.wireguardKey) : undefined,
-    };
-  },
-
-  toJSON(message: NetworkEndpoint): unknown {
-    const obj: any = {};
-    if (message.ip !== "") {
-      obj.ip = message.ip;
-    }
-    if (message.host !== "") {
-      obj.host = message.host;
-    }
-    if (message.state !== 0) {
-      obj.state = endpointStateToJSON(message.state);
-    }
-    if (message.taskId !== "") {
-      obj.taskId = message.taskId;
-    }
-    if (message.serviceId !== "") {
-      obj.serviceId = message.serviceId;
-    }
-    if (message.names?.length) {
-      obj.names = message.names;
-    }
-    if (message.wireguardKey !== undefined) {
-      obj.wireguardKey = message.wireguardKey;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NetworkEndpoint>, I>>(base?: I): NetworkEndpoint {
     return NetworkEndpoint.fromPartial(base ?? ({} as any));
   },
@@ -4664,36 +3558,6 @@ export const NetworkService = {
     return message;
   },
 
-  fromJSON(object: any): NetworkService {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      aliases: globalThis.Array.isArray(object?.aliases) ? object.aliases.map((e: any) => globalThis.String(e)) : [],
-      vip: isSet(object.vip) ? globalThis.String(object.vip) : "",
-      ports: globalThis.Array.isArray(object?.ports) ? object.ports.map((e: any) => MeshPort.fromJSON(e)) : [],
-    };
-  },
-
-  toJSON(message: NetworkService): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.aliases?.length) {
-      obj.aliases = message.aliases;
-    }
-    if (message.vip !== "") {
-      obj.vip = message.vip;
-    }
-    if (message.ports?.length) {
-      obj.ports = message.ports.map((e) => MeshPort.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NetworkService>, I>>(base?: I): NetworkService {
     return NetworkService.fromPartial(base ?? ({} as any));
   },
@@ -4775,32 +3639,6 @@ export const MeshPort = {
     return message;
   },
 
-  fromJSON(object: any): MeshPort {
-    return {
-      protocol: isSet(object.protocol) ? portProtocolFromJSON(object.protocol) : 0,
-      published: isSet(object.published) ? globalThis.Number(object.published) : 0,
-      target: isSet(object.target) ? globalThis.Number(object.target) : 0,
-      hostIp: isSet(object.hostIp) ? globalThis.String(object.hostIp) : undefined,
-    };
-  },
-
-  toJSON(message: MeshPort): unknown {
-    const obj: any = {};
-    if (message.protocol !== 0) {
-      obj.protocol = portProtocolToJSON(message.protocol);
-    }
-    if (message.published !== 0) {
-      obj.published = Math.round(message.published);
-    }
-    if (message.target !== 0) {
-      obj.target = Math.round(message.target);
-    }
-    if (message.hostIp !== undefined) {
-      obj.hostIp = message.hostIp;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<MeshPort>, I>>(base?: I): MeshPort {
     return MeshPort.fromPartial(base ?? ({} as any));
   },
@@ -4814,14 +3652,6 @@ export const MeshPort = {
     return message;
   },
 };
-
-function bytesFromBase64(b64: string): Uint8Array {
-  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
-}
-
-function base64FromBytes(arr: Uint8Array): string {
-  return globalThis.Buffer.from(arr).toString("base64");
-}
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
@@ -4850,14 +3680,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isObject(value: any): boolean {
-  return typeof value === "object" && value !== null;
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {

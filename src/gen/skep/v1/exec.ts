@@ -95,18 +95,6 @@ export const ExecOffer = {
     return message;
   },
 
-  fromJSON(object: any): ExecOffer {
-    return { execId: isSet(object.execId) ? globalThis.String(object.execId) : "" };
-  },
-
-  toJSON(message: ExecOffer): unknown {
-    const obj: any = {};
-    if (message.execId !== "") {
-      obj.execId = message.execId;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ExecOffer>, I>>(base?: I): ExecOffer {
     return ExecOffer.fromPartial(base ?? ({} as any));
   },
@@ -222,44 +210,6 @@ export const ExecCommand = {
     return message;
   },
 
-  fromJSON(object: any): ExecCommand {
-    return {
-      containerId: isSet(object.containerId) ? globalThis.String(object.containerId) : "",
-      argv: globalThis.Array.isArray(object?.argv) ? object.argv.map((e: any) => globalThis.String(e)) : [],
-      env: globalThis.Array.isArray(object?.env) ? object.env.map((e: any) => globalThis.String(e)) : [],
-      user: isSet(object.user) ? globalThis.String(object.user) : "",
-      dir: isSet(object.dir) ? globalThis.String(object.dir) : "",
-      hasInput: isSet(object.hasInput) ? globalThis.Boolean(object.hasInput) : false,
-      terminal: isSet(object.terminal) ? TerminalSize.fromJSON(object.terminal) : undefined,
-    };
-  },
-
-  toJSON(message: ExecCommand): unknown {
-    const obj: any = {};
-    if (message.containerId !== "") {
-      obj.containerId = message.containerId;
-    }
-    if (message.argv?.length) {
-      obj.argv = message.argv;
-    }
-    if (message.env?.length) {
-      obj.env = message.env;
-    }
-    if (message.user !== "") {
-      obj.user = message.user;
-    }
-    if (message.dir !== "") {
-      obj.dir = message.dir;
-    }
-    if (message.hasInput !== false) {
-      obj.hasInput = message.hasInput;
-    }
-    if (message.terminal !== undefined) {
-      obj.terminal = TerminalSize.toJSON(message.terminal);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ExecCommand>, I>>(base?: I): ExecCommand {
     return ExecCommand.fromPartial(base ?? ({} as any));
   },
@@ -323,24 +273,6 @@ export const TerminalSize = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): TerminalSize {
-    return {
-      rows: isSet(object.rows) ? globalThis.Number(object.rows) : 0,
-      columns: isSet(object.columns) ? globalThis.Number(object.columns) : 0,
-    };
-  },
-
-  toJSON(message: TerminalSize): unknown {
-    const obj: any = {};
-    if (message.rows !== 0) {
-      obj.rows = Math.round(message.rows);
-    }
-    if (message.columns !== 0) {
-      obj.columns = Math.round(message.columns);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<TerminalSize>, I>>(base?: I): TerminalSize {
@@ -431,42 +363,6 @@ export const ExecOrder = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ExecOrder {
-    return {
-      order: isSet(object.start)
-        ? { $case: "start", value: ExecCommand.fromJSON(object.start) }
-        : isSet(object.input)
-        ? { $case: "input", value: Buffer.from(bytesFromBase64(object.input)) }
-        : isSet(object.inputEnd)
-        ? { $case: "inputEnd", value: globalThis.Boolean(object.inputEnd) }
-        : isSet(object.resize)
-        ? { $case: "resize", value: TerminalSize.fromJSON(object.resize) }
-        : isSet(object.outputTaken)
-        ? { $case: "outputTaken", value: globalThis.Boolean(object.outputTaken) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: ExecOrder): unknown {
-    const obj: any = {};
-    if (message.order?.$case === "start") {
-      obj.start = ExecCommand.toJSON(message.order.value);
-    }
-    if (message.order?.$case === "input") {
-      obj.input = base64FromBytes(message.order.value);
-    }
-    if (message.order?.$case === "inputEnd") {
-      obj.inputEnd = message.order.value;
-    }
-    if (message.order?.$case === "resize") {
-      obj.resize = TerminalSize.toJSON(message.order.value);
-    }
-    if (message.order?.$case === "outputTaken") {
-      obj.outputTaken = message.order.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ExecOrder>, I>>(base?: I): ExecOrder {
@@ -592,52 +488,6 @@ export const ExecReport = {
     return message;
   },
 
-  fromJSON(object: any): ExecReport {
-    return {
-      report: isSet(object.execId)
-        ? { $case: "execId", value: globalThis.String(object.execId) }
-        : isSet(object.started)
-        ? { $case: "started", value: globalThis.Boolean(object.started) }
-        : isSet(object.stdout)
-        ? { $case: "stdout", value: Buffer.from(bytesFromBase64(object.stdout)) }
-        : isSet(object.stderr)
-        ? { $case: "stderr", value: Buffer.from(bytesFromBase64(object.stderr)) }
-        : isSet(object.inputTaken)
-        ? { $case: "inputTaken", value: globalThis.Boolean(object.inputTaken) }
-        : isSet(object.exitCode)
-        ? { $case: "exitCode", value: globalThis.Number(object.exitCode) }
-        : isSet(object.failure)
-        ? { $case: "failure", value: globalThis.String(object.failure) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: ExecReport): unknown {
-    const obj: any = {};
-    if (message.report?.$case === "execId") {
-      obj.execId = message.report.value;
-    }
-    if (message.report?.$case === "started") {
-      obj.started = message.report.value;
-    }
-    if (message.report?.$case === "stdout") {
-      obj.stdout = base64FromBytes(message.report.value);
-    }
-    if (message.report?.$case === "stderr") {
-      obj.stderr = base64FromBytes(message.report.value);
-    }
-    if (message.report?.$case === "inputTaken") {
-      obj.inputTaken = message.report.value;
-    }
-    if (message.report?.$case === "exitCode") {
-      obj.exitCode = Math.round(message.report.value);
-    }
-    if (message.report?.$case === "failure") {
-      obj.failure = message.report.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ExecReport>, I>>(base?: I): ExecReport {
     return ExecReport.fromPartial(base ?? ({} as any));
   },
@@ -669,14 +519,6 @@ export const ExecReport = {
   },
 };
 
-function bytesFromBase64(b64: string): Uint8Array {
-  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
-}
-
-function base64FromBytes(arr: Uint8Array): string {
-  return globalThis.Buffer.from(arr).toString("base64");
-}
-
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
 export type DeepPartial<T> = T extends Builtin ? T
@@ -690,10 +532,6 @@ export type DeepPartial<T> = T extends Builtin ? T
 type KeysOfUnion<T> = T extends T ? keyof T : never;
 export type Exact<P, I extends P> = P extends Builtin ? P
   : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

@@ -158,42 +158,6 @@ export const ForwardedRequest = {
     return message;
   },
 
-  fromJSON(object: any): ForwardedRequest {
-    return {
-      requestId: isSet(object.requestId) ? globalThis.String(object.requestId) : "",
-      method: isSet(object.method) ? globalThis.String(object.method) : "",
-      path: isSet(object.path) ? globalThis.String(object.path) : "",
-      query: isSet(object.query) ? globalThis.String(object.query) : "",
-      headers: globalThis.Array.isArray(object?.headers)
-        ? object.headers.map((e: any) => ForwardedHeader.fromJSON(e))
-        : [],
-      body: isSet(object.body) ? Buffer.from(bytesFromBase64(object.body)) : Buffer.alloc(0),
-    };
-  },
-
-  toJSON(message: ForwardedRequest): unknown {
-    const obj: any = {};
-    if (message.requestId !== "") {
-      obj.requestId = message.requestId;
-    }
-    if (message.method !== "") {
-      obj.method = message.method;
-    }
-    if (message.path !== "") {
-      obj.path = message.path;
-    }
-    if (message.query !== "") {
-      obj.query = message.query;
-    }
-    if (message.headers?.length) {
-      obj.headers = message.headers.map((e) => ForwardedHeader.toJSON(e));
-    }
-    if (message.body.length !== 0) {
-      obj.body = base64FromBytes(message.body);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ForwardedRequest>, I>>(base?: I): ForwardedRequest {
     return ForwardedRequest.fromPartial(base ?? ({} as any));
   },
@@ -254,24 +218,6 @@ export const ForwardedHeader = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ForwardedHeader {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: ForwardedHeader): unknown {
-    const obj: any = {};
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ForwardedHeader>, I>>(base?: I): ForwardedHeader {
@@ -352,34 +298,6 @@ export const ForwardedAnswer = {
     return message;
   },
 
-  fromJSON(object: any): ForwardedAnswer {
-    return {
-      status: isSet(object.status) ? globalThis.Number(object.status) : 0,
-      headers: globalThis.Array.isArray(object?.headers)
-        ? object.headers.map((e: any) => ForwardedHeader.fromJSON(e))
-        : [],
-      body: isSet(object.body) ? Buffer.from(bytesFromBase64(object.body)) : Buffer.alloc(0),
-      live: isSet(object.live) ? globalThis.Boolean(object.live) : false,
-    };
-  },
-
-  toJSON(message: ForwardedAnswer): unknown {
-    const obj: any = {};
-    if (message.status !== 0) {
-      obj.status = Math.round(message.status);
-    }
-    if (message.headers?.length) {
-      obj.headers = message.headers.map((e) => ForwardedHeader.toJSON(e));
-    }
-    if (message.body.length !== 0) {
-      obj.body = base64FromBytes(message.body);
-    }
-    if (message.live !== false) {
-      obj.live = message.live;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ForwardedAnswer>, I>>(base?: I): ForwardedAnswer {
     return ForwardedAnswer.fromPartial(base ?? ({} as any));
   },
@@ -428,22 +346,6 @@ export const ForwardedRequests = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ForwardedRequests {
-    return {
-      requests: globalThis.Array.isArray(object?.requests)
-        ? object.requests.map((e: any) => NumberedRequest.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: ForwardedRequests): unknown {
-    const obj: any = {};
-    if (message.requests?.length) {
-      obj.requests = message.requests.map((e) => NumberedRequest.toJSON(e));
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ForwardedRequests>, I>>(base?: I): ForwardedRequests {
@@ -515,31 +417,6 @@ export const NumberedRequest = {
     return message;
   },
 
-  fromJSON(object: any): NumberedRequest {
-    return {
-      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
-      what: isSet(object.request)
-        ? { $case: "request", value: ForwardedRequest.fromJSON(object.request) }
-        : isSet(object.cancelled)
-        ? { $case: "cancelled", value: globalThis.Boolean(object.cancelled) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: NumberedRequest): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    if (message.what?.$case === "request") {
-      obj.request = ForwardedRequest.toJSON(message.what.value);
-    }
-    if (message.what?.$case === "cancelled") {
-      obj.cancelled = message.what.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NumberedRequest>, I>>(base?: I): NumberedRequest {
     return NumberedRequest.fromPartial(base ?? ({} as any));
   },
@@ -591,22 +468,6 @@ export const ForwardedAnswers = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ForwardedAnswers {
-    return {
-      answers: globalThis.Array.isArray(object?.answers)
-        ? object.answers.map((e: any) => NumberedAnswer.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: ForwardedAnswers): unknown {
-    const obj: any = {};
-    if (message.answers?.length) {
-      obj.answers = message.answers.map((e) => NumberedAnswer.toJSON(e));
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ForwardedAnswers>, I>>(base?: I): ForwardedAnswers {
@@ -698,41 +559,6 @@ export const NumberedAnswer = {
     return message;
   },
 
-  fromJSON(object: any): NumberedAnswer {
-    return {
-      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
-      what: isSet(object.answer)
-        ? { $case: "answer", value: ForwardedAnswer.fromJSON(object.answer) }
-        : isSet(object.needsOwnStream)
-        ? { $case: "needsOwnStream", value: globalThis.Boolean(object.needsOwnStream) }
-        : isSet(object.notLeading)
-        ? { $case: "notLeading", value: globalThis.String(object.notLeading) }
-        : isSet(object.failed)
-        ? { $case: "failed", value: globalThis.String(object.failed) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: NumberedAnswer): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    if (message.what?.$case === "answer") {
-      obj.answer = ForwardedAnswer.toJSON(message.what.value);
-    }
-    if (message.what?.$case === "needsOwnStream") {
-      obj.needsOwnStream = message.what.value;
-    }
-    if (message.what?.$case === "notLeading") {
-      obj.notLeading = message.what.value;
-    }
-    if (message.what?.$case === "failed") {
-      obj.failed = message.what.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NumberedAnswer>, I>>(base?: I): NumberedAnswer {
     return NumberedAnswer.fromPartial(base ?? ({} as any));
   },
@@ -755,14 +581,6 @@ export const NumberedAnswer = {
     return message;
   },
 };
-
-function bytesFromBase64(b64: string): Uint8Array {
-  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
-}
-
-function base64FromBytes(arr: Uint8Array): string {
-  return globalThis.Buffer.from(arr).toString("base64");
-}
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
@@ -791,10 +609,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {

@@ -75,28 +75,6 @@ export const LineEnd = {
     return message;
   },
 
-  fromJSON(object: any): LineEnd {
-    return {
-      code: isSet(object.code) ? globalThis.Number(object.code) : 0,
-      details: isSet(object.details) ? globalThis.String(object.details) : "",
-      removed: isSet(object.removed) ? globalThis.Boolean(object.removed) : false,
-    };
-  },
-
-  toJSON(message: LineEnd): unknown {
-    const obj: any = {};
-    if (message.code !== 0) {
-      obj.code = Math.round(message.code);
-    }
-    if (message.details !== "") {
-      obj.details = message.details;
-    }
-    if (message.removed !== false) {
-      obj.removed = message.removed;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<LineEnd>, I>>(base?: I): LineEnd {
     return LineEnd.fromPartial(base ?? ({} as any));
   },
@@ -123,10 +101,6 @@ export type DeepPartial<T> = T extends Builtin ? T
 type KeysOfUnion<T> = T extends T ? keyof T : never;
 export type Exact<P, I extends P> = P extends Builtin ? P
   : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

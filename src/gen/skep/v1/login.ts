@@ -130,44 +130,6 @@ export const Login = {
     return message;
   },
 
-  fromJSON(object: any): Login {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      username: isSet(object.username) ? globalThis.String(object.username) : "",
-      secret: isSet(object.secret) ? globalThis.String(object.secret) : "",
-      helper: isSet(object.helper) ? globalThis.String(object.helper) : "",
-      refreshMs: isSet(object.refreshMs) ? globalThis.Number(object.refreshMs) : 0,
-      failure: isSet(object.failure) ? globalThis.String(object.failure) : "",
-    };
-  },
-
-  toJSON(message: Login): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.username !== "") {
-      obj.username = message.username;
-    }
-    if (message.secret !== "") {
-      obj.secret = message.secret;
-    }
-    if (message.helper !== "") {
-      obj.helper = message.helper;
-    }
-    if (message.refreshMs !== 0) {
-      obj.refreshMs = Math.round(message.refreshMs);
-    }
-    if (message.failure !== "") {
-      obj.failure = message.failure;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Login>, I>>(base?: I): Login {
     return Login.fromPartial(base ?? ({} as any));
   },
@@ -198,10 +160,6 @@ export type DeepPartial<T> = T extends Builtin ? T
 type KeysOfUnion<T> = T extends T ? keyof T : never;
 export type Exact<P, I extends P> = P extends Builtin ? P
   : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

@@ -114,22 +114,6 @@ export const LogSubscriptions = {
     return message;
   },
 
-  fromJSON(object: any): LogSubscriptions {
-    return {
-      subscriptions: globalThis.Array.isArray(object?.subscriptions)
-        ? object.subscriptions.map((e: any) => LogSubscription.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: LogSubscriptions): unknown {
-    const obj: any = {};
-    if (message.subscriptions?.length) {
-      obj.subscriptions = message.subscriptions.map((e) => LogSubscription.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<LogSubscriptions>, I>>(base?: I): LogSubscriptions {
     return LogSubscriptions.fromPartial(base ?? ({} as any));
   },
@@ -205,32 +189,6 @@ export const LogSubscription = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): LogSubscription {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      serviceId: isSet(object.serviceId) ? globalThis.String(object.serviceId) : "",
-      taskId: isSet(object.taskId) ? globalThis.String(object.taskId) : "",
-      options: isSet(object.options) ? LogReadOptions.fromJSON(object.options) : undefined,
-    };
-  },
-
-  toJSON(message: LogSubscription): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.serviceId !== "") {
-      obj.serviceId = message.serviceId;
-    }
-    if (message.taskId !== "") {
-      obj.taskId = message.taskId;
-    }
-    if (message.options !== undefined) {
-      obj.options = LogReadOptions.toJSON(message.options);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<LogSubscription>, I>>(base?: I): LogSubscription {
@@ -325,36 +283,6 @@ export const LogReadOptions = {
     return message;
   },
 
-  fromJSON(object: any): LogReadOptions {
-    return {
-      follow: isSet(object.follow) ? globalThis.Boolean(object.follow) : false,
-      tail: isSet(object.tail) ? globalThis.Number(object.tail) : undefined,
-      since: isSet(object.since) ? globalThis.String(object.since) : "",
-      stdout: isSet(object.stdout) ? globalThis.Boolean(object.stdout) : false,
-      stderr: isSet(object.stderr) ? globalThis.Boolean(object.stderr) : false,
-    };
-  },
-
-  toJSON(message: LogReadOptions): unknown {
-    const obj: any = {};
-    if (message.follow !== false) {
-      obj.follow = message.follow;
-    }
-    if (message.tail !== undefined) {
-      obj.tail = Math.round(message.tail);
-    }
-    if (message.since !== "") {
-      obj.since = message.since;
-    }
-    if (message.stdout !== false) {
-      obj.stdout = message.stdout;
-    }
-    if (message.stderr !== false) {
-      obj.stderr = message.stderr;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<LogReadOptions>, I>>(base?: I): LogReadOptions {
     return LogReadOptions.fromPartial(base ?? ({} as any));
   },
@@ -424,30 +352,6 @@ export const LogBatch = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): LogBatch {
-    return {
-      subscriptionId: isSet(object.subscriptionId) ? globalThis.String(object.subscriptionId) : "",
-      lines: globalThis.Array.isArray(object?.lines) ? object.lines.map((e: any) => LogLine.fromJSON(e)) : [],
-      failures: globalThis.Array.isArray(object?.failures)
-        ? object.failures.map((e: any) => LogFailure.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: LogBatch): unknown {
-    const obj: any = {};
-    if (message.subscriptionId !== "") {
-      obj.subscriptionId = message.subscriptionId;
-    }
-    if (message.lines?.length) {
-      obj.lines = message.lines.map((e) => LogLine.toJSON(e));
-    }
-    if (message.failures?.length) {
-      obj.failures = message.failures.map((e) => LogFailure.toJSON(e));
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<LogBatch>, I>>(base?: I): LogBatch {
@@ -539,36 +443,6 @@ export const LogLine = {
     return message;
   },
 
-  fromJSON(object: any): LogLine {
-    return {
-      taskId: isSet(object.taskId) ? globalThis.String(object.taskId) : "",
-      timestamp: isSet(object.timestamp) ? globalThis.String(object.timestamp) : "",
-      isStderr: isSet(object.isStderr) ? globalThis.Boolean(object.isStderr) : false,
-      data: isSet(object.data) ? Buffer.from(bytesFromBase64(object.data)) : Buffer.alloc(0),
-      details: isSet(object.details) ? globalThis.String(object.details) : "",
-    };
-  },
-
-  toJSON(message: LogLine): unknown {
-    const obj: any = {};
-    if (message.taskId !== "") {
-      obj.taskId = message.taskId;
-    }
-    if (message.timestamp !== "") {
-      obj.timestamp = message.timestamp;
-    }
-    if (message.isStderr !== false) {
-      obj.isStderr = message.isStderr;
-    }
-    if (message.data.length !== 0) {
-      obj.data = base64FromBytes(message.data);
-    }
-    if (message.details !== "") {
-      obj.details = message.details;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<LogLine>, I>>(base?: I): LogLine {
     return LogLine.fromPartial(base ?? ({} as any));
   },
@@ -630,24 +504,6 @@ export const LogFailure = {
     return message;
   },
 
-  fromJSON(object: any): LogFailure {
-    return {
-      taskId: isSet(object.taskId) ? globalThis.String(object.taskId) : "",
-      message: isSet(object.message) ? globalThis.String(object.message) : "",
-    };
-  },
-
-  toJSON(message: LogFailure): unknown {
-    const obj: any = {};
-    if (message.taskId !== "") {
-      obj.taskId = message.taskId;
-    }
-    if (message.message !== "") {
-      obj.message = message.message;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<LogFailure>, I>>(base?: I): LogFailure {
     return LogFailure.fromPartial(base ?? ({} as any));
   },
@@ -686,15 +542,6 @@ export const LogPublished = {
     return message;
   },
 
-  fromJSON(_: any): LogPublished {
-    return {};
-  },
-
-  toJSON(_: LogPublished): unknown {
-    const obj: any = {};
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<LogPublished>, I>>(base?: I): LogPublished {
     return LogPublished.fromPartial(base ?? ({} as any));
   },
@@ -704,14 +551,6 @@ export const LogPublished = {
     return message;
   },
 };
-
-function bytesFromBase64(b64: string): Uint8Array {
-  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
-}
-
-function base64FromBytes(arr: Uint8Array): string {
-  return globalThis.Buffer.from(arr).toString("base64");
-}
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
@@ -740,10 +579,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {

@@ -98,28 +98,6 @@ export const JoinMembersRequest = {
     return message;
   },
 
-  fromJSON(object: any): JoinMembersRequest {
-    return {
-      raftId: isSet(object.raftId) ? globalThis.Number(object.raftId) : 0,
-      addr: isSet(object.addr) ? globalThis.String(object.addr) : "",
-      level: isSet(object.level) ? globalThis.Number(object.level) : undefined,
-    };
-  },
-
-  toJSON(message: JoinMembersRequest): unknown {
-    const obj: any = {};
-    if (message.raftId !== 0) {
-      obj.raftId = Math.round(message.raftId);
-    }
-    if (message.addr !== "") {
-      obj.addr = message.addr;
-    }
-    if (message.level !== undefined) {
-      obj.level = Math.round(message.level);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<JoinMembersRequest>, I>>(base?: I): JoinMembersRequest {
     return JoinMembersRequest.fromPartial(base ?? ({} as any));
   },
@@ -167,20 +145,6 @@ export const JoinMembersResponse = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): JoinMembersResponse {
-    return {
-      peers: globalThis.Array.isArray(object?.peers) ? object.peers.map((e: any) => MemberPeer.fromJSON(e)) : [],
-    };
-  },
-
-  toJSON(message: JoinMembersResponse): unknown {
-    const obj: any = {};
-    if (message.peers?.length) {
-      obj.peers = message.peers.map((e) => MemberPeer.toJSON(e));
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<JoinMembersResponse>, I>>(base?: I): JoinMembersResponse {
@@ -250,28 +214,6 @@ export const MemberPeer = {
     return message;
   },
 
-  fromJSON(object: any): MemberPeer {
-    return {
-      raftId: isSet(object.raftId) ? globalThis.Number(object.raftId) : 0,
-      nodeId: isSet(object.nodeId) ? globalThis.String(object.nodeId) : "",
-      addr: isSet(object.addr) ? globalThis.String(object.addr) : "",
-    };
-  },
-
-  toJSON(message: MemberPeer): unknown {
-    const obj: any = {};
-    if (message.raftId !== 0) {
-      obj.raftId = Math.round(message.raftId);
-    }
-    if (message.nodeId !== "") {
-      obj.nodeId = message.nodeId;
-    }
-    if (message.addr !== "") {
-      obj.addr = message.addr;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<MemberPeer>, I>>(base?: I): MemberPeer {
     return MemberPeer.fromPartial(base ?? ({} as any));
   },
@@ -311,15 +253,6 @@ export const LeaveMembersRequest = {
     return message;
   },
 
-  fromJSON(_: any): LeaveMembersRequest {
-    return {};
-  },
-
-  toJSON(_: LeaveMembersRequest): unknown {
-    const obj: any = {};
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<LeaveMembersRequest>, I>>(base?: I): LeaveMembersRequest {
     return LeaveMembersRequest.fromPartial(base ?? ({} as any));
   },
@@ -354,15 +287,6 @@ export const LeaveMembersResponse = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(_: any): LeaveMembersResponse {
-    return {};
-  },
-
-  toJSON(_: LeaveMembersResponse): unknown {
-    const obj: any = {};
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<LeaveMembersResponse>, I>>(base?: I): LeaveMembersResponse {
@@ -402,10 +326,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {

@@ -14,8 +14,6 @@ import {
   GenericResource,
   NetworkSpec,
   NodeRole,
-  nodeRoleFromJSON,
-  nodeRoleToJSON,
   NodeSpec,
   PayloadSpec,
   Platform,
@@ -35,40 +33,6 @@ export namespace NodeState {
   export type DOWN = typeof NodeState.DOWN;
   export type READY = typeof NodeState.READY;
   export type DISCONNECTED = typeof NodeState.DISCONNECTED;
-}
-
-export function nodeStateFromJSON(object: any): NodeState {
-  switch (object) {
-    case 0:
-    case "NODE_STATE_UNKNOWN":
-      return NodeState.UNKNOWN;
-    case 1:
-    case "NODE_STATE_DOWN":
-      return NodeState.DOWN;
-    case 2:
-    case "NODE_STATE_READY":
-      return NodeState.READY;
-    case 3:
-    case "NODE_STATE_DISCONNECTED":
-      return NodeState.DISCONNECTED;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum NodeState");
-  }
-}
-
-export function nodeStateToJSON(object: NodeState): string {
-  switch (object) {
-    case NodeState.UNKNOWN:
-      return "NODE_STATE_UNKNOWN";
-    case NodeState.DOWN:
-      return "NODE_STATE_DOWN";
-    case NodeState.READY:
-      return "NODE_STATE_READY";
-    case NodeState.DISCONNECTED:
-      return "NODE_STATE_DISCONNECTED";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum NodeState");
-  }
 }
 
 export const UpdateState = {
@@ -91,55 +55,6 @@ export namespace UpdateState {
   export type ROLLBACK_STARTED = typeof UpdateState.ROLLBACK_STARTED;
   export type ROLLBACK_PAUSED = typeof UpdateState.ROLLBACK_PAUSED;
   export type ROLLBACK_COMPLETED = typeof UpdateState.ROLLBACK_COMPLETED;
-}
-
-export function updateStateFromJSON(object: any): UpdateState {
-  switch (object) {
-    case 0:
-    case "UPDATE_STATE_UNKNOWN":
-      return UpdateState.UNKNOWN;
-    case 1:
-    case "UPDATE_STATE_UPDATING":
-      return UpdateState.UPDATING;
-    case 2:
-    case "UPDATE_STATE_PAUSED":
-      return UpdateState.PAUSED;
-    case 3:
-    case "UPDATE_STATE_COMPLETED":
-      return UpdateState.COMPLETED;
-    case 4:
-    case "UPDATE_STATE_ROLLBACK_STARTED":
-      return UpdateState.ROLLBACK_STARTED;
-    case 5:
-    case "UPDATE_STATE_ROLLBACK_PAUSED":
-      return UpdateState.ROLLBACK_PAUSED;
-    case 6:
-    case "UPDATE_STATE_ROLLBACK_COMPLETED":
-      return UpdateState.ROLLBACK_COMPLETED;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum UpdateState");
-  }
-}
-
-export function updateStateToJSON(object: UpdateState): string {
-  switch (object) {
-    case UpdateState.UNKNOWN:
-      return "UPDATE_STATE_UNKNOWN";
-    case UpdateState.UPDATING:
-      return "UPDATE_STATE_UPDATING";
-    case UpdateState.PAUSED:
-      return "UPDATE_STATE_PAUSED";
-    case UpdateState.COMPLETED:
-      return "UPDATE_STATE_COMPLETED";
-    case UpdateState.ROLLBACK_STARTED:
-      return "UPDATE_STATE_ROLLBACK_STARTED";
-    case UpdateState.ROLLBACK_PAUSED:
-      return "UPDATE_STATE_ROLLBACK_PAUSED";
-    case UpdateState.ROLLBACK_COMPLETED:
-      return "UPDATE_STATE_ROLLBACK_COMPLETED";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum UpdateState");
-  }
 }
 
 /** An observed state never goes back (docs/rules.md, R-101 and R-102). */
@@ -179,90 +94,6 @@ export namespace TaskState {
   export type ORPHANED = typeof TaskState.ORPHANED;
 }
 
-export function taskStateFromJSON(object: any): TaskState {
-  switch (object) {
-    case 0:
-    case "TASK_STATE_NEW":
-      return TaskState.NEW;
-    case 64:
-    case "TASK_STATE_PENDING":
-      return TaskState.PENDING;
-    case 192:
-    case "TASK_STATE_ASSIGNED":
-      return TaskState.ASSIGNED;
-    case 256:
-    case "TASK_STATE_ACCEPTED":
-      return TaskState.ACCEPTED;
-    case 320:
-    case "TASK_STATE_PREPARING":
-      return TaskState.PREPARING;
-    case 384:
-    case "TASK_STATE_READY":
-      return TaskState.READY;
-    case 448:
-    case "TASK_STATE_STARTING":
-      return TaskState.STARTING;
-    case 512:
-    case "TASK_STATE_RUNNING":
-      return TaskState.RUNNING;
-    case 576:
-    case "TASK_STATE_COMPLETE":
-      return TaskState.COMPLETE;
-    case 640:
-    case "TASK_STATE_SHUTDOWN":
-      return TaskState.SHUTDOWN;
-    case 704:
-    case "TASK_STATE_FAILED":
-      return TaskState.FAILED;
-    case 768:
-    case "TASK_STATE_REJECTED":
-      return TaskState.REJECTED;
-    case 800:
-    case "TASK_STATE_REMOVE":
-      return TaskState.REMOVE;
-    case 832:
-    case "TASK_STATE_ORPHANED":
-      return TaskState.ORPHANED;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum TaskState");
-  }
-}
-
-export function taskStateToJSON(object: TaskState): string {
-  switch (object) {
-    case TaskState.NEW:
-      return "TASK_STATE_NEW";
-    case TaskState.PENDING:
-      return "TASK_STATE_PENDING";
-    case TaskState.ASSIGNED:
-      return "TASK_STATE_ASSIGNED";
-    case TaskState.ACCEPTED:
-      return "TASK_STATE_ACCEPTED";
-    case TaskState.PREPARING:
-      return "TASK_STATE_PREPARING";
-    case TaskState.READY:
-      return "TASK_STATE_READY";
-    case TaskState.STARTING:
-      return "TASK_STATE_STARTING";
-    case TaskState.RUNNING:
-      return "TASK_STATE_RUNNING";
-    case TaskState.COMPLETE:
-      return "TASK_STATE_COMPLETE";
-    case TaskState.SHUTDOWN:
-      return "TASK_STATE_SHUTDOWN";
-    case TaskState.FAILED:
-      return "TASK_STATE_FAILED";
-    case TaskState.REJECTED:
-      return "TASK_STATE_REJECTED";
-    case TaskState.REMOVE:
-      return "TASK_STATE_REMOVE";
-    case TaskState.ORPHANED:
-      return "TASK_STATE_ORPHANED";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum TaskState");
-  }
-}
-
 export const WaitStage = { NONE: 0, ALLOCATOR: 1, SCHEDULER: 2, NODE: 3 } as const;
 
 export type WaitStage = typeof WaitStage[keyof typeof WaitStage];
@@ -272,40 +103,6 @@ export namespace WaitStage {
   export type ALLOCATOR = typeof WaitStage.ALLOCATOR;
   export type SCHEDULER = typeof WaitStage.SCHEDULER;
   export type NODE = typeof WaitStage.NODE;
-}
-
-export function waitStageFromJSON(object: any): WaitStage {
-  switch (object) {
-    case 0:
-    case "WAIT_STAGE_NONE":
-      return WaitStage.NONE;
-    case 1:
-    case "WAIT_STAGE_ALLOCATOR":
-      return WaitStage.ALLOCATOR;
-    case 2:
-    case "WAIT_STAGE_SCHEDULER":
-      return WaitStage.SCHEDULER;
-    case 3:
-    case "WAIT_STAGE_NODE":
-      return WaitStage.NODE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum WaitStage");
-  }
-}
-
-export function waitStageToJSON(object: WaitStage): string {
-  switch (object) {
-    case WaitStage.NONE:
-      return "WAIT_STAGE_NONE";
-    case WaitStage.ALLOCATOR:
-      return "WAIT_STAGE_ALLOCATOR";
-    case WaitStage.SCHEDULER:
-      return "WAIT_STAGE_SCHEDULER";
-    case WaitStage.NODE:
-      return "WAIT_STAGE_NODE";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum WaitStage");
-  }
 }
 
 export interface Meta {
@@ -832,28 +629,6 @@ export const Meta = {
     return message;
   },
 
-  fromJSON(object: any): Meta {
-    return {
-      version: isSet(object.version) ? globalThis.Number(object.version) : 0,
-      createdAt: isSet(object.createdAt) ? fromJsonTimestamp(object.createdAt) : undefined,
-      updatedAt: isSet(object.updatedAt) ? fromJsonTimestamp(object.updatedAt) : undefined,
-    };
-  },
-
-  toJSON(message: Meta): unknown {
-    const obj: any = {};
-    if (message.version !== 0) {
-      obj.version = Math.round(message.version);
-    }
-    if (message.createdAt !== undefined) {
-      obj.createdAt = fromTimestamp(message.createdAt).toISOString();
-    }
-    if (message.updatedAt !== undefined) {
-      obj.updatedAt = fromTimestamp(message.updatedAt).toISOString();
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Meta>, I>>(base?: I): Meta {
     return Meta.fromPartial(base ?? ({} as any));
   },
@@ -1008,56 +783,6 @@ export const Node = {
     return message;
   },
 
-  fromJSON(object: any): Node {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      spec: isSet(object.spec) ? NodeSpec.fromJSON(object.spec) : undefined,
-      specVersion: isSet(object.specVersion) ? globalThis.Number(object.specVersion) : 0,
-      description: isSet(object.description) ? NodeDescription.fromJSON(object.description) : undefined,
-      status: isSet(object.status) ? NodeStatus.fromJSON(object.status) : undefined,
-      role: isSet(object.role) ? nodeRoleFromJSON(object.role) : 0,
-      certificate: isSet(object.certificate) ? NodeCertificate.fromJSON(object.certificate) : undefined,
-      manager: isSet(object.manager) ? ManagerMember.fromJSON(object.manager) : undefined,
-      drainingSince: isSet(object.drainingSince) ? fromJsonTimestamp(object.drainingSince) : undefined,
-    };
-  },
-
-  toJSON(message: Node): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.spec !== undefined) {
-      obj.spec = NodeSpec.toJSON(message.spec);
-    }
-    if (message.specVersion !== 0) {
-      obj.specVersion = Math.round(message.specVersion);
-    }
-    if (message.description !== undefined) {
-      obj.description = NodeDescription.toJSON(message.description);
-    }
-    if (message.status !== undefined) {
-      obj.status = NodeStatus.toJSON(message.status);
-    }
-    if (message.role !== 0) {
-      obj.role = nodeRoleToJSON(message.role);
-    }
-    if (message.certificate !== undefined) {
-      obj.certificate = NodeCertificate.toJSON(message.certificate);
-    }
-    if (message.manager !== undefined) {
-      obj.manager = ManagerMember.toJSON(message.manager);
-    }
-    if (message.drainingSince !== undefined) {
-      obj.drainingSince = fromTimestamp(message.drainingSince).toISOString();
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Node>, I>>(base?: I): Node {
     return Node.fromPartial(base ?? ({} as any));
   },
@@ -1132,24 +857,6 @@ export const ManagerMember = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ManagerMember {
-    return {
-      raftId: isSet(object.raftId) ? globalThis.Number(object.raftId) : 0,
-      addr: isSet(object.addr) ? globalThis.String(object.addr) : "",
-    };
-  },
-
-  toJSON(message: ManagerMember): unknown {
-    const obj: any = {};
-    if (message.raftId !== 0) {
-      obj.raftId = Math.round(message.raftId);
-    }
-    if (message.addr !== "") {
-      obj.addr = message.addr;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ManagerMember>, I>>(base?: I): ManagerMember {
@@ -1290,52 +997,6 @@ export const NodeDescription = {
     return message;
   },
 
-  fromJSON(object: any): NodeDescription {
-    return {
-      hostname: isSet(object.hostname) ? globalThis.String(object.hostname) : "",
-      platform: isSet(object.platform) ? Platform.fromJSON(object.platform) : undefined,
-      resources: isSet(object.resources) ? Resources.fromJSON(object.resources) : undefined,
-      engine: isSet(object.engine) ? EngineDescription.fromJSON(object.engine) : undefined,
-      tlsInfo: isSet(object.tlsInfo) ? TlsInfo.fromJSON(object.tlsInfo) : undefined,
-      skepVersion: isSet(object.skepVersion) ? globalThis.String(object.skepVersion) : "",
-      level: isSet(object.level) ? globalThis.Number(object.level) : 0,
-      managerError: isSet(object.managerError) ? globalThis.String(object.managerError) : "",
-      overlay: isSet(object.overlay) ? OverlayAbility.fromJSON(object.overlay) : undefined,
-    };
-  },
-
-  toJSON(message: NodeDescription): unknown {
-    const obj: any = {};
-    if (message.hostname !== "") {
-      obj.hostname = message.hostname;
-    }
-    if (message.platform !== undefined) {
-      obj.platform = Platform.toJSON(message.platform);
-    }
-    if (message.resources !== undefined) {
-      obj.resources = Resources.toJSON(message.resources);
-    }
-    if (message.engine !== undefined) {
-      obj.engine = EngineDescription.toJSON(message.engine);
-    }
-    if (message.tlsInfo !== undefined) {
-      obj.tlsInfo = TlsInfo.toJSON(message.tlsInfo);
-    }
-    if (message.skepVersion !== "") {
-      obj.skepVersion = message.skepVersion;
-    }
-    if (message.level !== 0) {
-      obj.level = Math.round(message.level);
-    }
-    if (message.managerError !== "") {
-      obj.managerError = message.managerError;
-    }
-    if (message.overlay !== undefined) {
-      obj.overlay = OverlayAbility.toJSON(message.overlay);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NodeDescription>, I>>(base?: I): NodeDescription {
     return NodeDescription.fromPartial(base ?? ({} as any));
   },
@@ -1469,44 +1130,6 @@ export const OverlayAbility = {
     return message;
   },
 
-  fromJSON(object: any): OverlayAbility {
-    return {
-      missing: isSet(object.missing) ? globalThis.String(object.missing) : "",
-      dataPathAddr: isSet(object.dataPathAddr) ? globalThis.String(object.dataPathAddr) : "",
-      mtu: isSet(object.mtu) ? globalThis.Number(object.mtu) : 0,
-      routes: globalThis.Array.isArray(object?.routes) ? object.routes.map((e: any) => globalThis.String(e)) : [],
-      wireguardKey: isSet(object.wireguardKey) ? globalThis.String(object.wireguardKey) : undefined,
-      encryptionMissing: isSet(object.encryptionMissing) ? globalThis.String(object.encryptionMissing) : undefined,
-      warnings: isSet(object.warnings) ? OverlayWarnings.fromJSON(object.warnings) : undefined,
-    };
-  },
-
-  toJSON(message: OverlayAbility): unknown {
-    const obj: any = {};
-    if (message.missing !== "") {
-      obj.missing = message.missing;
-    }
-    if (message.dataPathAddr !== "") {
-      obj.dataPathAddr = message.dataPathAddr;
-    }
-    if (message.mtu !== 0) {
-      obj.mtu = Math.round(message.mtu);
-    }
-    if (message.routes?.length) {
-      obj.routes = message.routes;
-    }
-    if (message.wireguardKey !== undefined) {
-      obj.wireguardKey = message.wireguardKey;
-    }
-    if (message.encryptionMissing !== undefined) {
-      obj.encryptionMissing = message.encryptionMissing;
-    }
-    if (message.warnings !== undefined) {
-      obj.warnings = OverlayWarnings.toJSON(message.warnings);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<OverlayAbility>, I>>(base?: I): OverlayAbility {
     return OverlayAbility.fromPartial(base ?? ({} as any));
   },
@@ -1560,18 +1183,6 @@ export const OverlayWarnings = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): OverlayWarnings {
-    return { texts: globalThis.Array.isArray(object?.texts) ? object.texts.map((e: any) => globalThis.String(e)) : [] };
-  },
-
-  toJSON(message: OverlayWarnings): unknown {
-    const obj: any = {};
-    if (message.texts?.length) {
-      obj.texts = message.texts;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<OverlayWarnings>, I>>(base?: I): OverlayWarnings {
@@ -1644,41 +1255,6 @@ export const EngineDescription = {
     return message;
   },
 
-  fromJSON(object: any): EngineDescription {
-    return {
-      version: isSet(object.version) ? globalThis.String(object.version) : "",
-      labels: isObject(object.labels)
-        ? Object.entries(object.labels).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-      plugins: globalThis.Array.isArray(object?.plugins)
-        ? object.plugins.map((e: any) => EnginePlugin.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: EngineDescription): unknown {
-    const obj: any = {};
-    if (message.version !== "") {
-      obj.version = message.version;
-    }
-    if (message.labels) {
-      const entries = Object.entries(message.labels);
-      if (entries.length > 0) {
-        obj.labels = {};
-        entries.forEach(([k, v]) => {
-          obj.labels[k] = v;
-        });
-      }
-    }
-    if (message.plugins?.length) {
-      obj.plugins = message.plugins.map((e) => EnginePlugin.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<EngineDescription>, I>>(base?: I): EngineDescription {
     return EngineDescription.fromPartial(base ?? ({} as any));
   },
@@ -1743,24 +1319,6 @@ export const EngineDescription_LabelsEntry = {
     return message;
   },
 
-  fromJSON(object: any): EngineDescription_LabelsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: EngineDescription_LabelsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<EngineDescription_LabelsEntry>, I>>(base?: I): EngineDescription_LabelsEntry {
     return EngineDescription_LabelsEntry.fromPartial(base ?? ({} as any));
   },
@@ -1819,24 +1377,6 @@ export const EnginePlugin = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): EnginePlugin {
-    return {
-      type: isSet(object.type) ? globalThis.String(object.type) : "",
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-    };
-  },
-
-  toJSON(message: EnginePlugin): unknown {
-    const obj: any = {};
-    if (message.type !== "") {
-      obj.type = message.type;
-    }
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<EnginePlugin>, I>>(base?: I): EnginePlugin {
@@ -1909,32 +1449,6 @@ export const TlsInfo = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): TlsInfo {
-    return {
-      trustRoot: isSet(object.trustRoot) ? globalThis.String(object.trustRoot) : "",
-      certIssuerSubject: isSet(object.certIssuerSubject)
-        ? Buffer.from(bytesFromBase64(object.certIssuerSubject))
-        : Buffer.alloc(0),
-      certIssuerPublicKey: isSet(object.certIssuerPublicKey)
-        ? Buffer.from(bytesFromBase64(object.certIssuerPublicKey))
-        : Buffer.alloc(0),
-    };
-  },
-
-  toJSON(message: TlsInfo): unknown {
-    const obj: any = {};
-    if (message.trustRoot !== "") {
-      obj.trustRoot = message.trustRoot;
-    }
-    if (message.certIssuerSubject.length !== 0) {
-      obj.certIssuerSubject = base64FromBytes(message.certIssuerSubject);
-    }
-    if (message.certIssuerPublicKey.length !== 0) {
-      obj.certIssuerPublicKey = base64FromBytes(message.certIssuerPublicKey);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<TlsInfo>, I>>(base?: I): TlsInfo {
@@ -2026,36 +1540,6 @@ export const NodeStatus = {
     return message;
   },
 
-  fromJSON(object: any): NodeStatus {
-    return {
-      state: isSet(object.state) ? nodeStateFromJSON(object.state) : 0,
-      message: isSet(object.message) ? globalThis.String(object.message) : "",
-      addr: isSet(object.addr) ? globalThis.String(object.addr) : "",
-      since: isSet(object.since) ? fromJsonTimestamp(object.since) : undefined,
-      suspended: isSet(object.suspended) ? globalThis.Boolean(object.suspended) : false,
-    };
-  },
-
-  toJSON(message: NodeStatus): unknown {
-    const obj: any = {};
-    if (message.state !== 0) {
-      obj.state = nodeStateToJSON(message.state);
-    }
-    if (message.message !== "") {
-      obj.message = message.message;
-    }
-    if (message.addr !== "") {
-      obj.addr = message.addr;
-    }
-    if (message.since !== undefined) {
-      obj.since = fromTimestamp(message.since).toISOString();
-    }
-    if (message.suspended !== false) {
-      obj.suspended = message.suspended;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NodeStatus>, I>>(base?: I): NodeStatus {
     return NodeStatus.fromPartial(base ?? ({} as any));
   },
@@ -2117,24 +1601,6 @@ export const NodeCertificate = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): NodeCertificate {
-    return {
-      fingerprint: isSet(object.fingerprint) ? globalThis.String(object.fingerprint) : "",
-      notAfter: isSet(object.notAfter) ? fromJsonTimestamp(object.notAfter) : undefined,
-    };
-  },
-
-  toJSON(message: NodeCertificate): unknown {
-    const obj: any = {};
-    if (message.fingerprint !== "") {
-      obj.fingerprint = message.fingerprint;
-    }
-    if (message.notAfter !== undefined) {
-      obj.notAfter = fromTimestamp(message.notAfter).toISOString();
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<NodeCertificate>, I>>(base?: I): NodeCertificate {
@@ -2288,56 +1754,6 @@ export const Service = {
     return message;
   },
 
-  fromJSON(object: any): Service {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      specVersion: isSet(object.specVersion) ? globalThis.Number(object.specVersion) : 0,
-      revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
-      previousRevision: isSet(object.previousRevision) ? globalThis.Number(object.previousRevision) : undefined,
-      lastRevision: isSet(object.lastRevision) ? globalThis.Number(object.lastRevision) : 0,
-      endpoint: isSet(object.endpoint) ? Endpoint.fromJSON(object.endpoint) : undefined,
-      updateStatus: isSet(object.updateStatus) ? UpdateStatus.fromJSON(object.updateStatus) : undefined,
-      jobStatus: isSet(object.jobStatus) ? JobStatus.fromJSON(object.jobStatus) : undefined,
-    };
-  },
-
-  toJSON(message: Service): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.specVersion !== 0) {
-      obj.specVersion = Math.round(message.specVersion);
-    }
-    if (message.revision !== 0) {
-      obj.revision = Math.round(message.revision);
-    }
-    if (message.previousRevision !== undefined) {
-      obj.previousRevision = Math.round(message.previousRevision);
-    }
-    if (message.lastRevision !== 0) {
-      obj.lastRevision = Math.round(message.lastRevision);
-    }
-    if (message.endpoint !== undefined) {
-      obj.endpoint = Endpoint.toJSON(message.endpoint);
-    }
-    if (message.updateStatus !== undefined) {
-      obj.updateStatus = UpdateStatus.toJSON(message.updateStatus);
-    }
-    if (message.jobStatus !== undefined) {
-      obj.jobStatus = JobStatus.toJSON(message.jobStatus);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Service>, I>>(base?: I): Service {
     return Service.fromPartial(base ?? ({} as any));
   },
@@ -2440,36 +1856,6 @@ export const Revision = {
     return message;
   },
 
-  fromJSON(object: any): Revision {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      serviceId: isSet(object.serviceId) ? globalThis.String(object.serviceId) : "",
-      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
-      spec: isSet(object.spec) ? ServiceSpec.fromJSON(object.spec) : undefined,
-    };
-  },
-
-  toJSON(message: Revision): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.serviceId !== "") {
-      obj.serviceId = message.serviceId;
-    }
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    if (message.spec !== undefined) {
-      obj.spec = ServiceSpec.toJSON(message.spec);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Revision>, I>>(base?: I): Revision {
     return Revision.fromPartial(base ?? ({} as any));
   },
@@ -2543,30 +1929,6 @@ export const Endpoint = {
     return message;
   },
 
-  fromJSON(object: any): Endpoint {
-    return {
-      spec: isSet(object.spec) ? EndpointSpec.fromJSON(object.spec) : undefined,
-      ports: globalThis.Array.isArray(object?.ports) ? object.ports.map((e: any) => PortConfig.fromJSON(e)) : [],
-      virtualIps: globalThis.Array.isArray(object?.virtualIps)
-        ? object.virtualIps.map((e: any) => VirtualIp.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: Endpoint): unknown {
-    const obj: any = {};
-    if (message.spec !== undefined) {
-      obj.spec = EndpointSpec.toJSON(message.spec);
-    }
-    if (message.ports?.length) {
-      obj.ports = message.ports.map((e) => PortConfig.toJSON(e));
-    }
-    if (message.virtualIps?.length) {
-      obj.virtualIps = message.virtualIps.map((e) => VirtualIp.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Endpoint>, I>>(base?: I): Endpoint {
     return Endpoint.fromPartial(base ?? ({} as any));
   },
@@ -2626,24 +1988,6 @@ export const VirtualIp = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): VirtualIp {
-    return {
-      networkId: isSet(object.networkId) ? globalThis.String(object.networkId) : "",
-      addr: isSet(object.addr) ? globalThis.String(object.addr) : "",
-    };
-  },
-
-  toJSON(message: VirtualIp): unknown {
-    const obj: any = {};
-    if (message.networkId !== "") {
-      obj.networkId = message.networkId;
-    }
-    if (message.addr !== "") {
-      obj.addr = message.addr;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<VirtualIp>, I>>(base?: I): VirtualIp {
@@ -2762,44 +2106,6 @@ export const UpdateStatus = {
     return message;
   },
 
-  fromJSON(object: any): UpdateStatus {
-    return {
-      state: isSet(object.state) ? updateStateFromJSON(object.state) : 0,
-      startedAt: isSet(object.startedAt) ? fromJsonTimestamp(object.startedAt) : undefined,
-      completedAt: isSet(object.completedAt) ? fromJsonTimestamp(object.completedAt) : undefined,
-      message: isSet(object.message) ? globalThis.String(object.message) : "",
-      total: isSet(object.total) ? globalThis.Number(object.total) : 0,
-      done: isSet(object.done) ? globalThis.Number(object.done) : 0,
-      failed: isSet(object.failed) ? globalThis.Number(object.failed) : 0,
-    };
-  },
-
-  toJSON(message: UpdateStatus): unknown {
-    const obj: any = {};
-    if (message.state !== 0) {
-      obj.state = updateStateToJSON(message.state);
-    }
-    if (message.startedAt !== undefined) {
-      obj.startedAt = fromTimestamp(message.startedAt).toISOString();
-    }
-    if (message.completedAt !== undefined) {
-      obj.completedAt = fromTimestamp(message.completedAt).toISOString();
-    }
-    if (message.message !== "") {
-      obj.message = message.message;
-    }
-    if (message.total !== 0) {
-      obj.total = Math.round(message.total);
-    }
-    if (message.done !== 0) {
-      obj.done = Math.round(message.done);
-    }
-    if (message.failed !== 0) {
-      obj.failed = Math.round(message.failed);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<UpdateStatus>, I>>(base?: I): UpdateStatus {
     return UpdateStatus.fromPartial(base ?? ({} as any));
   },
@@ -2865,24 +2171,6 @@ export const JobStatus = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): JobStatus {
-    return {
-      iteration: isSet(object.iteration) ? globalThis.Number(object.iteration) : 0,
-      lastExecution: isSet(object.lastExecution) ? fromJsonTimestamp(object.lastExecution) : undefined,
-    };
-  },
-
-  toJSON(message: JobStatus): unknown {
-    const obj: any = {};
-    if (message.iteration !== 0) {
-      obj.iteration = Math.round(message.iteration);
-    }
-    if (message.lastExecution !== undefined) {
-      obj.lastExecution = fromTimestamp(message.lastExecution).toISOString();
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<JobStatus>, I>>(base?: I): JobStatus {
@@ -3080,76 +2368,6 @@ export const Task = {
     return message;
   },
 
-  fromJSON(object: any): Task {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      serviceId: isSet(object.serviceId) ? globalThis.String(object.serviceId) : "",
-      revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
-      slot: isSet(object.slot) ? globalThis.Number(object.slot) : 0,
-      nodeId: isSet(object.nodeId) ? globalThis.String(object.nodeId) : "",
-      status: isSet(object.status) ? TaskStatus.fromJSON(object.status) : undefined,
-      desiredState: isSet(object.desiredState) ? taskStateFromJSON(object.desiredState) : 0,
-      restart: isSet(object.restart) ? RestartRecord.fromJSON(object.restart) : undefined,
-      wait: isSet(object.wait) ? TaskWait.fromJSON(object.wait) : undefined,
-      assignedGeneric: globalThis.Array.isArray(object?.assignedGeneric)
-        ? object.assignedGeneric.map((e: any) => GenericResource.fromJSON(e))
-        : [],
-      jobIteration: isSet(object.jobIteration) ? globalThis.Number(object.jobIteration) : undefined,
-      networkIds: globalThis.Array.isArray(object?.networkIds)
-        ? object.networkIds.map((e: any) => globalThis.String(e))
-        : [],
-      stopReason: isSet(object.stopReason) ? globalThis.String(object.stopReason) : undefined,
-    };
-  },
-
-  toJSON(message: Task): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.serviceId !== "") {
-      obj.serviceId = message.serviceId;
-    }
-    if (message.revision !== 0) {
-      obj.revision = Math.round(message.revision);
-    }
-    if (message.slot !== 0) {
-      obj.slot = Math.round(message.slot);
-    }
-    if (message.nodeId !== "") {
-      obj.nodeId = message.nodeId;
-    }
-    if (message.status !== undefined) {
-      obj.status = TaskStatus.toJSON(message.status);
-    }
-    if (message.desiredState !== 0) {
-      obj.desiredState = taskStateToJSON(message.desiredState);
-    }
-    if (message.restart !== undefined) {
-      obj.restart = RestartRecord.toJSON(message.restart);
-    }
-    if (message.wait !== undefined) {
-      obj.wait = TaskWait.toJSON(message.wait);
-    }
-    if (message.assignedGeneric?.length) {
-      obj.assignedGeneric = message.assignedGeneric.map((e) => GenericResource.toJSON(e));
-    }
-    if (message.jobIteration !== undefined) {
-      obj.jobIteration = Math.round(message.jobIteration);
-    }
-    if (message.networkIds?.length) {
-      obj.networkIds = message.networkIds;
-    }
-    if (message.stopReason !== undefined) {
-      obj.stopReason = message.stopReason;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Task>, I>>(base?: I): Task {
     return Task.fromPartial(base ?? ({} as any));
   },
@@ -3282,44 +2500,6 @@ export const TaskStatus = {
     return message;
   },
 
-  fromJSON(object: any): TaskStatus {
-    return {
-      timestamp: isSet(object.timestamp) ? fromJsonTimestamp(object.timestamp) : undefined,
-      state: isSet(object.state) ? taskStateFromJSON(object.state) : 0,
-      message: isSet(object.message) ? globalThis.String(object.message) : "",
-      err: isSet(object.err) ? globalThis.String(object.err) : "",
-      container: isSet(object.container) ? ContainerStatus.fromJSON(object.container) : undefined,
-      ports: globalThis.Array.isArray(object?.ports) ? object.ports.map((e: any) => PortConfig.fromJSON(e)) : [],
-      appliedAt: isSet(object.appliedAt) ? fromJsonTimestamp(object.appliedAt) : undefined,
-    };
-  },
-
-  toJSON(message: TaskStatus): unknown {
-    const obj: any = {};
-    if (message.timestamp !== undefined) {
-      obj.timestamp = fromTimestamp(message.timestamp).toISOString();
-    }
-    if (message.state !== 0) {
-      obj.state = taskStateToJSON(message.state);
-    }
-    if (message.message !== "") {
-      obj.message = message.message;
-    }
-    if (message.err !== "") {
-      obj.err = message.err;
-    }
-    if (message.container !== undefined) {
-      obj.container = ContainerStatus.toJSON(message.container);
-    }
-    if (message.ports?.length) {
-      obj.ports = message.ports.map((e) => PortConfig.toJSON(e));
-    }
-    if (message.appliedAt !== undefined) {
-      obj.appliedAt = fromTimestamp(message.appliedAt).toISOString();
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<TaskStatus>, I>>(base?: I): TaskStatus {
     return TaskStatus.fromPartial(base ?? ({} as any));
   },
@@ -3397,28 +2577,6 @@ export const ContainerStatus = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ContainerStatus {
-    return {
-      containerId: isSet(object.containerId) ? globalThis.String(object.containerId) : "",
-      pid: isSet(object.pid) ? globalThis.Number(object.pid) : 0,
-      exitCode: isSet(object.exitCode) ? globalThis.Number(object.exitCode) : 0,
-    };
-  },
-
-  toJSON(message: ContainerStatus): unknown {
-    const obj: any = {};
-    if (message.containerId !== "") {
-      obj.containerId = message.containerId;
-    }
-    if (message.pid !== 0) {
-      obj.pid = Math.round(message.pid);
-    }
-    if (message.exitCode !== 0) {
-      obj.exitCode = Math.round(message.exitCode);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ContainerStatus>, I>>(base?: I): ContainerStatus {
@@ -3527,40 +2685,6 @@ export const RestartRecord = {
     return message;
   },
 
-  fromJSON(object: any): RestartRecord {
-    return {
-      starts: globalThis.Array.isArray(object?.starts) ? object.starts.map((e: any) => fromJsonTimestamp(e)) : [],
-      backoffMs: isSet(object.backoffMs) ? globalThis.Number(object.backoffMs) : 0,
-      notBefore: isSet(object.notBefore) ? fromJsonTimestamp(object.notBefore) : undefined,
-      replaces: isSet(object.replaces) ? globalThis.String(object.replaces) : "",
-      runningSince: isSet(object.runningSince) ? fromJsonTimestamp(object.runningSince) : undefined,
-      overdueAt: isSet(object.overdueAt) ? fromJsonTimestamp(object.overdueAt) : undefined,
-    };
-  },
-
-  toJSON(message: RestartRecord): unknown {
-    const obj: any = {};
-    if (message.starts?.length) {
-      obj.starts = message.starts.map((e) => fromTimestamp(e).toISOString());
-    }
-    if (message.backoffMs !== 0) {
-      obj.backoffMs = Math.round(message.backoffMs);
-    }
-    if (message.notBefore !== undefined) {
-      obj.notBefore = fromTimestamp(message.notBefore).toISOString();
-    }
-    if (message.replaces !== "") {
-      obj.replaces = message.replaces;
-    }
-    if (message.runningSince !== undefined) {
-      obj.runningSince = fromTimestamp(message.runningSince).toISOString();
-    }
-    if (message.overdueAt !== undefined) {
-      obj.overdueAt = fromTimestamp(message.overdueAt).toISOString();
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<RestartRecord>, I>>(base?: I): RestartRecord {
     return RestartRecord.fromPartial(base ?? ({} as any));
   },
@@ -3637,28 +2761,6 @@ export const TaskWait = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): TaskWait {
-    return {
-      stage: isSet(object.stage) ? waitStageFromJSON(object.stage) : 0,
-      reason: isSet(object.reason) ? globalThis.String(object.reason) : "",
-      since: isSet(object.since) ? fromJsonTimestamp(object.since) : undefined,
-    };
-  },
-
-  toJSON(message: TaskWait): unknown {
-    const obj: any = {};
-    if (message.stage !== 0) {
-      obj.stage = waitStageToJSON(message.stage);
-    }
-    if (message.reason !== "") {
-      obj.reason = message.reason;
-    }
-    if (message.since !== undefined) {
-      obj.since = fromTimestamp(message.since).toISOString();
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<TaskWait>, I>>(base?: I): TaskWait {
@@ -3816,67 +2918,6 @@ export const Network = {
     return message;
   },
 
-  fromJSON(object: any): Network {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      driver: isSet(object.driver) ? globalThis.String(object.driver) : "",
-      labels: isObject(object.labels)
-        ? Object.entries(object.labels).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-      predefined: isSet(object.predefined) ? globalThis.Boolean(object.predefined) : false,
-      spec: isSet(object.spec) ? NetworkSpec.fromJSON(object.spec) : undefined,
-      allocation: isSet(object.allocation) ? NetworkAllocation.fromJSON(object.allocation) : undefined,
-      removedAt: isSet(object.removedAt) ? fromJsonTimestamp(object.removedAt) : undefined,
-      nodeLocal: isSet(object.nodeLocal) ? NodeLocalNetwork.fromJSON(object.nodeLocal) : undefined,
-    };
-  },
-
-  toJSON(message: Network): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.driver !== "") {
-      obj.driver = message.driver;
-    }
-    if (message.labels) {
-      const entries = Object.entries(message.labels);
-      if (entries.length > 0) {
-        obj.labels = {};
-        entries.forEach(([k, v]) => {
-          obj.labels[k] = v;
-        });
-      }
-    }
-    if (message.predefined !== false) {
-      obj.predefined = message.predefined;
-    }
-    if (message.spec !== undefined) {
-      obj.spec = NetworkSpec.toJSON(message.spec);
-    }
-    if (message.allocation !== undefined) {
-      obj.allocation = NetworkAllocation.toJSON(message.allocation);
-    }
-    if (message.removedAt !== undefined) {
-      obj.removedAt = fromTimestamp(message.removedAt).toISOString();
-    }
-    if (message.nodeLocal !== undefined) {
-      obj.nodeLocal = NodeLocalNetwork.toJSON(message.nodeLocal);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Network>, I>>(base?: I): Network {
     return Network.fromPartial(base ?? ({} as any));
   },
@@ -3956,24 +2997,6 @@ export const Network_LabelsEntry = {
     return message;
   },
 
-  fromJSON(object: any): Network_LabelsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: Network_LabelsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Network_LabelsEntry>, I>>(base?: I): Network_LabelsEntry {
     return Network_LabelsEntry.fromPartial(base ?? ({} as any));
   },
@@ -4030,24 +3053,6 @@ export const NodeLocalNetwork = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): NodeLocalNetwork {
-    return {
-      spec: isSet(object.spec) ? NetworkSpec.fromJSON(object.spec) : undefined,
-      configFrom: isSet(object.configFrom) ? globalThis.String(object.configFrom) : "",
-    };
-  },
-
-  toJSON(message: NodeLocalNetwork): unknown {
-    const obj: any = {};
-    if (message.spec !== undefined) {
-      obj.spec = NetworkSpec.toJSON(message.spec);
-    }
-    if (message.configFrom !== "") {
-      obj.configFrom = message.configFrom;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<NodeLocalNetwork>, I>>(base?: I): NodeLocalNetwork {
@@ -4138,36 +3143,6 @@ export const NetworkAllocation = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): NetworkAllocation {
-    return {
-      vni: isSet(object.vni) ? globalThis.Number(object.vni) : 0,
-      subnet: isSet(object.subnet) ? globalThis.String(object.subnet) : "",
-      gateway: isSet(object.gateway) ? globalThis.String(object.gateway) : "",
-      mtu: isSet(object.mtu) ? globalThis.Number(object.mtu) : 0,
-      subnet6: isSet(object.subnet6) ? globalThis.String(object.subnet6) : undefined,
-    };
-  },
-
-  toJSON(message: NetworkAllocation): unknown {
-    const obj: any = {};
-    if (message.vni !== 0) {
-      obj.vni = Math.round(message.vni);
-    }
-    if (message.subnet !== "") {
-      obj.subnet = message.subnet;
-    }
-    if (message.gateway !== "") {
-      obj.gateway = message.gateway;
-    }
-    if (message.mtu !== 0) {
-      obj.mtu = Math.round(message.mtu);
-    }
-    if (message.subnet6 !== undefined) {
-      obj.subnet6 = message.subnet6;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<NetworkAllocation>, I>>(base?: I): NetworkAllocation {
@@ -4310,57 +3285,6 @@ export const Address = {
     return message;
   },
 
-  fromJSON(object: any): Address {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      networkId: isSet(object.networkId) ? globalThis.String(object.networkId) : "",
-      owner: isSet(object.taskId)
-        ? { $case: "taskId", value: globalThis.String(object.taskId) }
-        : isSet(object.serviceId)
-        ? { $case: "serviceId", value: globalThis.String(object.serviceId) }
-        : isSet(object.nodeId)
-        ? { $case: "nodeId", value: globalThis.String(object.nodeId) }
-        : isSet(object.attachmentId)
-        ? { $case: "attachmentId", value: globalThis.String(object.attachmentId) }
-        : undefined,
-      endedAt: isSet(object.endedAt) ? fromJsonTimestamp(object.endedAt) : undefined,
-      endedOn: isSet(object.endedOn) ? globalThis.String(object.endedOn) : "",
-    };
-  },
-
-  toJSON(message: Address): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.networkId !== "") {
-      obj.networkId = message.networkId;
-    }
-    if (message.owner?.$case === "taskId") {
-      obj.taskId = message.owner.value;
-    }
-    if (message.owner?.$case === "serviceId") {
-      obj.serviceId = message.owner.value;
-    }
-    if (message.owner?.$case === "nodeId") {
-      obj.nodeId = message.owner.value;
-    }
-    if (message.owner?.$case === "attachmentId") {
-      obj.attachmentId = message.owner.value;
-    }
-    if (message.endedAt !== undefined) {
-      obj.endedAt = fromTimestamp(message.endedAt).toISOString();
-    }
-    if (message.endedOn !== "") {
-      obj.endedOn = message.endedOn;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Address>, I>>(base?: I): Address {
     return Address.fromPartial(base ?? ({} as any));
   },
@@ -4456,32 +3380,6 @@ export const Payload = {
     return message;
   },
 
-  fromJSON(object: any): Payload {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      spec: isSet(object.spec) ? PayloadSpec.fromJSON(object.spec) : undefined,
-      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
-    };
-  },
-
-  toJSON(message: Payload): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.spec !== undefined) {
-      obj.spec = PayloadSpec.toJSON(message.spec);
-    }
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Payload>, I>>(base?: I): Payload {
     return Payload.fromPartial(base ?? ({} as any));
   },
@@ -4572,36 +3470,6 @@ export const Attachment = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Attachment {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      nodeId: isSet(object.nodeId) ? globalThis.String(object.nodeId) : "",
-      spec: isSet(object.spec) ? AttachmentSpec.fromJSON(object.spec) : undefined,
-      refusal: isSet(object.refusal) ? AttachmentRefusal.fromJSON(object.refusal) : undefined,
-    };
-  },
-
-  toJSON(message: Attachment): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.nodeId !== "") {
-      obj.nodeId = message.nodeId;
-    }
-    if (message.spec !== undefined) {
-      obj.spec = AttachmentSpec.toJSON(message.spec);
-    }
-    if (message.refusal !== undefined) {
-      obj.refusal = AttachmentRefusal.toJSON(message.refusal);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Attachment>, I>>(base?: I): Attachment {
@@ -4709,40 +3577,6 @@ export const AttachmentSpec = {
     return message;
   },
 
-  fromJSON(object: any): AttachmentSpec {
-    return {
-      network: isSet(object.network) ? globalThis.String(object.network) : "",
-      ip: isSet(object.ip) ? globalThis.String(object.ip) : "",
-      ip6: isSet(object.ip6) ? globalThis.String(object.ip6) : "",
-      containerId: isSet(object.containerId) ? globalThis.String(object.containerId) : "",
-      names: globalThis.Array.isArray(object?.names) ? object.names.map((e: any) => globalThis.String(e)) : [],
-      running: isSet(object.running) ? globalThis.Boolean(object.running) : false,
-    };
-  },
-
-  toJSON(message: AttachmentSpec): unknown {
-    const obj: any = {};
-    if (message.network !== "") {
-      obj.network = message.network;
-    }
-    if (message.ip !== "") {
-      obj.ip = message.ip;
-    }
-    if (message.ip6 !== "") {
-      obj.ip6 = message.ip6;
-    }
-    if (message.containerId !== "") {
-      obj.containerId = message.containerId;
-    }
-    if (message.names?.length) {
-      obj.names = message.names;
-    }
-    if (message.running !== false) {
-      obj.running = message.running;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<AttachmentSpec>, I>>(base?: I): AttachmentSpec {
     return AttachmentSpec.fromPartial(base ?? ({} as any));
   },
@@ -4803,24 +3637,6 @@ export const AttachmentRefusal = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): AttachmentRefusal {
-    return {
-      kind: isSet(object.kind) ? globalThis.String(object.kind) : "",
-      message: isSet(object.message) ? globalThis.String(object.message) : "",
-    };
-  },
-
-  toJSON(message: AttachmentRefusal): unknown {
-    const obj: any = {};
-    if (message.kind !== "") {
-      obj.kind = message.kind;
-    }
-    if (message.message !== "") {
-      obj.message = message.message;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<AttachmentRefusal>, I>>(base?: I): AttachmentRefusal {
@@ -4995,66 +3811,6 @@ export const Cluster = {
     return message;
   },
 
-  fromJSON(object: any): Cluster {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      spec: isSet(object.spec) ? ClusterSpec.fromJSON(object.spec) : undefined,
-      rootCa: isSet(object.rootCa) ? RootCa.fromJSON(object.rootCa) : undefined,
-      defaultAddressPool: globalThis.Array.isArray(object?.defaultAddressPool)
-        ? object.defaultAddressPool.map((e: any) => globalThis.String(e))
-        : [],
-      subnetSize: isSet(object.subnetSize) ? globalThis.Number(object.subnetSize) : 0,
-      dataPathPort: isSet(object.dataPathPort) ? globalThis.Number(object.dataPathPort) : 0,
-      level: isSet(object.level) ? globalThis.Number(object.level) : 0,
-      removedNodes: globalThis.Array.isArray(object?.removedNodes)
-        ? object.removedNodes.map((e: any) => RemovedNode.fromJSON(e))
-        : [],
-      removedRaftIds: globalThis.Array.isArray(object?.removedRaftIds)
-        ? object.removedRaftIds.map((e: any) => globalThis.Number(e))
-        : [],
-      unlockKey: isSet(object.unlockKey) ? UnlockKey.fromJSON(object.unlockKey) : undefined,
-    };
-  },
-
-  toJSON(message: Cluster): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.spec !== undefined) {
-      obj.spec = ClusterSpec.toJSON(message.spec);
-    }
-    if (message.rootCa !== undefined) {
-      obj.rootCa = RootCa.toJSON(message.rootCa);
-    }
-    if (message.defaultAddressPool?.length) {
-      obj.defaultAddressPool = message.defaultAddressPool;
-    }
-    if (message.subnetSize !== 0) {
-      obj.subnetSize = Math.round(message.subnetSize);
-    }
-    if (message.dataPathPort !== 0) {
-      obj.dataPathPort = Math.round(message.dataPathPort);
-    }
-    if (message.level !== 0) {
-      obj.level = Math.round(message.level);
-    }
-    if (message.removedNodes?.length) {
-      obj.removedNodes = message.removedNodes.map((e) => RemovedNode.toJSON(e));
-    }
-    if (message.removedRaftIds?.length) {
-      obj.removedRaftIds = message.removedRaftIds.map((e) => Math.round(e));
-    }
-    if (message.unlockKey !== undefined) {
-      obj.unlockKey = UnlockKey.toJSON(message.unlockKey);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Cluster>, I>>(base?: I): Cluster {
     return Cluster.fromPartial(base ?? ({} as any));
   },
@@ -5126,24 +3882,6 @@ export const UnlockKey = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): UnlockKey {
-    return {
-      key: isSet(object.key) ? Buffer.from(bytesFromBase64(object.key)) : Buffer.alloc(0),
-      version: isSet(object.version) ? globalThis.Number(object.version) : 0,
-    };
-  },
-
-  toJSON(message: UnlockKey): unknown {
-    const obj: any = {};
-    if (message.key.length !== 0) {
-      obj.key = base64FromBytes(message.key);
-    }
-    if (message.version !== 0) {
-      obj.version = Math.round(message.version);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<UnlockKey>, I>>(base?: I): UnlockKey {
@@ -5234,36 +3972,6 @@ export const RootCa = {
     return message;
   },
 
-  fromJSON(object: any): RootCa {
-    return {
-      certificate: isSet(object.certificate) ? globalThis.String(object.certificate) : "",
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      digest: isSet(object.digest) ? globalThis.String(object.digest) : "",
-      joinTokens: isSet(object.joinTokens) ? JoinTokens.fromJSON(object.joinTokens) : undefined,
-      rotation: isSet(object.rotation) ? RootRotation.fromJSON(object.rotation) : undefined,
-    };
-  },
-
-  toJSON(message: RootCa): unknown {
-    const obj: any = {};
-    if (message.certificate !== "") {
-      obj.certificate = message.certificate;
-    }
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.digest !== "") {
-      obj.digest = message.digest;
-    }
-    if (message.joinTokens !== undefined) {
-      obj.joinTokens = JoinTokens.toJSON(message.joinTokens);
-    }
-    if (message.rotation !== undefined) {
-      obj.rotation = RootRotation.toJSON(message.rotation);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<RootCa>, I>>(base?: I): RootCa {
     return RootCa.fromPartial(base ?? ({} as any));
   },
@@ -5339,28 +4047,6 @@ export const RootRotation = {
     return message;
   },
 
-  fromJSON(object: any): RootRotation {
-    return {
-      nextCertificate: isSet(object.nextCertificate) ? globalThis.String(object.nextCertificate) : "",
-      nextKey: isSet(object.nextKey) ? globalThis.String(object.nextKey) : "",
-      retired: globalThis.Array.isArray(object?.retired) ? object.retired.map((e: any) => globalThis.String(e)) : [],
-    };
-  },
-
-  toJSON(message: RootRotation): unknown {
-    const obj: any = {};
-    if (message.nextCertificate !== "") {
-      obj.nextCertificate = message.nextCertificate;
-    }
-    if (message.nextKey !== "") {
-      obj.nextKey = message.nextKey;
-    }
-    if (message.retired?.length) {
-      obj.retired = message.retired;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<RootRotation>, I>>(base?: I): RootRotation {
     return RootRotation.fromPartial(base ?? ({} as any));
   },
@@ -5420,24 +4106,6 @@ export const JoinTokens = {
     return message;
   },
 
-  fromJSON(object: any): JoinTokens {
-    return {
-      worker: isSet(object.worker) ? globalThis.String(object.worker) : "",
-      manager: isSet(object.manager) ? globalThis.String(object.manager) : "",
-    };
-  },
-
-  toJSON(message: JoinTokens): unknown {
-    const obj: any = {};
-    if (message.worker !== "") {
-      obj.worker = message.worker;
-    }
-    if (message.manager !== "") {
-      obj.manager = message.manager;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<JoinTokens>, I>>(base?: I): JoinTokens {
     return JoinTokens.fromPartial(base ?? ({} as any));
   },
@@ -5494,24 +4162,6 @@ export const RemovedNode = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): RemovedNode {
-    return {
-      nodeId: isSet(object.nodeId) ? globalThis.String(object.nodeId) : "",
-      until: isSet(object.until) ? fromJsonTimestamp(object.until) : undefined,
-    };
-  },
-
-  toJSON(message: RemovedNode): unknown {
-    const obj: any = {};
-    if (message.nodeId !== "") {
-      obj.nodeId = message.nodeId;
-    }
-    if (message.until !== undefined) {
-      obj.until = fromTimestamp(message.until).toISOString();
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<RemovedNode>, I>>(base?: I): RemovedNode {
@@ -5584,28 +4234,6 @@ export const Request = {
     return message;
   },
 
-  fromJSON(object: any): Request {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      meta: isSet(object.meta) ? Meta.fromJSON(object.meta) : undefined,
-      resultId: isSet(object.resultId) ? globalThis.String(object.resultId) : "",
-    };
-  },
-
-  toJSON(message: Request): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.meta !== undefined) {
-      obj.meta = Meta.toJSON(message.meta);
-    }
-    if (message.resultId !== "") {
-      obj.resultId = message.resultId;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Request>, I>>(base?: I): Request {
     return Request.fromPartial(base ?? ({} as any));
   },
@@ -5618,14 +4246,6 @@ export const Request = {
     return message;
   },
 };
-
-function bytesFromBase64(b64: string): Uint8Array {
-  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
-}
-
-function base64FromBytes(arr: Uint8Array): string {
-  return globalThis.Buffer.from(arr).toString("base64");
-}
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
@@ -5641,28 +4261,6 @@ type KeysOfUnion<T> = T extends T ? keyof T : never;
 export type Exact<P, I extends P> = P extends Builtin ? P
   : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
-function toTimestamp(date: Date): Timestamp {
-  const seconds = Math.trunc(date.getTime() / 1_000);
-  const nanos = (date.getTime() % 1_000) * 1_000_000;
-  return { seconds, nanos };
-}
-
-function fromTimestamp(t: Timestamp): Date {
-  let millis = (t.seconds || 0) * 1_000;
-  millis += (t.nanos || 0) / 1_000_000;
-  return new globalThis.Date(millis);
-}
-
-function fromJsonTimestamp(o: any): Timestamp {
-  if (o instanceof globalThis.Date) {
-    return toTimestamp(o);
-  } else if (typeof o === "string") {
-    return toTimestamp(new globalThis.Date(o));
-  } else {
-    return Timestamp.fromJSON(o);
-  }
-}
-
 function longToNumber(long: Long): number {
   if (long.gt(globalThis.Number.MAX_SAFE_INTEGER)) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
@@ -5676,14 +4274,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isObject(value: any): boolean {
-  return typeof value === "object" && value !== null;
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {

@@ -20,30 +20,6 @@ export namespace NodeRole {
   export type MANAGER = typeof NodeRole.MANAGER;
 }
 
-export function nodeRoleFromJSON(object: any): NodeRole {
-  switch (object) {
-    case 0:
-    case "NODE_ROLE_WORKER":
-      return NodeRole.WORKER;
-    case 1:
-    case "NODE_ROLE_MANAGER":
-      return NodeRole.MANAGER;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum NodeRole");
-  }
-}
-
-export function nodeRoleToJSON(object: NodeRole): string {
-  switch (object) {
-    case NodeRole.WORKER:
-      return "NODE_ROLE_WORKER";
-    case NodeRole.MANAGER:
-      return "NODE_ROLE_MANAGER";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum NodeRole");
-  }
-}
-
 export const NodeAvailability = { ACTIVE: 0, PAUSE: 1, DRAIN: 2 } as const;
 
 export type NodeAvailability = typeof NodeAvailability[keyof typeof NodeAvailability];
@@ -52,35 +28,6 @@ export namespace NodeAvailability {
   export type ACTIVE = typeof NodeAvailability.ACTIVE;
   export type PAUSE = typeof NodeAvailability.PAUSE;
   export type DRAIN = typeof NodeAvailability.DRAIN;
-}
-
-export function nodeAvailabilityFromJSON(object: any): NodeAvailability {
-  switch (object) {
-    case 0:
-    case "NODE_AVAILABILITY_ACTIVE":
-      return NodeAvailability.ACTIVE;
-    case 1:
-    case "NODE_AVAILABILITY_PAUSE":
-      return NodeAvailability.PAUSE;
-    case 2:
-    case "NODE_AVAILABILITY_DRAIN":
-      return NodeAvailability.DRAIN;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum NodeAvailability");
-  }
-}
-
-export function nodeAvailabilityToJSON(object: NodeAvailability): string {
-  switch (object) {
-    case NodeAvailability.ACTIVE:
-      return "NODE_AVAILABILITY_ACTIVE";
-    case NodeAvailability.PAUSE:
-      return "NODE_AVAILABILITY_PAUSE";
-    case NodeAvailability.DRAIN:
-      return "NODE_AVAILABILITY_DRAIN";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum NodeAvailability");
-  }
 }
 
 export const UpdateFailureAction = { PAUSE: 0, CONTINUE: 1, ROLLBACK: 2 } as const;
@@ -93,35 +40,6 @@ export namespace UpdateFailureAction {
   export type ROLLBACK = typeof UpdateFailureAction.ROLLBACK;
 }
 
-export function updateFailureActionFromJSON(object: any): UpdateFailureAction {
-  switch (object) {
-    case 0:
-    case "UPDATE_FAILURE_ACTION_PAUSE":
-      return UpdateFailureAction.PAUSE;
-    case 1:
-    case "UPDATE_FAILURE_ACTION_CONTINUE":
-      return UpdateFailureAction.CONTINUE;
-    case 2:
-    case "UPDATE_FAILURE_ACTION_ROLLBACK":
-      return UpdateFailureAction.ROLLBACK;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum UpdateFailureAction");
-  }
-}
-
-export function updateFailureActionToJSON(object: UpdateFailureAction): string {
-  switch (object) {
-    case UpdateFailureAction.PAUSE:
-      return "UPDATE_FAILURE_ACTION_PAUSE";
-    case UpdateFailureAction.CONTINUE:
-      return "UPDATE_FAILURE_ACTION_CONTINUE";
-    case UpdateFailureAction.ROLLBACK:
-      return "UPDATE_FAILURE_ACTION_ROLLBACK";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum UpdateFailureAction");
-  }
-}
-
 export const UpdateOrder = { STOP_FIRST: 0, START_FIRST: 1 } as const;
 
 export type UpdateOrder = typeof UpdateOrder[keyof typeof UpdateOrder];
@@ -131,30 +49,6 @@ export namespace UpdateOrder {
   export type START_FIRST = typeof UpdateOrder.START_FIRST;
 }
 
-export function updateOrderFromJSON(object: any): UpdateOrder {
-  switch (object) {
-    case 0:
-    case "UPDATE_ORDER_STOP_FIRST":
-      return UpdateOrder.STOP_FIRST;
-    case 1:
-    case "UPDATE_ORDER_START_FIRST":
-      return UpdateOrder.START_FIRST;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum UpdateOrder");
-  }
-}
-
-export function updateOrderToJSON(object: UpdateOrder): string {
-  switch (object) {
-    case UpdateOrder.STOP_FIRST:
-      return "UPDATE_ORDER_STOP_FIRST";
-    case UpdateOrder.START_FIRST:
-      return "UPDATE_ORDER_START_FIRST";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum UpdateOrder");
-  }
-}
-
 export const EndpointMode = { VIP: 0, DNSRR: 1 } as const;
 
 export type EndpointMode = typeof EndpointMode[keyof typeof EndpointMode];
@@ -162,30 +56,6 @@ export type EndpointMode = typeof EndpointMode[keyof typeof EndpointMode];
 export namespace EndpointMode {
   export type VIP = typeof EndpointMode.VIP;
   export type DNSRR = typeof EndpointMode.DNSRR;
-}
-
-export function endpointModeFromJSON(object: any): EndpointMode {
-  switch (object) {
-    case 0:
-    case "ENDPOINT_MODE_VIP":
-      return EndpointMode.VIP;
-    case 1:
-    case "ENDPOINT_MODE_DNSRR":
-      return EndpointMode.DNSRR;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum EndpointMode");
-  }
-}
-
-export function endpointModeToJSON(object: EndpointMode): string {
-  switch (object) {
-    case EndpointMode.VIP:
-      return "ENDPOINT_MODE_VIP";
-    case EndpointMode.DNSRR:
-      return "ENDPOINT_MODE_DNSRR";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum EndpointMode");
-  }
 }
 
 export const PortProtocol = { TCP: 0, UDP: 1, SCTP: 2 } as const;
@@ -198,35 +68,6 @@ export namespace PortProtocol {
   export type SCTP = typeof PortProtocol.SCTP;
 }
 
-export function portProtocolFromJSON(object: any): PortProtocol {
-  switch (object) {
-    case 0:
-    case "PORT_PROTOCOL_TCP":
-      return PortProtocol.TCP;
-    case 1:
-    case "PORT_PROTOCOL_UDP":
-      return PortProtocol.UDP;
-    case 2:
-    case "PORT_PROTOCOL_SCTP":
-      return PortProtocol.SCTP;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum PortProtocol");
-  }
-}
-
-export function portProtocolToJSON(object: PortProtocol): string {
-  switch (object) {
-    case PortProtocol.TCP:
-      return "PORT_PROTOCOL_TCP";
-    case PortProtocol.UDP:
-      return "PORT_PROTOCOL_UDP";
-    case PortProtocol.SCTP:
-      return "PORT_PROTOCOL_SCTP";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum PortProtocol");
-  }
-}
-
 export const PublishMode = { INGRESS: 0, HOST: 1 } as const;
 
 export type PublishMode = typeof PublishMode[keyof typeof PublishMode];
@@ -234,30 +75,6 @@ export type PublishMode = typeof PublishMode[keyof typeof PublishMode];
 export namespace PublishMode {
   export type INGRESS = typeof PublishMode.INGRESS;
   export type HOST = typeof PublishMode.HOST;
-}
-
-export function publishModeFromJSON(object: any): PublishMode {
-  switch (object) {
-    case 0:
-    case "PUBLISH_MODE_INGRESS":
-      return PublishMode.INGRESS;
-    case 1:
-    case "PUBLISH_MODE_HOST":
-      return PublishMode.HOST;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum PublishMode");
-  }
-}
-
-export function publishModeToJSON(object: PublishMode): string {
-  switch (object) {
-    case PublishMode.INGRESS:
-      return "PUBLISH_MODE_INGRESS";
-    case PublishMode.HOST:
-      return "PUBLISH_MODE_HOST";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum PublishMode");
-  }
 }
 
 export const RestartCondition = { NONE: 0, ON_FAILURE: 1, ANY: 2 } as const;
@@ -270,35 +87,6 @@ export namespace RestartCondition {
   export type ANY = typeof RestartCondition.ANY;
 }
 
-export function restartConditionFromJSON(object: any): RestartCondition {
-  switch (object) {
-    case 0:
-    case "RESTART_CONDITION_NONE":
-      return RestartCondition.NONE;
-    case 1:
-    case "RESTART_CONDITION_ON_FAILURE":
-      return RestartCondition.ON_FAILURE;
-    case 2:
-    case "RESTART_CONDITION_ANY":
-      return RestartCondition.ANY;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum RestartCondition");
-  }
-}
-
-export function restartConditionToJSON(object: RestartCondition): string {
-  switch (object) {
-    case RestartCondition.NONE:
-      return "RESTART_CONDITION_NONE";
-    case RestartCondition.ON_FAILURE:
-      return "RESTART_CONDITION_ON_FAILURE";
-    case RestartCondition.ANY:
-      return "RESTART_CONDITION_ANY";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum RestartCondition");
-  }
-}
-
 export const SeccompMode = { DEFAULT: 0, UNCONFINED: 1, CUSTOM: 2 } as const;
 
 export type SeccompMode = typeof SeccompMode[keyof typeof SeccompMode];
@@ -309,35 +97,6 @@ export namespace SeccompMode {
   export type CUSTOM = typeof SeccompMode.CUSTOM;
 }
 
-export function seccompModeFromJSON(object: any): SeccompMode {
-  switch (object) {
-    case 0:
-    case "SECCOMP_MODE_DEFAULT":
-      return SeccompMode.DEFAULT;
-    case 1:
-    case "SECCOMP_MODE_UNCONFINED":
-      return SeccompMode.UNCONFINED;
-    case 2:
-    case "SECCOMP_MODE_CUSTOM":
-      return SeccompMode.CUSTOM;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum SeccompMode");
-  }
-}
-
-export function seccompModeToJSON(object: SeccompMode): string {
-  switch (object) {
-    case SeccompMode.DEFAULT:
-      return "SECCOMP_MODE_DEFAULT";
-    case SeccompMode.UNCONFINED:
-      return "SECCOMP_MODE_UNCONFINED";
-    case SeccompMode.CUSTOM:
-      return "SECCOMP_MODE_CUSTOM";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum SeccompMode");
-  }
-}
-
 export const ApparmorMode = { DEFAULT: 0, DISABLED: 1 } as const;
 
 export type ApparmorMode = typeof ApparmorMode[keyof typeof ApparmorMode];
@@ -345,30 +104,6 @@ export type ApparmorMode = typeof ApparmorMode[keyof typeof ApparmorMode];
 export namespace ApparmorMode {
   export type DEFAULT = typeof ApparmorMode.DEFAULT;
   export type DISABLED = typeof ApparmorMode.DISABLED;
-}
-
-export function apparmorModeFromJSON(object: any): ApparmorMode {
-  switch (object) {
-    case 0:
-    case "APPARMOR_MODE_DEFAULT":
-      return ApparmorMode.DEFAULT;
-    case 1:
-    case "APPARMOR_MODE_DISABLED":
-      return ApparmorMode.DISABLED;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum ApparmorMode");
-  }
-}
-
-export function apparmorModeToJSON(object: ApparmorMode): string {
-  switch (object) {
-    case ApparmorMode.DEFAULT:
-      return "APPARMOR_MODE_DEFAULT";
-    case ApparmorMode.DISABLED:
-      return "APPARMOR_MODE_DISABLED";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum ApparmorMode");
-  }
 }
 
 export const MountType = { BIND: 0, VOLUME: 1, TMPFS: 2, NPIPE: 3, CLUSTER: 4, IMAGE: 5 } as const;
@@ -382,50 +117,6 @@ export namespace MountType {
   export type NPIPE = typeof MountType.NPIPE;
   export type CLUSTER = typeof MountType.CLUSTER;
   export type IMAGE = typeof MountType.IMAGE;
-}
-
-export function mountTypeFromJSON(object: any): MountType {
-  switch (object) {
-    case 0:
-    case "MOUNT_TYPE_BIND":
-      return MountType.BIND;
-    case 1:
-    case "MOUNT_TYPE_VOLUME":
-      return MountType.VOLUME;
-    case 2:
-    case "MOUNT_TYPE_TMPFS":
-      return MountType.TMPFS;
-    case 3:
-    case "MOUNT_TYPE_NPIPE":
-      return MountType.NPIPE;
-    case 4:
-    case "MOUNT_TYPE_CLUSTER":
-      return MountType.CLUSTER;
-    case 5:
-    case "MOUNT_TYPE_IMAGE":
-      return MountType.IMAGE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum MountType");
-  }
-}
-
-export function mountTypeToJSON(object: MountType): string {
-  switch (object) {
-    case MountType.BIND:
-      return "MOUNT_TYPE_BIND";
-    case MountType.VOLUME:
-      return "MOUNT_TYPE_VOLUME";
-    case MountType.TMPFS:
-      return "MOUNT_TYPE_TMPFS";
-    case MountType.NPIPE:
-      return "MOUNT_TYPE_NPIPE";
-    case MountType.CLUSTER:
-      return "MOUNT_TYPE_CLUSTER";
-    case MountType.IMAGE:
-      return "MOUNT_TYPE_IMAGE";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum MountType");
-  }
 }
 
 export interface Annotations {
@@ -1038,35 +729,6 @@ export const Annotations = {
     return message;
   },
 
-  fromJSON(object: any): Annotations {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      labels: isObject(object.labels)
-        ? Object.entries(object.labels).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-    };
-  },
-
-  toJSON(message: Annotations): unknown {
-    const obj: any = {};
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.labels) {
-      const entries = Object.entries(message.labels);
-      if (entries.length > 0) {
-        obj.labels = {};
-        entries.forEach(([k, v]) => {
-          obj.labels[k] = v;
-        });
-      }
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Annotations>, I>>(base?: I): Annotations {
     return Annotations.fromPartial(base ?? ({} as any));
   },
@@ -1128,24 +790,6 @@ export const Annotations_LabelsEntry = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Annotations_LabelsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: Annotations_LabelsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Annotations_LabelsEntry>, I>>(base?: I): Annotations_LabelsEntry {
@@ -1242,36 +886,6 @@ export const NodeSpec = {
     return message;
   },
 
-  fromJSON(object: any): NodeSpec {
-    return {
-      annotations: isSet(object.annotations) ? Annotations.fromJSON(object.annotations) : undefined,
-      desiredRole: isSet(object.desiredRole) ? nodeRoleFromJSON(object.desiredRole) : 0,
-      availability: isSet(object.availability) ? nodeAvailabilityFromJSON(object.availability) : 0,
-      drainTimeout: isSet(object.drainTimeout) ? Duration.fromJSON(object.drainTimeout) : undefined,
-      allow: isSet(object.allow) ? Allowances.fromJSON(object.allow) : undefined,
-    };
-  },
-
-  toJSON(message: NodeSpec): unknown {
-    const obj: any = {};
-    if (message.annotations !== undefined) {
-      obj.annotations = Annotations.toJSON(message.annotations);
-    }
-    if (message.desiredRole !== 0) {
-      obj.desiredRole = nodeRoleToJSON(message.desiredRole);
-    }
-    if (message.availability !== 0) {
-      obj.availability = nodeAvailabilityToJSON(message.availability);
-    }
-    if (message.drainTimeout !== undefined) {
-      obj.drainTimeout = Duration.toJSON(message.drainTimeout);
-    }
-    if (message.allow !== undefined) {
-      obj.allow = Allowances.toJSON(message.allow);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NodeSpec>, I>>(base?: I): NodeSpec {
     return NodeSpec.fromPartial(base ?? ({} as any));
   },
@@ -1327,18 +941,6 @@ export const Allowances = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Allowances {
-    return { kinds: globalThis.Array.isArray(object?.kinds) ? object.kinds.map((e: any) => globalThis.String(e)) : [] };
-  },
-
-  toJSON(message: Allowances): unknown {
-    const obj: any = {};
-    if (message.kinds?.length) {
-      obj.kinds = message.kinds;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Allowances>, I>>(base?: I): Allowances {
@@ -1477,57 +1079,6 @@ export const ServiceSpec = {
     return message;
   },
 
-  fromJSON(object: any): ServiceSpec {
-    return {
-      annotations: isSet(object.annotations) ? Annotations.fromJSON(object.annotations) : undefined,
-      task: isSet(object.task) ? TaskSpec.fromJSON(object.task) : undefined,
-      mode: isSet(object.replicated)
-        ? { $case: "replicated", value: ReplicatedService.fromJSON(object.replicated) }
-        : isSet(object.global)
-        ? { $case: "global", value: GlobalService.fromJSON(object.global) }
-        : isSet(object.replicatedJob)
-        ? { $case: "replicatedJob", value: ReplicatedJob.fromJSON(object.replicatedJob) }
-        : isSet(object.globalJob)
-        ? { $case: "globalJob", value: GlobalJob.fromJSON(object.globalJob) }
-        : undefined,
-      update: isSet(object.update) ? UpdateConfig.fromJSON(object.update) : undefined,
-      rollback: isSet(object.rollback) ? UpdateConfig.fromJSON(object.rollback) : undefined,
-      endpoint: isSet(object.endpoint) ? EndpointSpec.fromJSON(object.endpoint) : undefined,
-    };
-  },
-
-  toJSON(message: ServiceSpec): unknown {
-    const obj: any = {};
-    if (message.annotations !== undefined) {
-      obj.annotations = Annotations.toJSON(message.annotations);
-    }
-    if (message.task !== undefined) {
-      obj.task = TaskSpec.toJSON(message.task);
-    }
-    if (message.mode?.$case === "replicated") {
-      obj.replicated = ReplicatedService.toJSON(message.mode.value);
-    }
-    if (message.mode?.$case === "global") {
-      obj.global = GlobalService.toJSON(message.mode.value);
-    }
-    if (message.mode?.$case === "replicatedJob") {
-      obj.replicatedJob = ReplicatedJob.toJSON(message.mode.value);
-    }
-    if (message.mode?.$case === "globalJob") {
-      obj.globalJob = GlobalJob.toJSON(message.mode.value);
-    }
-    if (message.update !== undefined) {
-      obj.update = UpdateConfig.toJSON(message.update);
-    }
-    if (message.rollback !== undefined) {
-      obj.rollback = UpdateConfig.toJSON(message.rollback);
-    }
-    if (message.endpoint !== undefined) {
-      obj.endpoint = EndpointSpec.toJSON(message.endpoint);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ServiceSpec>, I>>(base?: I): ServiceSpec {
     return ServiceSpec.fromPartial(base ?? ({} as any));
   },
@@ -1599,18 +1150,6 @@ export const ReplicatedService = {
     return message;
   },
 
-  fromJSON(object: any): ReplicatedService {
-    return { replicas: isSet(object.replicas) ? globalThis.Number(object.replicas) : 0 };
-  },
-
-  toJSON(message: ReplicatedService): unknown {
-    const obj: any = {};
-    if (message.replicas !== 0) {
-      obj.replicas = Math.round(message.replicas);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ReplicatedService>, I>>(base?: I): ReplicatedService {
     return ReplicatedService.fromPartial(base ?? ({} as any));
   },
@@ -1646,15 +1185,6 @@ export const GlobalService = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(_: any): GlobalService {
-    return {};
-  },
-
-  toJSON(_: GlobalService): unknown {
-    const obj: any = {};
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<GlobalService>, I>>(base?: I): GlobalService {
@@ -1713,24 +1243,6 @@ export const ReplicatedJob = {
     return message;
   },
 
-  fromJSON(object: any): ReplicatedJob {
-    return {
-      maxConcurrent: isSet(object.maxConcurrent) ? globalThis.Number(object.maxConcurrent) : 0,
-      totalCompletions: isSet(object.totalCompletions) ? globalThis.Number(object.totalCompletions) : 0,
-    };
-  },
-
-  toJSON(message: ReplicatedJob): unknown {
-    const obj: any = {};
-    if (message.maxConcurrent !== 0) {
-      obj.maxConcurrent = Math.round(message.maxConcurrent);
-    }
-    if (message.totalCompletions !== 0) {
-      obj.totalCompletions = Math.round(message.totalCompletions);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ReplicatedJob>, I>>(base?: I): ReplicatedJob {
     return ReplicatedJob.fromPartial(base ?? ({} as any));
   },
@@ -1767,15 +1279,6 @@ export const GlobalJob = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(_: any): GlobalJob {
-    return {};
-  },
-
-  toJSON(_: GlobalJob): unknown {
-    const obj: any = {};
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<GlobalJob>, I>>(base?: I): GlobalJob {
@@ -1881,40 +1384,6 @@ export const UpdateConfig = {
     return message;
   },
 
-  fromJSON(object: any): UpdateConfig {
-    return {
-      parallelism: isSet(object.parallelism) ? globalThis.Number(object.parallelism) : 0,
-      delay: isSet(object.delay) ? Duration.fromJSON(object.delay) : undefined,
-      failureAction: isSet(object.failureAction) ? updateFailureActionFromJSON(object.failureAction) : 0,
-      monitor: isSet(object.monitor) ? Duration.fromJSON(object.monitor) : undefined,
-      maxFailureRatio: isSet(object.maxFailureRatio) ? globalThis.Number(object.maxFailureRatio) : 0,
-      order: isSet(object.order) ? updateOrderFromJSON(object.order) : 0,
-    };
-  },
-
-  toJSON(message: UpdateConfig): unknown {
-    const obj: any = {};
-    if (message.parallelism !== 0) {
-      obj.parallelism = Math.round(message.parallelism);
-    }
-    if (message.delay !== undefined) {
-      obj.delay = Duration.toJSON(message.delay);
-    }
-    if (message.failureAction !== 0) {
-      obj.failureAction = updateFailureActionToJSON(message.failureAction);
-    }
-    if (message.monitor !== undefined) {
-      obj.monitor = Duration.toJSON(message.monitor);
-    }
-    if (message.maxFailureRatio !== 0) {
-      obj.maxFailureRatio = message.maxFailureRatio;
-    }
-    if (message.order !== 0) {
-      obj.order = updateOrderToJSON(message.order);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<UpdateConfig>, I>>(base?: I): UpdateConfig {
     return UpdateConfig.fromPartial(base ?? ({} as any));
   },
@@ -1979,24 +1448,6 @@ export const EndpointSpec = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): EndpointSpec {
-    return {
-      mode: isSet(object.mode) ? endpointModeFromJSON(object.mode) : 0,
-      ports: globalThis.Array.isArray(object?.ports) ? object.ports.map((e: any) => PortConfig.fromJSON(e)) : [],
-    };
-  },
-
-  toJSON(message: EndpointSpec): unknown {
-    const obj: any = {};
-    if (message.mode !== 0) {
-      obj.mode = endpointModeToJSON(message.mode);
-    }
-    if (message.ports?.length) {
-      obj.ports = message.ports.map((e) => PortConfig.toJSON(e));
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<EndpointSpec>, I>>(base?: I): EndpointSpec {
@@ -2102,40 +1553,6 @@ export const PortConfig = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): PortConfig {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      protocol: isSet(object.protocol) ? portProtocolFromJSON(object.protocol) : 0,
-      targetPort: isSet(object.targetPort) ? globalThis.Number(object.targetPort) : 0,
-      publishedPort: isSet(object.publishedPort) ? globalThis.Number(object.publishedPort) : 0,
-      publishMode: isSet(object.publishMode) ? publishModeFromJSON(object.publishMode) : 0,
-      hostIp: isSet(object.hostIp) ? globalThis.String(object.hostIp) : undefined,
-    };
-  },
-
-  toJSON(message: PortConfig): unknown {
-    const obj: any = {};
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.protocol !== 0) {
-      obj.protocol = portProtocolToJSON(message.protocol);
-    }
-    if (message.targetPort !== 0) {
-      obj.targetPort = Math.round(message.targetPort);
-    }
-    if (message.publishedPort !== 0) {
-      obj.publishedPort = Math.round(message.publishedPort);
-    }
-    if (message.publishMode !== 0) {
-      obj.publishMode = publishModeToJSON(message.publishMode);
-    }
-    if (message.hostIp !== undefined) {
-      obj.hostIp = message.hostIp;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<PortConfig>, I>>(base?: I): PortConfig {
@@ -2258,46 +1675,6 @@ export const TaskSpec = {
     return message;
   },
 
-  fromJSON(object: any): TaskSpec {
-    return {
-      container: isSet(object.container) ? ContainerSpec.fromJSON(object.container) : undefined,
-      resources: isSet(object.resources) ? ResourceRequirements.fromJSON(object.resources) : undefined,
-      restart: isSet(object.restart) ? RestartPolicy.fromJSON(object.restart) : undefined,
-      placement: isSet(object.placement) ? Placement.fromJSON(object.placement) : undefined,
-      logDriver: isSet(object.logDriver) ? LogDriver.fromJSON(object.logDriver) : undefined,
-      networks: globalThis.Array.isArray(object?.networks)
-        ? object.networks.map((e: any) => NetworkAttachmentConfig.fromJSON(e))
-        : [],
-      forceUpdate: isSet(object.forceUpdate) ? globalThis.Number(object.forceUpdate) : 0,
-    };
-  },
-
-  toJSON(message: TaskSpec): unknown {
-    const obj: any = {};
-    if (message.container !== undefined) {
-      obj.container = ContainerSpec.toJSON(message.container);
-    }
-    if (message.resources !== undefined) {
-      obj.resources = ResourceRequirements.toJSON(message.resources);
-    }
-    if (message.restart !== undefined) {
-      obj.restart = RestartPolicy.toJSON(message.restart);
-    }
-    if (message.placement !== undefined) {
-      obj.placement = Placement.toJSON(message.placement);
-    }
-    if (message.logDriver !== undefined) {
-      obj.logDriver = LogDriver.toJSON(message.logDriver);
-    }
-    if (message.networks?.length) {
-      obj.networks = message.networks.map((e) => NetworkAttachmentConfig.toJSON(e));
-    }
-    if (message.forceUpdate !== 0) {
-      obj.forceUpdate = Math.round(message.forceUpdate);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<TaskSpec>, I>>(base?: I): TaskSpec {
     return TaskSpec.fromPartial(base ?? ({} as any));
   },
@@ -2396,32 +1773,6 @@ export const ResourceRequirements = {
     return message;
   },
 
-  fromJSON(object: any): ResourceRequirements {
-    return {
-      limits: isSet(object.limits) ? ResourceLimits.fromJSON(object.limits) : undefined,
-      reservations: isSet(object.reservations) ? Resources.fromJSON(object.reservations) : undefined,
-      swapBytes: isSet(object.swapBytes) ? globalThis.Number(object.swapBytes) : undefined,
-      memorySwappiness: isSet(object.memorySwappiness) ? globalThis.Number(object.memorySwappiness) : undefined,
-    };
-  },
-
-  toJSON(message: ResourceRequirements): unknown {
-    const obj: any = {};
-    if (message.limits !== undefined) {
-      obj.limits = ResourceLimits.toJSON(message.limits);
-    }
-    if (message.reservations !== undefined) {
-      obj.reservations = Resources.toJSON(message.reservations);
-    }
-    if (message.swapBytes !== undefined) {
-      obj.swapBytes = Math.round(message.swapBytes);
-    }
-    if (message.memorySwappiness !== undefined) {
-      obj.memorySwappiness = Math.round(message.memorySwappiness);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ResourceRequirements>, I>>(base?: I): ResourceRequirements {
     return ResourceRequirements.fromPartial(base ?? ({} as any));
   },
@@ -2496,28 +1847,6 @@ export const ResourceLimits = {
     return message;
   },
 
-  fromJSON(object: any): ResourceLimits {
-    return {
-      nanoCpus: isSet(object.nanoCpus) ? globalThis.Number(object.nanoCpus) : 0,
-      memoryBytes: isSet(object.memoryBytes) ? globalThis.Number(object.memoryBytes) : 0,
-      pids: isSet(object.pids) ? globalThis.Number(object.pids) : 0,
-    };
-  },
-
-  toJSON(message: ResourceLimits): unknown {
-    const obj: any = {};
-    if (message.nanoCpus !== 0) {
-      obj.nanoCpus = Math.round(message.nanoCpus);
-    }
-    if (message.memoryBytes !== 0) {
-      obj.memoryBytes = Math.round(message.memoryBytes);
-    }
-    if (message.pids !== 0) {
-      obj.pids = Math.round(message.pids);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ResourceLimits>, I>>(base?: I): ResourceLimits {
     return ResourceLimits.fromPartial(base ?? ({} as any));
   },
@@ -2585,30 +1914,6 @@ export const Resources = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Resources {
-    return {
-      nanoCpus: isSet(object.nanoCpus) ? globalThis.Number(object.nanoCpus) : 0,
-      memoryBytes: isSet(object.memoryBytes) ? globalThis.Number(object.memoryBytes) : 0,
-      generic: globalThis.Array.isArray(object?.generic)
-        ? object.generic.map((e: any) => GenericResource.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: Resources): unknown {
-    const obj: any = {};
-    if (message.nanoCpus !== 0) {
-      obj.nanoCpus = Math.round(message.nanoCpus);
-    }
-    if (message.memoryBytes !== 0) {
-      obj.memoryBytes = Math.round(message.memoryBytes);
-    }
-    if (message.generic?.length) {
-      obj.generic = message.generic.map((e) => GenericResource.toJSON(e));
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Resources>, I>>(base?: I): Resources {
@@ -2680,31 +1985,6 @@ export const GenericResource = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): GenericResource {
-    return {
-      kind: isSet(object.kind) ? globalThis.String(object.kind) : "",
-      amount: isSet(object.named)
-        ? { $case: "named", value: globalThis.String(object.named) }
-        : isSet(object.discrete)
-        ? { $case: "discrete", value: globalThis.Number(object.discrete) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: GenericResource): unknown {
-    const obj: any = {};
-    if (message.kind !== "") {
-      obj.kind = message.kind;
-    }
-    if (message.amount?.$case === "named") {
-      obj.named = message.amount.value;
-    }
-    if (message.amount?.$case === "discrete") {
-      obj.discrete = Math.round(message.amount.value);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<GenericResource>, I>>(base?: I): GenericResource {
@@ -2788,32 +2068,6 @@ export const RestartPolicy = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): RestartPolicy {
-    return {
-      condition: isSet(object.condition) ? restartConditionFromJSON(object.condition) : 0,
-      delay: isSet(object.delay) ? Duration.fromJSON(object.delay) : undefined,
-      maxAttempts: isSet(object.maxAttempts) ? globalThis.Number(object.maxAttempts) : undefined,
-      window: isSet(object.window) ? Duration.fromJSON(object.window) : undefined,
-    };
-  },
-
-  toJSON(message: RestartPolicy): unknown {
-    const obj: any = {};
-    if (message.condition !== 0) {
-      obj.condition = restartConditionToJSON(message.condition);
-    }
-    if (message.delay !== undefined) {
-      obj.delay = Duration.toJSON(message.delay);
-    }
-    if (message.maxAttempts !== undefined) {
-      obj.maxAttempts = Math.round(message.maxAttempts);
-    }
-    if (message.window !== undefined) {
-      obj.window = Duration.toJSON(message.window);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<RestartPolicy>, I>>(base?: I): RestartPolicy {
@@ -2900,38 +2154,6 @@ export const Placement = {
     return message;
   },
 
-  fromJSON(object: any): Placement {
-    return {
-      constraints: globalThis.Array.isArray(object?.constraints)
-        ? object.constraints.map((e: any) => globalThis.String(e))
-        : [],
-      preferences: globalThis.Array.isArray(object?.preferences)
-        ? object.preferences.map((e: any) => PlacementPreference.fromJSON(e))
-        : [],
-      maxReplicas: isSet(object.maxReplicas) ? globalThis.Number(object.maxReplicas) : 0,
-      platforms: globalThis.Array.isArray(object?.platforms)
-        ? object.platforms.map((e: any) => Platform.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: Placement): unknown {
-    const obj: any = {};
-    if (message.constraints?.length) {
-      obj.constraints = message.constraints;
-    }
-    if (message.preferences?.length) {
-      obj.preferences = message.preferences.map((e) => PlacementPreference.toJSON(e));
-    }
-    if (message.maxReplicas !== 0) {
-      obj.maxReplicas = Math.round(message.maxReplicas);
-    }
-    if (message.platforms?.length) {
-      obj.platforms = message.platforms.map((e) => Platform.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Placement>, I>>(base?: I): Placement {
     return Placement.fromPartial(base ?? ({} as any));
   },
@@ -2980,18 +2202,6 @@ export const PlacementPreference = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): PlacementPreference {
-    return { spread: isSet(object.spread) ? globalThis.String(object.spread) : "" };
-  },
-
-  toJSON(message: PlacementPreference): unknown {
-    const obj: any = {};
-    if (message.spread !== "") {
-      obj.spread = message.spread;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<PlacementPreference>, I>>(base?: I): PlacementPreference {
@@ -3049,24 +2259,6 @@ export const Platform = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Platform {
-    return {
-      architecture: isSet(object.architecture) ? globalThis.String(object.architecture) : "",
-      os: isSet(object.os) ? globalThis.String(object.os) : "",
-    };
-  },
-
-  toJSON(message: Platform): unknown {
-    const obj: any = {};
-    if (message.architecture !== "") {
-      obj.architecture = message.architecture;
-    }
-    if (message.os !== "") {
-      obj.os = message.os;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Platform>, I>>(base?: I): Platform {
@@ -3130,35 +2322,6 @@ export const LogDriver = {
     return message;
   },
 
-  fromJSON(object: any): LogDriver {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      options: isObject(object.options)
-        ? Object.entries(object.options).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-    };
-  },
-
-  toJSON(message: LogDriver): unknown {
-    const obj: any = {};
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.options) {
-      const entries = Object.entries(message.options);
-      if (entries.length > 0) {
-        obj.options = {};
-        entries.forEach(([k, v]) => {
-          obj.options[k] = v;
-        });
-      }
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<LogDriver>, I>>(base?: I): LogDriver {
     return LogDriver.fromPartial(base ?? ({} as any));
   },
@@ -3220,24 +2383,6 @@ export const LogDriver_OptionsEntry = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): LogDriver_OptionsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: LogDriver_OptionsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<LogDriver_OptionsEntry>, I>>(base?: I): LogDriver_OptionsEntry {
@@ -3373,70 +2518,6 @@ export const NetworkSpec = {
     return message;
   },
 
-  fromJSON(object: any): NetworkSpec {
-    return {
-      driverOptions: isObject(object.driverOptions)
-        ? Object.entries(object.driverOptions).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-      internal: isSet(object.internal) ? globalThis.Boolean(object.internal) : false,
-      attachable: isSet(object.attachable) ? globalThis.Boolean(object.attachable) : false,
-      ingress: isSet(object.ingress) ? globalThis.Boolean(object.ingress) : false,
-      ipv6: isSet(object.ipv6) ? globalThis.Boolean(object.ipv6) : false,
-      ipamDriver: isSet(object.ipamDriver) ? globalThis.String(object.ipamDriver) : "",
-      ipamOptions: isObject(object.ipamOptions)
-        ? Object.entries(object.ipamOptions).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-      ipam: globalThis.Array.isArray(object?.ipam) ? object.ipam.map((e: any) => IpamConfig.fromJSON(e)) : [],
-    };
-  },
-
-  toJSON(message: NetworkSpec): unknown {
-    const obj: any = {};
-    if (message.driverOptions) {
-      const entries = Object.entries(message.driverOptions);
-      if (entries.length > 0) {
-        obj.driverOptions = {};
-        entries.forEach(([k, v]) => {
-          obj.driverOptions[k] = v;
-        });
-      }
-    }
-    if (message.internal !== false) {
-      obj.internal = message.internal;
-    }
-    if (message.attachable !== false) {
-      obj.attachable = message.attachable;
-    }
-    if (message.ingress !== false) {
-      obj.ingress = message.ingress;
-    }
-    if (message.ipv6 !== false) {
-      obj.ipv6 = message.ipv6;
-    }
-    if (message.ipamDriver !== "") {
-      obj.ipamDriver = message.ipamDriver;
-    }
-    if (message.ipamOptions) {
-      const entries = Object.entries(message.ipamOptions);
-      if (entries.length > 0) {
-        obj.ipamOptions = {};
-        entries.forEach(([k, v]) => {
-          obj.ipamOptions[k] = v;
-        });
-      }
-    }
-    if (message.ipam?.length) {
-      obj.ipam = message.ipam.map((e) => IpamConfig.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NetworkSpec>, I>>(base?: I): NetworkSpec {
     return NetworkSpec.fromPartial(base ?? ({} as any));
   },
@@ -3517,24 +2598,6 @@ export const NetworkSpec_DriverOptionsEntry = {
     return message;
   },
 
-  fromJSON(object: any): NetworkSpec_DriverOptionsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: NetworkSpec_DriverOptionsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NetworkSpec_DriverOptionsEntry>, I>>(base?: I): NetworkSpec_DriverOptionsEntry {
     return NetworkSpec_DriverOptionsEntry.fromPartial(base ?? ({} as any));
   },
@@ -3593,24 +2656,6 @@ export const NetworkSpec_IpamOptionsEntry = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): NetworkSpec_IpamOptionsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: NetworkSpec_IpamOptionsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<NetworkSpec_IpamOptionsEntry>, I>>(base?: I): NetworkSpec_IpamOptionsEntry {
@@ -3694,43 +2739,6 @@ export const IpamConfig = {
     return message;
   },
 
-  fromJSON(object: any): IpamConfig {
-    return {
-      subnet: isSet(object.subnet) ? globalThis.String(object.subnet) : "",
-      ipRange: isSet(object.ipRange) ? globalThis.String(object.ipRange) : "",
-      gateway: isSet(object.gateway) ? globalThis.String(object.gateway) : "",
-      auxiliaryAddresses: isObject(object.auxiliaryAddresses)
-        ? Object.entries(object.auxiliaryAddresses).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-    };
-  },
-
-  toJSON(message: IpamConfig): unknown {
-    const obj: any = {};
-    if (message.subnet !== "") {
-      obj.subnet = message.subnet;
-    }
-    if (message.ipRange !== "") {
-      obj.ipRange = message.ipRange;
-    }
-    if (message.gateway !== "") {
-      obj.gateway = message.gateway;
-    }
-    if (message.auxiliaryAddresses) {
-      const entries = Object.entries(message.auxiliaryAddresses);
-      if (entries.length > 0) {
-        obj.auxiliaryAddresses = {};
-        entries.forEach(([k, v]) => {
-          obj.auxiliaryAddresses[k] = v;
-        });
-      }
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<IpamConfig>, I>>(base?: I): IpamConfig {
     return IpamConfig.fromPartial(base ?? ({} as any));
   },
@@ -3797,24 +2805,6 @@ export const IpamConfig_AuxiliaryAddressesEntry = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): IpamConfig_AuxiliaryAddressesEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: IpamConfig_AuxiliaryAddressesEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<IpamConfig_AuxiliaryAddressesEntry>, I>>(
@@ -3892,39 +2882,6 @@ export const NetworkAttachmentConfig = {
     return message;
   },
 
-  fromJSON(object: any): NetworkAttachmentConfig {
-    return {
-      target: isSet(object.target) ? globalThis.String(object.target) : "",
-      aliases: globalThis.Array.isArray(object?.aliases) ? object.aliases.map((e: any) => globalThis.String(e)) : [],
-      driverOptions: isObject(object.driverOptions)
-        ? Object.entries(object.driverOptions).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-    };
-  },
-
-  toJSON(message: NetworkAttachmentConfig): unknown {
-    const obj: any = {};
-    if (message.target !== "") {
-      obj.target = message.target;
-    }
-    if (message.aliases?.length) {
-      obj.aliases = message.aliases;
-    }
-    if (message.driverOptions) {
-      const entries = Object.entries(message.driverOptions);
-      if (entries.length > 0) {
-        obj.driverOptions = {};
-        entries.forEach(([k, v]) => {
-          obj.driverOptions[k] = v;
-        });
-      }
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<NetworkAttachmentConfig>, I>>(base?: I): NetworkAttachmentConfig {
     return NetworkAttachmentConfig.fromPartial(base ?? ({} as any));
   },
@@ -3990,24 +2947,6 @@ export const NetworkAttachmentConfig_DriverOptionsEntry = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): NetworkAttachmentConfig_DriverOptionsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: NetworkAttachmentConfig_DriverOptionsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<NetworkAttachmentConfig_DriverOptionsEntry>, I>>(
@@ -4400,170 +3339,6 @@ export const ContainerSpec = {
     return message;
   },
 
-  fromJSON(object: any): ContainerSpec {
-    return {
-      image: isSet(object.image) ? globalThis.String(object.image) : "",
-      labels: isObject(object.labels)
-        ? Object.entries(object.labels).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-      command: globalThis.Array.isArray(object?.command) ? object.command.map((e: any) => globalThis.String(e)) : [],
-      args: globalThis.Array.isArray(object?.args) ? object.args.map((e: any) => globalThis.String(e)) : [],
-      hostname: isSet(object.hostname) ? globalThis.String(object.hostname) : "",
-      env: globalThis.Array.isArray(object?.env) ? object.env.map((e: any) => globalThis.String(e)) : [],
-      dir: isSet(object.dir) ? globalThis.String(object.dir) : "",
-      user: isSet(object.user) ? globalThis.String(object.user) : "",
-      groups: globalThis.Array.isArray(object?.groups) ? object.groups.map((e: any) => globalThis.String(e)) : [],
-      privileges: isSet(object.privileges) ? Privileges.fromJSON(object.privileges) : undefined,
-      init: isSet(object.init) ? globalThis.Boolean(object.init) : undefined,
-      stopSignal: isSet(object.stopSignal) ? globalThis.String(object.stopSignal) : "",
-      tty: isSet(object.tty) ? globalThis.Boolean(object.tty) : false,
-      openStdin: isSet(object.openStdin) ? globalThis.Boolean(object.openStdin) : false,
-      readOnly: isSet(object.readOnly) ? globalThis.Boolean(object.readOnly) : false,
-      mounts: globalThis.Array.isArray(object?.mounts) ? object.mounts.map((e: any) => Mount.fromJSON(e)) : [],
-      stopGracePeriod: isSet(object.stopGracePeriod) ? Duration.fromJSON(object.stopGracePeriod) : undefined,
-      healthcheck: isSet(object.healthcheck) ? HealthConfig.fromJSON(object.healthcheck) : undefined,
-      hosts: globalThis.Array.isArray(object?.hosts) ? object.hosts.map((e: any) => globalThis.String(e)) : [],
-      dns: isSet(object.dns) ? DnsConfig.fromJSON(object.dns) : undefined,
-      sysctls: isObject(object.sysctls)
-        ? Object.entries(object.sysctls).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-      capabilityAdd: globalThis.Array.isArray(object?.capabilityAdd)
-        ? object.capabilityAdd.map((e: any) => globalThis.String(e))
-        : [],
-      capabilityDrop: globalThis.Array.isArray(object?.capabilityDrop)
-        ? object.capabilityDrop.map((e: any) => globalThis.String(e))
-        : [],
-      ulimits: globalThis.Array.isArray(object?.ulimits) ? object.ulimits.map((e: any) => Ulimit.fromJSON(e)) : [],
-      oomScoreAdj: isSet(object.oomScoreAdj) ? globalThis.Number(object.oomScoreAdj) : undefined,
-      registryAuth: isSet(object.registryAuth) ? globalThis.String(object.registryAuth) : "",
-      isolation: isSet(object.isolation) ? globalThis.String(object.isolation) : "",
-      shmSize: isSet(object.shmSize) ? globalThis.Number(object.shmSize) : undefined,
-      hostAccess: isSet(object.hostAccess) ? HostAccess.fromJSON(object.hostAccess) : undefined,
-      secrets: globalThis.Array.isArray(object?.secrets)
-        ? object.secrets.map((e: any) => PayloadReference.fromJSON(e))
-        : [],
-      configs: globalThis.Array.isArray(object?.configs)
-        ? object.configs.map((e: any) => PayloadReference.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: ContainerSpec): unknown {
-    const obj: any = {};
-    if (message.image !== "") {
-      obj.image = message.image;
-    }
-    if (message.labels) {
-      const entries = Object.entries(message.labels);
-      if (entries.length > 0) {
-        obj.labels = {};
-        entries.forEach(([k, v]) => {
-          obj.labels[k] = v;
-        });
-      }
-    }
-    if (message.command?.length) {
-      obj.command = message.command;
-    }
-    if (message.args?.length) {
-      obj.args = message.args;
-    }
-    if (message.hostname !== "") {
-      obj.hostname = message.hostname;
-    }
-    if (message.env?.length) {
-      obj.env = message.env;
-    }
-    if (message.dir !== "") {
-      obj.dir = message.dir;
-    }
-    if (message.user !== "") {
-      obj.user = message.user;
-    }
-    if (message.groups?.length) {
-      obj.groups = message.groups;
-    }
-    if (message.privileges !== undefined) {
-      obj.privileges = Privileges.toJSON(message.privileges);
-    }
-    if (message.init !== undefined) {
-      obj.init = message.init;
-    }
-    if (message.stopSignal !== "") {
-      obj.stopSignal = message.stopSignal;
-    }
-    if (message.tty !== false) {
-      obj.tty = message.tty;
-    }
-    if (message.openStdin !== false) {
-      obj.openStdin = message.openStdin;
-    }
-    if (message.readOnly !== false) {
-      obj.readOnly = message.readOnly;
-    }
-    if (message.mounts?.length) {
-      obj.mounts = message.mounts.map((e) => Mount.toJSON(e));
-    }
-    if (message.stopGracePeriod !== undefined) {
-      obj.stopGracePeriod = Duration.toJSON(message.stopGracePeriod);
-    }
-    if (message.healthcheck !== undefined) {
-      obj.healthcheck = HealthConfig.toJSON(message.healthcheck);
-    }
-    if (message.hosts?.length) {
-      obj.hosts = message.hosts;
-    }
-    if (message.dns !== undefined) {
-      obj.dns = DnsConfig.toJSON(message.dns);
-    }
-    if (message.sysctls) {
-      const entries = Object.entries(message.sysctls);
-      if (entries.length > 0) {
-        obj.sysctls = {};
-        entries.forEach(([k, v]) => {
-          obj.sysctls[k] = v;
-        });
-      }
-    }
-    if (message.capabilityAdd?.length) {
-      obj.capabilityAdd = message.capabilityAdd;
-    }
-    if (message.capabilityDrop?.length) {
-      obj.capabilityDrop = message.capabilityDrop;
-    }
-    if (message.ulimits?.length) {
-      obj.ulimits = message.ulimits.map((e) => Ulimit.toJSON(e));
-    }
-    if (message.oomScoreAdj !== undefined) {
-      obj.oomScoreAdj = Math.round(message.oomScoreAdj);
-    }
-    if (message.registryAuth !== "") {
-      obj.registryAuth = message.registryAuth;
-    }
-    if (message.isolation !== "") {
-      obj.isolation = message.isolation;
-    }
-    if (message.shmSize !== undefined) {
-      obj.shmSize = Math.round(message.shmSize);
-    }
-    if (message.hostAccess !== undefined) {
-      obj.hostAccess = HostAccess.toJSON(message.hostAccess);
-    }
-    if (message.secrets?.length) {
-      obj.secrets = message.secrets.map((e) => PayloadReference.toJSON(e));
-    }
-    if (message.configs?.length) {
-      obj.configs = message.configs.map((e) => PayloadReference.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ContainerSpec>, I>>(base?: I): ContainerSpec {
     return ContainerSpec.fromPartial(base ?? ({} as any));
   },
@@ -4669,24 +3444,6 @@ export const ContainerSpec_LabelsEntry = {
     return message;
   },
 
-  fromJSON(object: any): ContainerSpec_LabelsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: ContainerSpec_LabelsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ContainerSpec_LabelsEntry>, I>>(base?: I): ContainerSpec_LabelsEntry {
     return ContainerSpec_LabelsEntry.fromPartial(base ?? ({} as any));
   },
@@ -4743,24 +3500,6 @@ export const ContainerSpec_SysctlsEntry = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ContainerSpec_SysctlsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: ContainerSpec_SysctlsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ContainerSpec_SysctlsEntry>, I>>(base?: I): ContainerSpec_SysctlsEntry {
@@ -4829,28 +3568,6 @@ export const PayloadReference = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): PayloadReference {
-    return {
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      file: isSet(object.file) ? FileTarget.fromJSON(object.file) : undefined,
-    };
-  },
-
-  toJSON(message: PayloadReference): unknown {
-    const obj: any = {};
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.file !== undefined) {
-      obj.file = FileTarget.toJSON(message.file);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<PayloadReference>, I>>(base?: I): PayloadReference {
@@ -4934,32 +3651,6 @@ export const FileTarget = {
     return message;
   },
 
-  fromJSON(object: any): FileTarget {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      uid: isSet(object.uid) ? globalThis.String(object.uid) : "",
-      gid: isSet(object.gid) ? globalThis.String(object.gid) : "",
-      mode: isSet(object.mode) ? globalThis.Number(object.mode) : 0,
-    };
-  },
-
-  toJSON(message: FileTarget): unknown {
-    const obj: any = {};
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.uid !== "") {
-      obj.uid = message.uid;
-    }
-    if (message.gid !== "") {
-      obj.gid = message.gid;
-    }
-    if (message.mode !== 0) {
-      obj.mode = Math.round(message.mode);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<FileTarget>, I>>(base?: I): FileTarget {
     return FileTarget.fromPartial(base ?? ({} as any));
   },
@@ -5030,28 +3721,6 @@ export const PayloadSpec = {
     return message;
   },
 
-  fromJSON(object: any): PayloadSpec {
-    return {
-      annotations: isSet(object.annotations) ? Annotations.fromJSON(object.annotations) : undefined,
-      data: isSet(object.data) ? Buffer.from(bytesFromBase64(object.data)) : Buffer.alloc(0),
-      templating: isSet(object.templating) ? TemplateDriver.fromJSON(object.templating) : undefined,
-    };
-  },
-
-  toJSON(message: PayloadSpec): unknown {
-    const obj: any = {};
-    if (message.annotations !== undefined) {
-      obj.annotations = Annotations.toJSON(message.annotations);
-    }
-    if (message.data.length !== 0) {
-      obj.data = base64FromBytes(message.data);
-    }
-    if (message.templating !== undefined) {
-      obj.templating = TemplateDriver.toJSON(message.templating);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<PayloadSpec>, I>>(base?: I): PayloadSpec {
     return PayloadSpec.fromPartial(base ?? ({} as any));
   },
@@ -5118,35 +3787,6 @@ export const TemplateDriver = {
     return message;
   },
 
-  fromJSON(object: any): TemplateDriver {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      options: isObject(object.options)
-        ? Object.entries(object.options).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-    };
-  },
-
-  toJSON(message: TemplateDriver): unknown {
-    const obj: any = {};
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.options) {
-      const entries = Object.entries(message.options);
-      if (entries.length > 0) {
-        obj.options = {};
-        entries.forEach(([k, v]) => {
-          obj.options[k] = v;
-        });
-      }
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<TemplateDriver>, I>>(base?: I): TemplateDriver {
     return TemplateDriver.fromPartial(base ?? ({} as any));
   },
@@ -5208,24 +3848,6 @@ export const TemplateDriver_OptionsEntry = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): TemplateDriver_OptionsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: TemplateDriver_OptionsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<TemplateDriver_OptionsEntry>, I>>(base?: I): TemplateDriver_OptionsEntry {
@@ -5344,50 +3966,6 @@ export const HostAccess = {
     return message;
   },
 
-  fromJSON(object: any): HostAccess {
-    return {
-      privileged: isSet(object.privileged) ? globalThis.Boolean(object.privileged) : false,
-      devices: globalThis.Array.isArray(object?.devices) ? object.devices.map((e: any) => Device.fromJSON(e)) : [],
-      deviceRules: globalThis.Array.isArray(object?.deviceRules)
-        ? object.deviceRules.map((e: any) => globalThis.String(e))
-        : [],
-      deviceRequests: globalThis.Array.isArray(object?.deviceRequests)
-        ? object.deviceRequests.map((e: any) => DeviceRequest.fromJSON(e))
-        : [],
-      securityOptions: globalThis.Array.isArray(object?.securityOptions)
-        ? object.securityOptions.map((e: any) => globalThis.String(e))
-        : [],
-      pidMode: isSet(object.pidMode) ? globalThis.String(object.pidMode) : "",
-      ipcMode: isSet(object.ipcMode) ? globalThis.String(object.ipcMode) : "",
-    };
-  },
-
-  toJSON(message: HostAccess): unknown {
-    const obj: any = {};
-    if (message.privileged !== false) {
-      obj.privileged = message.privileged;
-    }
-    if (message.devices?.length) {
-      obj.devices = message.devices.map((e) => Device.toJSON(e));
-    }
-    if (message.deviceRules?.length) {
-      obj.deviceRules = message.deviceRules;
-    }
-    if (message.deviceRequests?.length) {
-      obj.deviceRequests = message.deviceRequests.map((e) => DeviceRequest.toJSON(e));
-    }
-    if (message.securityOptions?.length) {
-      obj.securityOptions = message.securityOptions;
-    }
-    if (message.pidMode !== "") {
-      obj.pidMode = message.pidMode;
-    }
-    if (message.ipcMode !== "") {
-      obj.ipcMode = message.ipcMode;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<HostAccess>, I>>(base?: I): HostAccess {
     return HostAccess.fromPartial(base ?? ({} as any));
   },
@@ -5459,28 +4037,6 @@ export const Device = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Device {
-    return {
-      hostPath: isSet(object.hostPath) ? globalThis.String(object.hostPath) : "",
-      containerPath: isSet(object.containerPath) ? globalThis.String(object.containerPath) : "",
-      permissions: isSet(object.permissions) ? globalThis.String(object.permissions) : "",
-    };
-  },
-
-  toJSON(message: Device): unknown {
-    const obj: any = {};
-    if (message.hostPath !== "") {
-      obj.hostPath = message.hostPath;
-    }
-    if (message.containerPath !== "") {
-      obj.containerPath = message.containerPath;
-    }
-    if (message.permissions !== "") {
-      obj.permissions = message.permissions;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Device>, I>>(base?: I): Device {
@@ -5575,51 +4131,6 @@ export const DeviceRequest = {
     return message;
   },
 
-  fromJSON(object: any): DeviceRequest {
-    return {
-      driver: isSet(object.driver) ? globalThis.String(object.driver) : "",
-      count: isSet(object.count) ? globalThis.Number(object.count) : 0,
-      deviceIds: globalThis.Array.isArray(object?.deviceIds)
-        ? object.deviceIds.map((e: any) => globalThis.String(e))
-        : [],
-      capabilities: globalThis.Array.isArray(object?.capabilities)
-        ? object.capabilities.map((e: any) => DeviceCapabilities.fromJSON(e))
-        : [],
-      options: isObject(object.options)
-        ? Object.entries(object.options).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-    };
-  },
-
-  toJSON(message: DeviceRequest): unknown {
-    const obj: any = {};
-    if (message.driver !== "") {
-      obj.driver = message.driver;
-    }
-    if (message.count !== 0) {
-      obj.count = Math.round(message.count);
-    }
-    if (message.deviceIds?.length) {
-      obj.deviceIds = message.deviceIds;
-    }
-    if (message.capabilities?.length) {
-      obj.capabilities = message.capabilities.map((e) => DeviceCapabilities.toJSON(e));
-    }
-    if (message.options) {
-      const entries = Object.entries(message.options);
-      if (entries.length > 0) {
-        obj.options = {};
-        entries.forEach(([k, v]) => {
-          obj.options[k] = v;
-        });
-      }
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<DeviceRequest>, I>>(base?: I): DeviceRequest {
     return DeviceRequest.fromPartial(base ?? ({} as any));
   },
@@ -5686,24 +4197,6 @@ export const DeviceRequest_OptionsEntry = {
     return message;
   },
 
-  fromJSON(object: any): DeviceRequest_OptionsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: DeviceRequest_OptionsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<DeviceRequest_OptionsEntry>, I>>(base?: I): DeviceRequest_OptionsEntry {
     return DeviceRequest_OptionsEntry.fromPartial(base ?? ({} as any));
   },
@@ -5750,18 +4243,6 @@ export const DeviceCapabilities = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): DeviceCapabilities {
-    return { all: globalThis.Array.isArray(object?.all) ? object.all.map((e: any) => globalThis.String(e)) : [] };
-  },
-
-  toJSON(message: DeviceCapabilities): unknown {
-    const obj: any = {};
-    if (message.all?.length) {
-      obj.all = message.all;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<DeviceCapabilities>, I>>(base?: I): DeviceCapabilities {
@@ -5857,36 +4338,6 @@ export const Privileges = {
     return message;
   },
 
-  fromJSON(object: any): Privileges {
-    return {
-      credentialSpec: isSet(object.credentialSpec) ? CredentialSpec.fromJSON(object.credentialSpec) : undefined,
-      selinuxContext: isSet(object.selinuxContext) ? SelinuxContext.fromJSON(object.selinuxContext) : undefined,
-      seccomp: isSet(object.seccomp) ? SeccompOptions.fromJSON(object.seccomp) : undefined,
-      apparmor: isSet(object.apparmor) ? ApparmorOptions.fromJSON(object.apparmor) : undefined,
-      noNewPrivileges: isSet(object.noNewPrivileges) ? globalThis.Boolean(object.noNewPrivileges) : false,
-    };
-  },
-
-  toJSON(message: Privileges): unknown {
-    const obj: any = {};
-    if (message.credentialSpec !== undefined) {
-      obj.credentialSpec = CredentialSpec.toJSON(message.credentialSpec);
-    }
-    if (message.selinuxContext !== undefined) {
-      obj.selinuxContext = SelinuxContext.toJSON(message.selinuxContext);
-    }
-    if (message.seccomp !== undefined) {
-      obj.seccomp = SeccompOptions.toJSON(message.seccomp);
-    }
-    if (message.apparmor !== undefined) {
-      obj.apparmor = ApparmorOptions.toJSON(message.apparmor);
-    }
-    if (message.noNewPrivileges !== false) {
-      obj.noNewPrivileges = message.noNewPrivileges;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Privileges>, I>>(base?: I): Privileges {
     return Privileges.fromPartial(base ?? ({} as any));
   },
@@ -5964,28 +4415,6 @@ export const CredentialSpec = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): CredentialSpec {
-    return {
-      config: isSet(object.config) ? globalThis.String(object.config) : "",
-      file: isSet(object.file) ? globalThis.String(object.file) : "",
-      registry: isSet(object.registry) ? globalThis.String(object.registry) : "",
-    };
-  },
-
-  toJSON(message: CredentialSpec): unknown {
-    const obj: any = {};
-    if (message.config !== "") {
-      obj.config = message.config;
-    }
-    if (message.file !== "") {
-      obj.file = message.file;
-    }
-    if (message.registry !== "") {
-      obj.registry = message.registry;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<CredentialSpec>, I>>(base?: I): CredentialSpec {
@@ -6077,36 +4506,6 @@ export const SelinuxContext = {
     return message;
   },
 
-  fromJSON(object: any): SelinuxContext {
-    return {
-      disable: isSet(object.disable) ? globalThis.Boolean(object.disable) : false,
-      user: isSet(object.user) ? globalThis.String(object.user) : "",
-      role: isSet(object.role) ? globalThis.String(object.role) : "",
-      type: isSet(object.type) ? globalThis.String(object.type) : "",
-      level: isSet(object.level) ? globalThis.String(object.level) : "",
-    };
-  },
-
-  toJSON(message: SelinuxContext): unknown {
-    const obj: any = {};
-    if (message.disable !== false) {
-      obj.disable = message.disable;
-    }
-    if (message.user !== "") {
-      obj.user = message.user;
-    }
-    if (message.role !== "") {
-      obj.role = message.role;
-    }
-    if (message.type !== "") {
-      obj.type = message.type;
-    }
-    if (message.level !== "") {
-      obj.level = message.level;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<SelinuxContext>, I>>(base?: I): SelinuxContext {
     return SelinuxContext.fromPartial(base ?? ({} as any));
   },
@@ -6168,24 +4567,6 @@ export const SeccompOptions = {
     return message;
   },
 
-  fromJSON(object: any): SeccompOptions {
-    return {
-      mode: isSet(object.mode) ? seccompModeFromJSON(object.mode) : 0,
-      profile: isSet(object.profile) ? Buffer.from(bytesFromBase64(object.profile)) : Buffer.alloc(0),
-    };
-  },
-
-  toJSON(message: SeccompOptions): unknown {
-    const obj: any = {};
-    if (message.mode !== 0) {
-      obj.mode = seccompModeToJSON(message.mode);
-    }
-    if (message.profile.length !== 0) {
-      obj.profile = base64FromBytes(message.profile);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<SeccompOptions>, I>>(base?: I): SeccompOptions {
     return SeccompOptions.fromPartial(base ?? ({} as any));
   },
@@ -6232,18 +4613,6 @@ export const ApparmorOptions = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ApparmorOptions {
-    return { mode: isSet(object.mode) ? apparmorModeFromJSON(object.mode) : 0 };
-  },
-
-  toJSON(message: ApparmorOptions): unknown {
-    const obj: any = {};
-    if (message.mode !== 0) {
-      obj.mode = apparmorModeToJSON(message.mode);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ApparmorOptions>, I>>(base?: I): ApparmorOptions {
@@ -6383,52 +4752,6 @@ export const Mount = {
     return message;
   },
 
-  fromJSON(object: any): Mount {
-    return {
-      type: isSet(object.type) ? mountTypeFromJSON(object.type) : 0,
-      source: isSet(object.source) ? globalThis.String(object.source) : "",
-      target: isSet(object.target) ? globalThis.String(object.target) : "",
-      readOnly: isSet(object.readOnly) ? globalThis.Boolean(object.readOnly) : false,
-      consistency: isSet(object.consistency) ? globalThis.String(object.consistency) : "",
-      bind: isSet(object.bind) ? BindOptions.fromJSON(object.bind) : undefined,
-      volume: isSet(object.volume) ? VolumeOptions.fromJSON(object.volume) : undefined,
-      tmpfs: isSet(object.tmpfs) ? TmpfsOptions.fromJSON(object.tmpfs) : undefined,
-      image: isSet(object.image) ? ImageOptions.fromJSON(object.image) : undefined,
-    };
-  },
-
-  toJSON(message: Mount): unknown {
-    const obj: any = {};
-    if (message.type !== 0) {
-      obj.type = mountTypeToJSON(message.type);
-    }
-    if (message.source !== "") {
-      obj.source = message.source;
-    }
-    if (message.target !== "") {
-      obj.target = message.target;
-    }
-    if (message.readOnly !== false) {
-      obj.readOnly = message.readOnly;
-    }
-    if (message.consistency !== "") {
-      obj.consistency = message.consistency;
-    }
-    if (message.bind !== undefined) {
-      obj.bind = BindOptions.toJSON(message.bind);
-    }
-    if (message.volume !== undefined) {
-      obj.volume = VolumeOptions.toJSON(message.volume);
-    }
-    if (message.tmpfs !== undefined) {
-      obj.tmpfs = TmpfsOptions.toJSON(message.tmpfs);
-    }
-    if (message.image !== undefined) {
-      obj.image = ImageOptions.toJSON(message.image);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Mount>, I>>(base?: I): Mount {
     return Mount.fromPartial(base ?? ({} as any));
   },
@@ -6538,40 +4861,6 @@ export const BindOptions = {
     return message;
   },
 
-  fromJSON(object: any): BindOptions {
-    return {
-      propagation: isSet(object.propagation) ? globalThis.String(object.propagation) : "",
-      nonRecursive: isSet(object.nonRecursive) ? globalThis.Boolean(object.nonRecursive) : false,
-      createMountpoint: isSet(object.createMountpoint) ? globalThis.Boolean(object.createMountpoint) : false,
-      readOnlyNonRecursive: isSet(object.readOnlyNonRecursive)
-        ? globalThis.Boolean(object.readOnlyNonRecursive)
-        : false,
-      readOnlyForceRecursive: isSet(object.readOnlyForceRecursive)
-        ? globalThis.Boolean(object.readOnlyForceRecursive)
-        : false,
-    };
-  },
-
-  toJSON(message: BindOptions): unknown {
-    const obj: any = {};
-    if (message.propagation !== "") {
-      obj.propagation = message.propagation;
-    }
-    if (message.nonRecursive !== false) {
-      obj.nonRecursive = message.nonRecursive;
-    }
-    if (message.createMountpoint !== false) {
-      obj.createMountpoint = message.createMountpoint;
-    }
-    if (message.readOnlyNonRecursive !== false) {
-      obj.readOnlyNonRecursive = message.readOnlyNonRecursive;
-    }
-    if (message.readOnlyForceRecursive !== false) {
-      obj.readOnlyForceRecursive = message.readOnlyForceRecursive;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<BindOptions>, I>>(base?: I): BindOptions {
     return BindOptions.fromPartial(base ?? ({} as any));
   },
@@ -6656,43 +4945,6 @@ export const VolumeOptions = {
     return message;
   },
 
-  fromJSON(object: any): VolumeOptions {
-    return {
-      noCopy: isSet(object.noCopy) ? globalThis.Boolean(object.noCopy) : false,
-      labels: isObject(object.labels)
-        ? Object.entries(object.labels).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-      subpath: isSet(object.subpath) ? globalThis.String(object.subpath) : "",
-      driver: isSet(object.driver) ? VolumeDriver.fromJSON(object.driver) : undefined,
-    };
-  },
-
-  toJSON(message: VolumeOptions): unknown {
-    const obj: any = {};
-    if (message.noCopy !== false) {
-      obj.noCopy = message.noCopy;
-    }
-    if (message.labels) {
-      const entries = Object.entries(message.labels);
-      if (entries.length > 0) {
-        obj.labels = {};
-        entries.forEach(([k, v]) => {
-          obj.labels[k] = v;
-        });
-      }
-    }
-    if (message.subpath !== "") {
-      obj.subpath = message.subpath;
-    }
-    if (message.driver !== undefined) {
-      obj.driver = VolumeDriver.toJSON(message.driver);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<VolumeOptions>, I>>(base?: I): VolumeOptions {
     return VolumeOptions.fromPartial(base ?? ({} as any));
   },
@@ -6760,24 +5012,6 @@ export const VolumeOptions_LabelsEntry = {
     return message;
   },
 
-  fromJSON(object: any): VolumeOptions_LabelsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: VolumeOptions_LabelsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<VolumeOptions_LabelsEntry>, I>>(base?: I): VolumeOptions_LabelsEntry {
     return VolumeOptions_LabelsEntry.fromPartial(base ?? ({} as any));
   },
@@ -6837,35 +5071,6 @@ export const VolumeDriver = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): VolumeDriver {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      options: isObject(object.options)
-        ? Object.entries(object.options).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-    };
-  },
-
-  toJSON(message: VolumeDriver): unknown {
-    const obj: any = {};
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.options) {
-      const entries = Object.entries(message.options);
-      if (entries.length > 0) {
-        obj.options = {};
-        entries.forEach(([k, v]) => {
-          obj.options[k] = v;
-        });
-      }
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<VolumeDriver>, I>>(base?: I): VolumeDriver {
@@ -6929,24 +5134,6 @@ export const VolumeDriver_OptionsEntry = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): VolumeDriver_OptionsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: VolumeDriver_OptionsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<VolumeDriver_OptionsEntry>, I>>(base?: I): VolumeDriver_OptionsEntry {
@@ -7017,28 +5204,6 @@ export const TmpfsOptions = {
     return message;
   },
 
-  fromJSON(object: any): TmpfsOptions {
-    return {
-      sizeBytes: isSet(object.sizeBytes) ? globalThis.Number(object.sizeBytes) : 0,
-      mode: isSet(object.mode) ? globalThis.Number(object.mode) : 0,
-      options: globalThis.Array.isArray(object?.options) ? object.options.map((e: any) => globalThis.String(e)) : [],
-    };
-  },
-
-  toJSON(message: TmpfsOptions): unknown {
-    const obj: any = {};
-    if (message.sizeBytes !== 0) {
-      obj.sizeBytes = Math.round(message.sizeBytes);
-    }
-    if (message.mode !== 0) {
-      obj.mode = Math.round(message.mode);
-    }
-    if (message.options?.length) {
-      obj.options = message.options;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<TmpfsOptions>, I>>(base?: I): TmpfsOptions {
     return TmpfsOptions.fromPartial(base ?? ({} as any));
   },
@@ -7086,18 +5251,6 @@ export const ImageOptions = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ImageOptions {
-    return { subpath: isSet(object.subpath) ? globalThis.String(object.subpath) : "" };
-  },
-
-  toJSON(message: ImageOptions): unknown {
-    const obj: any = {};
-    if (message.subpath !== "") {
-      obj.subpath = message.subpath;
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ImageOptions>, I>>(base?: I): ImageOptions {
@@ -7204,40 +5357,6 @@ export const HealthConfig = {
     return message;
   },
 
-  fromJSON(object: any): HealthConfig {
-    return {
-      test: globalThis.Array.isArray(object?.test) ? object.test.map((e: any) => globalThis.String(e)) : [],
-      interval: isSet(object.interval) ? Duration.fromJSON(object.interval) : undefined,
-      timeout: isSet(object.timeout) ? Duration.fromJSON(object.timeout) : undefined,
-      startPeriod: isSet(object.startPeriod) ? Duration.fromJSON(object.startPeriod) : undefined,
-      startInterval: isSet(object.startInterval) ? Duration.fromJSON(object.startInterval) : undefined,
-      retries: isSet(object.retries) ? globalThis.Number(object.retries) : 0,
-    };
-  },
-
-  toJSON(message: HealthConfig): unknown {
-    const obj: any = {};
-    if (message.test?.length) {
-      obj.test = message.test;
-    }
-    if (message.interval !== undefined) {
-      obj.interval = Duration.toJSON(message.interval);
-    }
-    if (message.timeout !== undefined) {
-      obj.timeout = Duration.toJSON(message.timeout);
-    }
-    if (message.startPeriod !== undefined) {
-      obj.startPeriod = Duration.toJSON(message.startPeriod);
-    }
-    if (message.startInterval !== undefined) {
-      obj.startInterval = Duration.toJSON(message.startInterval);
-    }
-    if (message.retries !== 0) {
-      obj.retries = Math.round(message.retries);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<HealthConfig>, I>>(base?: I): HealthConfig {
     return HealthConfig.fromPartial(base ?? ({} as any));
   },
@@ -7318,30 +5437,6 @@ export const DnsConfig = {
     return message;
   },
 
-  fromJSON(object: any): DnsConfig {
-    return {
-      nameservers: globalThis.Array.isArray(object?.nameservers)
-        ? object.nameservers.map((e: any) => globalThis.String(e))
-        : [],
-      search: globalThis.Array.isArray(object?.search) ? object.search.map((e: any) => globalThis.String(e)) : [],
-      options: globalThis.Array.isArray(object?.options) ? object.options.map((e: any) => globalThis.String(e)) : [],
-    };
-  },
-
-  toJSON(message: DnsConfig): unknown {
-    const obj: any = {};
-    if (message.nameservers?.length) {
-      obj.nameservers = message.nameservers;
-    }
-    if (message.search?.length) {
-      obj.search = message.search;
-    }
-    if (message.options?.length) {
-      obj.options = message.options;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<DnsConfig>, I>>(base?: I): DnsConfig {
     return DnsConfig.fromPartial(base ?? ({} as any));
   },
@@ -7409,28 +5504,6 @@ export const Ulimit = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Ulimit {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      soft: isSet(object.soft) ? globalThis.Number(object.soft) : 0,
-      hard: isSet(object.hard) ? globalThis.Number(object.hard) : 0,
-    };
-  },
-
-  toJSON(message: Ulimit): unknown {
-    const obj: any = {};
-    if (message.name !== "") {
-      obj.name = message.name;
-    }
-    if (message.soft !== 0) {
-      obj.soft = Math.round(message.soft);
-    }
-    if (message.hard !== 0) {
-      obj.hard = Math.round(message.hard);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Ulimit>, I>>(base?: I): Ulimit {
@@ -7550,44 +5623,6 @@ export const ClusterSpec = {
     return message;
   },
 
-  fromJSON(object: any): ClusterSpec {
-    return {
-      annotations: isSet(object.annotations) ? Annotations.fromJSON(object.annotations) : undefined,
-      orchestration: isSet(object.orchestration) ? OrchestrationConfig.fromJSON(object.orchestration) : undefined,
-      raft: isSet(object.raft) ? RaftConfig.fromJSON(object.raft) : undefined,
-      dispatcher: isSet(object.dispatcher) ? DispatcherConfig.fromJSON(object.dispatcher) : undefined,
-      ca: isSet(object.ca) ? CaConfig.fromJSON(object.ca) : undefined,
-      taskDefaults: isSet(object.taskDefaults) ? TaskDefaults.fromJSON(object.taskDefaults) : undefined,
-      encryption: isSet(object.encryption) ? EncryptionConfig.fromJSON(object.encryption) : undefined,
-    };
-  },
-
-  toJSON(message: ClusterSpec): unknown {
-    const obj: any = {};
-    if (message.annotations !== undefined) {
-      obj.annotations = Annotations.toJSON(message.annotations);
-    }
-    if (message.orchestration !== undefined) {
-      obj.orchestration = OrchestrationConfig.toJSON(message.orchestration);
-    }
-    if (message.raft !== undefined) {
-      obj.raft = RaftConfig.toJSON(message.raft);
-    }
-    if (message.dispatcher !== undefined) {
-      obj.dispatcher = DispatcherConfig.toJSON(message.dispatcher);
-    }
-    if (message.ca !== undefined) {
-      obj.ca = CaConfig.toJSON(message.ca);
-    }
-    if (message.taskDefaults !== undefined) {
-      obj.taskDefaults = TaskDefaults.toJSON(message.taskDefaults);
-    }
-    if (message.encryption !== undefined) {
-      obj.encryption = EncryptionConfig.toJSON(message.encryption);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ClusterSpec>, I>>(base?: I): ClusterSpec {
     return ClusterSpec.fromPartial(base ?? ({} as any));
   },
@@ -7651,22 +5686,6 @@ export const OrchestrationConfig = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): OrchestrationConfig {
-    return {
-      taskHistoryRetentionLimit: isSet(object.taskHistoryRetentionLimit)
-        ? globalThis.Number(object.taskHistoryRetentionLimit)
-        : undefined,
-    };
-  },
-
-  toJSON(message: OrchestrationConfig): unknown {
-    const obj: any = {};
-    if (message.taskHistoryRetentionLimit !== undefined) {
-      obj.taskHistoryRetentionLimit = Math.round(message.taskHistoryRetentionLimit);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<OrchestrationConfig>, I>>(base?: I): OrchestrationConfig {
@@ -7762,38 +5781,6 @@ export const RaftConfig = {
     return message;
   },
 
-  fromJSON(object: any): RaftConfig {
-    return {
-      snapshotInterval: isSet(object.snapshotInterval) ? globalThis.Number(object.snapshotInterval) : undefined,
-      keepOldSnapshots: isSet(object.keepOldSnapshots) ? globalThis.Number(object.keepOldSnapshots) : undefined,
-      logEntriesForSlowFollowers: isSet(object.logEntriesForSlowFollowers)
-        ? globalThis.Number(object.logEntriesForSlowFollowers)
-        : undefined,
-      electionTick: isSet(object.electionTick) ? globalThis.Number(object.electionTick) : 0,
-      heartbeatTick: isSet(object.heartbeatTick) ? globalThis.Number(object.heartbeatTick) : 0,
-    };
-  },
-
-  toJSON(message: RaftConfig): unknown {
-    const obj: any = {};
-    if (message.snapshotInterval !== undefined) {
-      obj.snapshotInterval = Math.round(message.snapshotInterval);
-    }
-    if (message.keepOldSnapshots !== undefined) {
-      obj.keepOldSnapshots = Math.round(message.keepOldSnapshots);
-    }
-    if (message.logEntriesForSlowFollowers !== undefined) {
-      obj.logEntriesForSlowFollowers = Math.round(message.logEntriesForSlowFollowers);
-    }
-    if (message.electionTick !== 0) {
-      obj.electionTick = Math.round(message.electionTick);
-    }
-    if (message.heartbeatTick !== 0) {
-      obj.heartbeatTick = Math.round(message.heartbeatTick);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<RaftConfig>, I>>(base?: I): RaftConfig {
     return RaftConfig.fromPartial(base ?? ({} as any));
   },
@@ -7843,18 +5830,6 @@ export const DispatcherConfig = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): DispatcherConfig {
-    return { heartbeatPeriod: isSet(object.heartbeatPeriod) ? Duration.fromJSON(object.heartbeatPeriod) : undefined };
-  },
-
-  toJSON(message: DispatcherConfig): unknown {
-    const obj: any = {};
-    if (message.heartbeatPeriod !== undefined) {
-      obj.heartbeatPeriod = Duration.toJSON(message.heartbeatPeriod);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<DispatcherConfig>, I>>(base?: I): DispatcherConfig {
@@ -7952,38 +5927,6 @@ export const CaConfig = {
     return message;
   },
 
-  fromJSON(object: any): CaConfig {
-    return {
-      nodeCertExpiry: isSet(object.nodeCertExpiry) ? Duration.fromJSON(object.nodeCertExpiry) : undefined,
-      externalCas: globalThis.Array.isArray(object?.externalCas)
-        ? object.externalCas.map((e: any) => ExternalCa.fromJSON(e))
-        : [],
-      signingCaCert: isSet(object.signingCaCert) ? globalThis.String(object.signingCaCert) : "",
-      signingCaKey: isSet(object.signingCaKey) ? globalThis.String(object.signingCaKey) : "",
-      forceRotate: isSet(object.forceRotate) ? globalThis.Number(object.forceRotate) : 0,
-    };
-  },
-
-  toJSON(message: CaConfig): unknown {
-    const obj: any = {};
-    if (message.nodeCertExpiry !== undefined) {
-      obj.nodeCertExpiry = Duration.toJSON(message.nodeCertExpiry);
-    }
-    if (message.externalCas?.length) {
-      obj.externalCas = message.externalCas.map((e) => ExternalCa.toJSON(e));
-    }
-    if (message.signingCaCert !== "") {
-      obj.signingCaCert = message.signingCaCert;
-    }
-    if (message.signingCaKey !== "") {
-      obj.signingCaKey = message.signingCaKey;
-    }
-    if (message.forceRotate !== 0) {
-      obj.forceRotate = Math.round(message.forceRotate);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<CaConfig>, I>>(base?: I): CaConfig {
     return CaConfig.fromPartial(base ?? ({} as any));
   },
@@ -8070,43 +6013,6 @@ export const ExternalCa = {
     return message;
   },
 
-  fromJSON(object: any): ExternalCa {
-    return {
-      protocol: isSet(object.protocol) ? globalThis.String(object.protocol) : "",
-      url: isSet(object.url) ? globalThis.String(object.url) : "",
-      options: isObject(object.options)
-        ? Object.entries(object.options).reduce<{ [key: string]: string }>((acc, [key, value]) => {
-          acc[key] = String(value);
-          return acc;
-        }, {})
-        : {},
-      caCert: isSet(object.caCert) ? globalThis.String(object.caCert) : "",
-    };
-  },
-
-  toJSON(message: ExternalCa): unknown {
-    const obj: any = {};
-    if (message.protocol !== "") {
-      obj.protocol = message.protocol;
-    }
-    if (message.url !== "") {
-      obj.url = message.url;
-    }
-    if (message.options) {
-      const entries = Object.entries(message.options);
-      if (entries.length > 0) {
-        obj.options = {};
-        entries.forEach(([k, v]) => {
-          obj.options[k] = v;
-        });
-      }
-    }
-    if (message.caCert !== "") {
-      obj.caCert = message.caCert;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ExternalCa>, I>>(base?: I): ExternalCa {
     return ExternalCa.fromPartial(base ?? ({} as any));
   },
@@ -8172,24 +6078,6 @@ export const ExternalCa_OptionsEntry = {
     return message;
   },
 
-  fromJSON(object: any): ExternalCa_OptionsEntry {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? globalThis.String(object.value) : "",
-    };
-  },
-
-  toJSON(message: ExternalCa_OptionsEntry): unknown {
-    const obj: any = {};
-    if (message.key !== "") {
-      obj.key = message.key;
-    }
-    if (message.value !== "") {
-      obj.value = message.value;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ExternalCa_OptionsEntry>, I>>(base?: I): ExternalCa_OptionsEntry {
     return ExternalCa_OptionsEntry.fromPartial(base ?? ({} as any));
   },
@@ -8236,18 +6124,6 @@ export const TaskDefaults = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): TaskDefaults {
-    return { logDriver: isSet(object.logDriver) ? LogDriver.fromJSON(object.logDriver) : undefined };
-  },
-
-  toJSON(message: TaskDefaults): unknown {
-    const obj: any = {};
-    if (message.logDriver !== undefined) {
-      obj.logDriver = LogDriver.toJSON(message.logDriver);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<TaskDefaults>, I>>(base?: I): TaskDefaults {
@@ -8299,18 +6175,6 @@ export const EncryptionConfig = {
     return message;
   },
 
-  fromJSON(object: any): EncryptionConfig {
-    return { autoLockManagers: isSet(object.autoLockManagers) ? globalThis.Boolean(object.autoLockManagers) : false };
-  },
-
-  toJSON(message: EncryptionConfig): unknown {
-    const obj: any = {};
-    if (message.autoLockManagers !== false) {
-      obj.autoLockManagers = message.autoLockManagers;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<EncryptionConfig>, I>>(base?: I): EncryptionConfig {
     return EncryptionConfig.fromPartial(base ?? ({} as any));
   },
@@ -8321,14 +6185,6 @@ export const EncryptionConfig = {
     return message;
   },
 };
-
-function bytesFromBase64(b64: string): Uint8Array {
-  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
-}
-
-function base64FromBytes(arr: Uint8Array): string {
-  return globalThis.Buffer.from(arr).toString("base64");
-}
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
@@ -8357,14 +6213,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isObject(value: any): boolean {
-  return typeof value === "object" && value !== null;
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {

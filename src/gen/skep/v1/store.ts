@@ -58,85 +58,6 @@ export namespace Table {
   export type LOGIN = typeof Table.LOGIN;
 }
 
-export function tableFromJSON(object: any): Table {
-  switch (object) {
-    case 0:
-    case "TABLE_UNSPECIFIED":
-      return Table.UNSPECIFIED;
-    case 1:
-    case "TABLE_CLUSTER":
-      return Table.CLUSTER;
-    case 2:
-    case "TABLE_NODE":
-      return Table.NODE;
-    case 3:
-    case "TABLE_SERVICE":
-      return Table.SERVICE;
-    case 4:
-    case "TABLE_REVISION":
-      return Table.REVISION;
-    case 5:
-    case "TABLE_TASK":
-      return Table.TASK;
-    case 6:
-    case "TABLE_NETWORK":
-      return Table.NETWORK;
-    case 7:
-    case "TABLE_REQUEST":
-      return Table.REQUEST;
-    case 8:
-    case "TABLE_ADDRESS":
-      return Table.ADDRESS;
-    case 12:
-    case "TABLE_SECRET":
-      return Table.SECRET;
-    case 13:
-    case "TABLE_CONFIG":
-      return Table.CONFIG;
-    case 20:
-    case "TABLE_ATTACHMENT":
-      return Table.ATTACHMENT;
-    case 30:
-    case "TABLE_LOGIN":
-      return Table.LOGIN;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum Table");
-  }
-}
-
-export function tableToJSON(object: Table): string {
-  switch (object) {
-    case Table.UNSPECIFIED:
-      return "TABLE_UNSPECIFIED";
-    case Table.CLUSTER:
-      return "TABLE_CLUSTER";
-    case Table.NODE:
-      return "TABLE_NODE";
-    case Table.SERVICE:
-      return "TABLE_SERVICE";
-    case Table.REVISION:
-      return "TABLE_REVISION";
-    case Table.TASK:
-      return "TABLE_TASK";
-    case Table.NETWORK:
-      return "TABLE_NETWORK";
-    case Table.REQUEST:
-      return "TABLE_REQUEST";
-    case Table.ADDRESS:
-      return "TABLE_ADDRESS";
-    case Table.SECRET:
-      return "TABLE_SECRET";
-    case Table.CONFIG:
-      return "TABLE_CONFIG";
-    case Table.ATTACHMENT:
-      return "TABLE_ATTACHMENT";
-    case Table.LOGIN:
-      return "TABLE_LOGIN";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum Table");
-  }
-}
-
 export interface Entry {
   /** Format of the entry. A newer one is refused, with the version that can read it. */
   readonly format: number;
@@ -266,30 +187,6 @@ export const Entry = {
     return message;
   },
 
-  fromJSON(object: any): Entry {
-    return {
-      format: isSet(object.format) ? globalThis.Number(object.format) : 0,
-      baseRevision: isSet(object.baseRevision) ? globalThis.Number(object.baseRevision) : 0,
-      transactions: globalThis.Array.isArray(object?.transactions)
-        ? object.transactions.map((e: any) => Transaction.fromJSON(e))
-        : [],
-    };
-  },
-
-  toJSON(message: Entry): unknown {
-    const obj: any = {};
-    if (message.format !== 0) {
-      obj.format = Math.round(message.format);
-    }
-    if (message.baseRevision !== 0) {
-      obj.baseRevision = Math.round(message.baseRevision);
-    }
-    if (message.transactions?.length) {
-      obj.transactions = message.transactions.map((e) => Transaction.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Entry>, I>>(base?: I): Entry {
     return Entry.fromPartial(base ?? ({} as any));
   },
@@ -337,20 +234,6 @@ export const Transaction = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Transaction {
-    return {
-      changes: globalThis.Array.isArray(object?.changes) ? object.changes.map((e: any) => Change.fromJSON(e)) : [],
-    };
-  },
-
-  toJSON(message: Transaction): unknown {
-    const obj: any = {};
-    if (message.changes?.length) {
-      obj.changes = message.changes.map((e) => Change.toJSON(e));
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Transaction>, I>>(base?: I): Transaction {
@@ -420,32 +303,6 @@ export const Change = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): Change {
-    return {
-      kind: isSet(object.put)
-        ? { $case: "put", value: Row.fromJSON(object.put) }
-        : isSet(object.delete)
-        ? { $case: "delete", value: RowKey.fromJSON(object.delete) }
-        : isSet(object.taskStatus)
-        ? { $case: "taskStatus", value: TaskStatusChange.fromJSON(object.taskStatus) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: Change): unknown {
-    const obj: any = {};
-    if (message.kind?.$case === "put") {
-      obj.put = Row.toJSON(message.kind.value);
-    }
-    if (message.kind?.$case === "delete") {
-      obj.delete = RowKey.toJSON(message.kind.value);
-    }
-    if (message.kind?.$case === "taskStatus") {
-      obj.taskStatus = TaskStatusChange.toJSON(message.kind.value);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<Change>, I>>(base?: I): Change {
@@ -615,77 +472,6 @@ export const Row = {
     return message;
   },
 
-  fromJSON(object: any): Row {
-    return {
-      row: isSet(object.cluster)
-        ? { $case: "cluster", value: Cluster.fromJSON(object.cluster) }
-        : isSet(object.node)
-        ? { $case: "node", value: Node.fromJSON(object.node) }
-        : isSet(object.service)
-        ? { $case: "service", value: Service.fromJSON(object.service) }
-        : isSet(object.revision)
-        ? { $case: "revision", value: Revision.fromJSON(object.revision) }
-        : isSet(object.task)
-        ? { $case: "task", value: Task.fromJSON(object.task) }
-        : isSet(object.network)
-        ? { $case: "network", value: Network.fromJSON(object.network) }
-        : isSet(object.request)
-        ? { $case: "request", value: Request.fromJSON(object.request) }
-        : isSet(object.address)
-        ? { $case: "address", value: Address.fromJSON(object.address) }
-        : isSet(object.secret)
-        ? { $case: "secret", value: Payload.fromJSON(object.secret) }
-        : isSet(object.config)
-        ? { $case: "config", value: Payload.fromJSON(object.config) }
-        : isSet(object.attachment)
-        ? { $case: "attachment", value: Attachment.fromJSON(object.attachment) }
-        : isSet(object.login)
-        ? { $case: "login", value: Login.fromJSON(object.login) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: Row): unknown {
-    const obj: any = {};
-    if (message.row?.$case === "cluster") {
-      obj.cluster = Cluster.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "node") {
-      obj.node = Node.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "service") {
-      obj.service = Service.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "revision") {
-      obj.revision = Revision.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "task") {
-      obj.task = Task.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "network") {
-      obj.network = Network.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "request") {
-      obj.request = Request.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "address") {
-      obj.address = Address.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "secret") {
-      obj.secret = Payload.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "config") {
-      obj.config = Payload.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "attachment") {
-      obj.attachment = Attachment.toJSON(message.row.value);
-    }
-    if (message.row?.$case === "login") {
-      obj.login = Login.toJSON(message.row.value);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Row>, I>>(base?: I): Row {
     return Row.fromPartial(base ?? ({} as any));
   },
@@ -778,24 +564,6 @@ export const RowKey = {
     return message;
   },
 
-  fromJSON(object: any): RowKey {
-    return {
-      table: isSet(object.table) ? tableFromJSON(object.table) : 0,
-      id: isSet(object.id) ? globalThis.String(object.id) : "",
-    };
-  },
-
-  toJSON(message: RowKey): unknown {
-    const obj: any = {};
-    if (message.table !== 0) {
-      obj.table = tableToJSON(message.table);
-    }
-    if (message.id !== "") {
-      obj.id = message.id;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<RowKey>, I>>(base?: I): RowKey {
     return RowKey.fromPartial(base ?? ({} as any));
   },
@@ -852,24 +620,6 @@ export const TaskStatusChange = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): TaskStatusChange {
-    return {
-      taskId: isSet(object.taskId) ? globalThis.String(object.taskId) : "",
-      status: isSet(object.status) ? TaskStatus.fromJSON(object.status) : undefined,
-    };
-  },
-
-  toJSON(message: TaskStatusChange): unknown {
-    const obj: any = {};
-    if (message.taskId !== "") {
-      obj.taskId = message.taskId;
-    }
-    if (message.status !== undefined) {
-      obj.status = TaskStatus.toJSON(message.status);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<TaskStatusChange>, I>>(base?: I): TaskStatusChange {
@@ -934,27 +684,6 @@ export const SnapshotChunk = {
     return message;
   },
 
-  fromJSON(object: any): SnapshotChunk {
-    return {
-      chunk: isSet(object.header)
-        ? { $case: "header", value: SnapshotHeader.fromJSON(object.header) }
-        : isSet(object.rows)
-        ? { $case: "rows", value: SnapshotRows.fromJSON(object.rows) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: SnapshotChunk): unknown {
-    const obj: any = {};
-    if (message.chunk?.$case === "header") {
-      obj.header = SnapshotHeader.toJSON(message.chunk.value);
-    }
-    if (message.chunk?.$case === "rows") {
-      obj.rows = SnapshotRows.toJSON(message.chunk.value);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<SnapshotChunk>, I>>(base?: I): SnapshotChunk {
     return SnapshotChunk.fromPartial(base ?? ({} as any));
   },
@@ -1017,24 +746,6 @@ export const SnapshotHeader = {
     return message;
   },
 
-  fromJSON(object: any): SnapshotHeader {
-    return {
-      format: isSet(object.format) ? globalThis.Number(object.format) : 0,
-      revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
-    };
-  },
-
-  toJSON(message: SnapshotHeader): unknown {
-    const obj: any = {};
-    if (message.format !== 0) {
-      obj.format = Math.round(message.format);
-    }
-    if (message.revision !== 0) {
-      obj.revision = Math.round(message.revision);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<SnapshotHeader>, I>>(base?: I): SnapshotHeader {
     return SnapshotHeader.fromPartial(base ?? ({} as any));
   },
@@ -1083,18 +794,6 @@ export const SnapshotRows = {
     return message;
   },
 
-  fromJSON(object: any): SnapshotRows {
-    return { rows: globalThis.Array.isArray(object?.rows) ? object.rows.map((e: any) => Row.fromJSON(e)) : [] };
-  },
-
-  toJSON(message: SnapshotRows): unknown {
-    const obj: any = {};
-    if (message.rows?.length) {
-      obj.rows = message.rows.map((e) => Row.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<SnapshotRows>, I>>(base?: I): SnapshotRows {
     return SnapshotRows.fromPartial(base ?? ({} as any));
   },
@@ -1133,10 +832,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {

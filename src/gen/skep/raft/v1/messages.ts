@@ -288,89 +288,6 @@ export const Message = {
     return message;
   },
 
-  fromJSON(object: any): Message {
-    return {
-      from: isSet(object.from) ? globalThis.Number(object.from) : 0,
-      to: isSet(object.to) ? globalThis.Number(object.to) : 0,
-      term: isSet(object.term) ? globalThis.Number(object.term) : 0,
-      body: isSet(object.append)
-        ? { $case: "append", value: Append.fromJSON(object.append) }
-        : isSet(object.appendAnswer)
-        ? { $case: "appendAnswer", value: AppendAnswer.fromJSON(object.appendAnswer) }
-        : isSet(object.heartbeat)
-        ? { $case: "heartbeat", value: Heartbeat.fromJSON(object.heartbeat) }
-        : isSet(object.heartbeatAnswer)
-        ? { $case: "heartbeatAnswer", value: HeartbeatAnswer.fromJSON(object.heartbeatAnswer) }
-        : isSet(object.vote)
-        ? { $case: "vote", value: Vote.fromJSON(object.vote) }
-        : isSet(object.voteAnswer)
-        ? { $case: "voteAnswer", value: VoteAnswer.fromJSON(object.voteAnswer) }
-        : isSet(object.preVote)
-        ? { $case: "preVote", value: Vote.fromJSON(object.preVote) }
-        : isSet(object.preVoteAnswer)
-        ? { $case: "preVoteAnswer", value: VoteAnswer.fromJSON(object.preVoteAnswer) }
-        : isSet(object.snapshot)
-        ? { $case: "snapshot", value: InstallSnapshot.fromJSON(object.snapshot) }
-        : isSet(object.timeoutNow)
-        ? { $case: "timeoutNow", value: TimeoutNow.fromJSON(object.timeoutNow) }
-        : isSet(object.readIndex)
-        ? { $case: "readIndex", value: ReadIndex.fromJSON(object.readIndex) }
-        : isSet(object.readIndexAnswer)
-        ? { $case: "readIndexAnswer", value: ReadIndexAnswer.fromJSON(object.readIndexAnswer) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: Message): unknown {
-    const obj: any = {};
-    if (message.from !== 0) {
-      obj.from = Math.round(message.from);
-    }
-    if (message.to !== 0) {
-      obj.to = Math.round(message.to);
-    }
-    if (message.term !== 0) {
-      obj.term = Math.round(message.term);
-    }
-    if (message.body?.$case === "append") {
-      obj.append = Append.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "appendAnswer") {
-      obj.appendAnswer = AppendAnswer.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "heartbeat") {
-      obj.heartbeat = Heartbeat.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "heartbeatAnswer") {
-      obj.heartbeatAnswer = HeartbeatAnswer.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "vote") {
-      obj.vote = Vote.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "voteAnswer") {
-      obj.voteAnswer = VoteAnswer.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "preVote") {
-      obj.preVote = Vote.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "preVoteAnswer") {
-      obj.preVoteAnswer = VoteAnswer.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "snapshot") {
-      obj.snapshot = InstallSnapshot.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "timeoutNow") {
-      obj.timeoutNow = TimeoutNow.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "readIndex") {
-      obj.readIndex = ReadIndex.toJSON(message.body.value);
-    }
-    if (message.body?.$case === "readIndexAnswer") {
-      obj.readIndexAnswer = ReadIndexAnswer.toJSON(message.body.value);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Message>, I>>(base?: I): Message {
     return Message.fromPartial(base ?? ({} as any));
   },
@@ -486,32 +403,6 @@ export const Append = {
     return message;
   },
 
-  fromJSON(object: any): Append {
-    return {
-      prevIndex: isSet(object.prevIndex) ? globalThis.Number(object.prevIndex) : 0,
-      prevTerm: isSet(object.prevTerm) ? globalThis.Number(object.prevTerm) : 0,
-      entries: globalThis.Array.isArray(object?.entries) ? object.entries.map((e: any) => Entry.fromJSON(e)) : [],
-      commit: isSet(object.commit) ? globalThis.Number(object.commit) : 0,
-    };
-  },
-
-  toJSON(message: Append): unknown {
-    const obj: any = {};
-    if (message.prevIndex !== 0) {
-      obj.prevIndex = Math.round(message.prevIndex);
-    }
-    if (message.prevTerm !== 0) {
-      obj.prevTerm = Math.round(message.prevTerm);
-    }
-    if (message.entries?.length) {
-      obj.entries = message.entries.map((e) => Entry.toJSON(e));
-    }
-    if (message.commit !== 0) {
-      obj.commit = Math.round(message.commit);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Append>, I>>(base?: I): Append {
     return Append.fromPartial(base ?? ({} as any));
   },
@@ -592,32 +483,6 @@ export const AppendAnswer = {
     return message;
   },
 
-  fromJSON(object: any): AppendAnswer {
-    return {
-      index: isSet(object.index) ? globalThis.Number(object.index) : 0,
-      isRejected: isSet(object.isRejected) ? globalThis.Boolean(object.isRejected) : false,
-      hintIndex: isSet(object.hintIndex) ? globalThis.Number(object.hintIndex) : 0,
-      hintTerm: isSet(object.hintTerm) ? globalThis.Number(object.hintTerm) : 0,
-    };
-  },
-
-  toJSON(message: AppendAnswer): unknown {
-    const obj: any = {};
-    if (message.index !== 0) {
-      obj.index = Math.round(message.index);
-    }
-    if (message.isRejected !== false) {
-      obj.isRejected = message.isRejected;
-    }
-    if (message.hintIndex !== 0) {
-      obj.hintIndex = Math.round(message.hintIndex);
-    }
-    if (message.hintTerm !== 0) {
-      obj.hintTerm = Math.round(message.hintTerm);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<AppendAnswer>, I>>(base?: I): AppendAnswer {
     return AppendAnswer.fromPartial(base ?? ({} as any));
   },
@@ -678,24 +543,6 @@ export const Heartbeat = {
     return message;
   },
 
-  fromJSON(object: any): Heartbeat {
-    return {
-      commit: isSet(object.commit) ? globalThis.Number(object.commit) : 0,
-      round: isSet(object.round) ? globalThis.Number(object.round) : 0,
-    };
-  },
-
-  toJSON(message: Heartbeat): unknown {
-    const obj: any = {};
-    if (message.commit !== 0) {
-      obj.commit = Math.round(message.commit);
-    }
-    if (message.round !== 0) {
-      obj.round = Math.round(message.round);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Heartbeat>, I>>(base?: I): Heartbeat {
     return Heartbeat.fromPartial(base ?? ({} as any));
   },
@@ -742,18 +589,6 @@ export const HeartbeatAnswer = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): HeartbeatAnswer {
-    return { round: isSet(object.round) ? globalThis.Number(object.round) : 0 };
-  },
-
-  toJSON(message: HeartbeatAnswer): unknown {
-    const obj: any = {};
-    if (message.round !== 0) {
-      obj.round = Math.round(message.round);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<HeartbeatAnswer>, I>>(base?: I): HeartbeatAnswer {
@@ -843,36 +678,6 @@ export const Vote = {
     return message;
   },
 
-  fromJSON(object: any): Vote {
-    return {
-      lastIndex: isSet(object.lastIndex) ? globalThis.Number(object.lastIndex) : 0,
-      lastTerm: isSet(object.lastTerm) ? globalThis.Number(object.lastTerm) : 0,
-      isTransfer: isSet(object.isTransfer) ? globalThis.Boolean(object.isTransfer) : false,
-      gone: isSet(object.gone) ? globalThis.Number(object.gone) : 0,
-      commit: isSet(object.commit) ? Position.fromJSON(object.commit) : undefined,
-    };
-  },
-
-  toJSON(message: Vote): unknown {
-    const obj: any = {};
-    if (message.lastIndex !== 0) {
-      obj.lastIndex = Math.round(message.lastIndex);
-    }
-    if (message.lastTerm !== 0) {
-      obj.lastTerm = Math.round(message.lastTerm);
-    }
-    if (message.isTransfer !== false) {
-      obj.isTransfer = message.isTransfer;
-    }
-    if (message.gone !== 0) {
-      obj.gone = Math.round(message.gone);
-    }
-    if (message.commit !== undefined) {
-      obj.commit = Position.toJSON(message.commit);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Vote>, I>>(base?: I): Vote {
     return Vote.fromPartial(base ?? ({} as any));
   },
@@ -936,24 +741,6 @@ export const VoteAnswer = {
     return message;
   },
 
-  fromJSON(object: any): VoteAnswer {
-    return {
-      isGranted: isSet(object.isGranted) ? globalThis.Boolean(object.isGranted) : false,
-      commit: isSet(object.commit) ? Position.fromJSON(object.commit) : undefined,
-    };
-  },
-
-  toJSON(message: VoteAnswer): unknown {
-    const obj: any = {};
-    if (message.isGranted !== false) {
-      obj.isGranted = message.isGranted;
-    }
-    if (message.commit !== undefined) {
-      obj.commit = Position.toJSON(message.commit);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<VoteAnswer>, I>>(base?: I): VoteAnswer {
     return VoteAnswer.fromPartial(base ?? ({} as any));
   },
@@ -1004,18 +791,6 @@ export const InstallSnapshot = {
     return message;
   },
 
-  fromJSON(object: any): InstallSnapshot {
-    return { meta: isSet(object.meta) ? SnapshotMeta.fromJSON(object.meta) : undefined };
-  },
-
-  toJSON(message: InstallSnapshot): unknown {
-    const obj: any = {};
-    if (message.meta !== undefined) {
-      obj.meta = SnapshotMeta.toJSON(message.meta);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<InstallSnapshot>, I>>(base?: I): InstallSnapshot {
     return InstallSnapshot.fromPartial(base ?? ({} as any));
   },
@@ -1053,15 +828,6 @@ export const TimeoutNow = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(_: any): TimeoutNow {
-    return {};
-  },
-
-  toJSON(_: TimeoutNow): unknown {
-    const obj: any = {};
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<TimeoutNow>, I>>(base?: I): TimeoutNow {
@@ -1108,18 +874,6 @@ export const ReadIndex = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ReadIndex {
-    return { context: isSet(object.context) ? globalThis.Number(object.context) : 0 };
-  },
-
-  toJSON(message: ReadIndex): unknown {
-    const obj: any = {};
-    if (message.context !== 0) {
-      obj.context = Math.round(message.context);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ReadIndex>, I>>(base?: I): ReadIndex {
@@ -1179,24 +933,6 @@ export const ReadIndexAnswer = {
     return message;
   },
 
-  fromJSON(object: any): ReadIndexAnswer {
-    return {
-      context: isSet(object.context) ? globalThis.Number(object.context) : 0,
-      index: isSet(object.index) ? globalThis.Number(object.index) : 0,
-    };
-  },
-
-  toJSON(message: ReadIndexAnswer): unknown {
-    const obj: any = {};
-    if (message.context !== 0) {
-      obj.context = Math.round(message.context);
-    }
-    if (message.index !== 0) {
-      obj.index = Math.round(message.index);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<ReadIndexAnswer>, I>>(base?: I): ReadIndexAnswer {
     return ReadIndexAnswer.fromPartial(base ?? ({} as any));
   },
@@ -1236,10 +972,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {

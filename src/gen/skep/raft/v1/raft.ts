@@ -24,30 +24,6 @@ export namespace EntryKind {
   export type CONF_CHANGE = typeof EntryKind.CONF_CHANGE;
 }
 
-export function entryKindFromJSON(object: any): EntryKind {
-  switch (object) {
-    case 0:
-    case "ENTRY_KIND_NORMAL":
-      return EntryKind.NORMAL;
-    case 1:
-    case "ENTRY_KIND_CONF_CHANGE":
-      return EntryKind.CONF_CHANGE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum EntryKind");
-  }
-}
-
-export function entryKindToJSON(object: EntryKind): string {
-  switch (object) {
-    case EntryKind.NORMAL:
-      return "ENTRY_KIND_NORMAL";
-    case EntryKind.CONF_CHANGE:
-      return "ENTRY_KIND_CONF_CHANGE";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum EntryKind");
-  }
-}
-
 export const ConfChangeKind = { ADD_VOTER: 0, ADD_LEARNER: 1, REMOVE: 2 } as const;
 
 export type ConfChangeKind = typeof ConfChangeKind[keyof typeof ConfChangeKind];
@@ -56,35 +32,6 @@ export namespace ConfChangeKind {
   export type ADD_VOTER = typeof ConfChangeKind.ADD_VOTER;
   export type ADD_LEARNER = typeof ConfChangeKind.ADD_LEARNER;
   export type REMOVE = typeof ConfChangeKind.REMOVE;
-}
-
-export function confChangeKindFromJSON(object: any): ConfChangeKind {
-  switch (object) {
-    case 0:
-    case "CONF_CHANGE_KIND_ADD_VOTER":
-      return ConfChangeKind.ADD_VOTER;
-    case 1:
-    case "CONF_CHANGE_KIND_ADD_LEARNER":
-      return ConfChangeKind.ADD_LEARNER;
-    case 2:
-    case "CONF_CHANGE_KIND_REMOVE":
-      return ConfChangeKind.REMOVE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum ConfChangeKind");
-  }
-}
-
-export function confChangeKindToJSON(object: ConfChangeKind): string {
-  switch (object) {
-    case ConfChangeKind.ADD_VOTER:
-      return "CONF_CHANGE_KIND_ADD_VOTER";
-    case ConfChangeKind.ADD_LEARNER:
-      return "CONF_CHANGE_KIND_ADD_LEARNER";
-    case ConfChangeKind.REMOVE:
-      return "CONF_CHANGE_KIND_REMOVE";
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum ConfChangeKind");
-  }
 }
 
 export interface Entry {
@@ -199,32 +146,6 @@ export const Entry = {
     return message;
   },
 
-  fromJSON(object: any): Entry {
-    return {
-      term: isSet(object.term) ? globalThis.Number(object.term) : 0,
-      index: isSet(object.index) ? globalThis.Number(object.index) : 0,
-      kind: isSet(object.kind) ? entryKindFromJSON(object.kind) : 0,
-      data: isSet(object.data) ? Buffer.from(bytesFromBase64(object.data)) : Buffer.alloc(0),
-    };
-  },
-
-  toJSON(message: Entry): unknown {
-    const obj: any = {};
-    if (message.term !== 0) {
-      obj.term = Math.round(message.term);
-    }
-    if (message.index !== 0) {
-      obj.index = Math.round(message.index);
-    }
-    if (message.kind !== 0) {
-      obj.kind = entryKindToJSON(message.kind);
-    }
-    if (message.data.length !== 0) {
-      obj.data = base64FromBytes(message.data);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Entry>, I>>(base?: I): Entry {
     return Entry.fromPartial(base ?? ({} as any));
   },
@@ -295,28 +216,6 @@ export const HardState = {
     return message;
   },
 
-  fromJSON(object: any): HardState {
-    return {
-      term: isSet(object.term) ? globalThis.Number(object.term) : 0,
-      vote: isSet(object.vote) ? globalThis.Number(object.vote) : 0,
-      commit: isSet(object.commit) ? globalThis.Number(object.commit) : 0,
-    };
-  },
-
-  toJSON(message: HardState): unknown {
-    const obj: any = {};
-    if (message.term !== 0) {
-      obj.term = Math.round(message.term);
-    }
-    if (message.vote !== 0) {
-      obj.vote = Math.round(message.vote);
-    }
-    if (message.commit !== 0) {
-      obj.commit = Math.round(message.commit);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<HardState>, I>>(base?: I): HardState {
     return HardState.fromPartial(base ?? ({} as any));
   },
@@ -376,24 +275,6 @@ export const Position = {
     return message;
   },
 
-  fromJSON(object: any): Position {
-    return {
-      index: isSet(object.index) ? globalThis.Number(object.index) : 0,
-      term: isSet(object.term) ? globalThis.Number(object.term) : 0,
-    };
-  },
-
-  toJSON(message: Position): unknown {
-    const obj: any = {};
-    if (message.index !== 0) {
-      obj.index = Math.round(message.index);
-    }
-    if (message.term !== 0) {
-      obj.term = Math.round(message.term);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Position>, I>>(base?: I): Position {
     return Position.fromPartial(base ?? ({} as any));
   },
@@ -450,24 +331,6 @@ export const ConfChange = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): ConfChange {
-    return {
-      kind: isSet(object.kind) ? confChangeKindFromJSON(object.kind) : 0,
-      member: isSet(object.member) ? globalThis.Number(object.member) : 0,
-    };
-  },
-
-  toJSON(message: ConfChange): unknown {
-    const obj: any = {};
-    if (message.kind !== 0) {
-      obj.kind = confChangeKindToJSON(message.kind);
-    }
-    if (message.member !== 0) {
-      obj.member = Math.round(message.member);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<ConfChange>, I>>(base?: I): ConfChange {
@@ -552,24 +415,6 @@ export const Membership = {
     return message;
   },
 
-  fromJSON(object: any): Membership {
-    return {
-      voters: globalThis.Array.isArray(object?.voters) ? object.voters.map((e: any) => globalThis.Number(e)) : [],
-      learners: globalThis.Array.isArray(object?.learners) ? object.learners.map((e: any) => globalThis.Number(e)) : [],
-    };
-  },
-
-  toJSON(message: Membership): unknown {
-    const obj: any = {};
-    if (message.voters?.length) {
-      obj.voters = message.voters.map((e) => Math.round(e));
-    }
-    if (message.learners?.length) {
-      obj.learners = message.learners.map((e) => Math.round(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Membership>, I>>(base?: I): Membership {
     return Membership.fromPartial(base ?? ({} as any));
   },
@@ -628,24 +473,6 @@ export const SnapshotMeta = {
     return message;
   },
 
-  fromJSON(object: any): SnapshotMeta {
-    return {
-      position: isSet(object.position) ? Position.fromJSON(object.position) : undefined,
-      membership: isSet(object.membership) ? Membership.fromJSON(object.membership) : undefined,
-    };
-  },
-
-  toJSON(message: SnapshotMeta): unknown {
-    const obj: any = {};
-    if (message.position !== undefined) {
-      obj.position = Position.toJSON(message.position);
-    }
-    if (message.membership !== undefined) {
-      obj.membership = Membership.toJSON(message.membership);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<SnapshotMeta>, I>>(base?: I): SnapshotMeta {
     return SnapshotMeta.fromPartial(base ?? ({} as any));
   },
@@ -661,14 +488,6 @@ export const SnapshotMeta = {
     return message;
   },
 };
-
-function bytesFromBase64(b64: string): Uint8Array {
-  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
-}
-
-function base64FromBytes(arr: Uint8Array): string {
-  return globalThis.Buffer.from(arr).toString("base64");
-}
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
@@ -697,10 +516,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {

@@ -125,28 +125,6 @@ export const Batch = {
     return message;
   },
 
-  fromJSON(object: any): Batch {
-    return {
-      from: isSet(object.from) ? globalThis.Number(object.from) : 0,
-      to: isSet(object.to) ? globalThis.Number(object.to) : 0,
-      messages: globalThis.Array.isArray(object?.messages) ? object.messages.map((e: any) => Message.fromJSON(e)) : [],
-    };
-  },
-
-  toJSON(message: Batch): unknown {
-    const obj: any = {};
-    if (message.from !== 0) {
-      obj.from = Math.round(message.from);
-    }
-    if (message.to !== 0) {
-      obj.to = Math.round(message.to);
-    }
-    if (message.messages?.length) {
-      obj.messages = message.messages.map((e) => Message.toJSON(e));
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<Batch>, I>>(base?: I): Batch {
     return Batch.fromPartial(base ?? ({} as any));
   },
@@ -218,32 +196,6 @@ export const SnapshotPart = {
     return message;
   },
 
-  fromJSON(object: any): SnapshotPart {
-    return {
-      part: isSet(object.offer)
-        ? { $case: "offer", value: SnapshotOffer.fromJSON(object.offer) }
-        : isSet(object.piece)
-        ? { $case: "piece", value: SnapshotPiece.fromJSON(object.piece) }
-        : isSet(object.end)
-        ? { $case: "end", value: SnapshotEnd.fromJSON(object.end) }
-        : undefined,
-    };
-  },
-
-  toJSON(message: SnapshotPart): unknown {
-    const obj: any = {};
-    if (message.part?.$case === "offer") {
-      obj.offer = SnapshotOffer.toJSON(message.part.value);
-    }
-    if (message.part?.$case === "piece") {
-      obj.piece = SnapshotPiece.toJSON(message.part.value);
-    }
-    if (message.part?.$case === "end") {
-      obj.end = SnapshotEnd.toJSON(message.part.value);
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<SnapshotPart>, I>>(base?: I): SnapshotPart {
     return SnapshotPart.fromPartial(base ?? ({} as any));
   },
@@ -307,24 +259,6 @@ export const SnapshotOffer = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): SnapshotOffer {
-    return {
-      message: isSet(object.message) ? Message.fromJSON(object.message) : undefined,
-      transfer: isSet(object.transfer) ? globalThis.Number(object.transfer) : 0,
-    };
-  },
-
-  toJSON(message: SnapshotOffer): unknown {
-    const obj: any = {};
-    if (message.message !== undefined) {
-      obj.message = Message.toJSON(message.message);
-    }
-    if (message.transfer !== 0) {
-      obj.transfer = Math.round(message.transfer);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<SnapshotOffer>, I>>(base?: I): SnapshotOffer {
@@ -407,32 +341,6 @@ export const SnapshotPiece = {
     return message;
   },
 
-  fromJSON(object: any): SnapshotPiece {
-    return {
-      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
-      data: isSet(object.data) ? Buffer.from(bytesFromBase64(object.data)) : Buffer.alloc(0),
-      checksum: isSet(object.checksum) ? globalThis.Number(object.checksum) : 0,
-      endsChunk: isSet(object.endsChunk) ? globalThis.Boolean(object.endsChunk) : false,
-    };
-  },
-
-  toJSON(message: SnapshotPiece): unknown {
-    const obj: any = {};
-    if (message.number !== 0) {
-      obj.number = Math.round(message.number);
-    }
-    if (message.data.length !== 0) {
-      obj.data = base64FromBytes(message.data);
-    }
-    if (message.checksum !== 0) {
-      obj.checksum = Math.round(message.checksum);
-    }
-    if (message.endsChunk !== false) {
-      obj.endsChunk = message.endsChunk;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<SnapshotPiece>, I>>(base?: I): SnapshotPiece {
     return SnapshotPiece.fromPartial(base ?? ({} as any));
   },
@@ -481,18 +389,6 @@ export const SnapshotEnd = {
       readUnknown(message, reader, tag);
     }
     return message;
-  },
-
-  fromJSON(object: any): SnapshotEnd {
-    return { pieces: isSet(object.pieces) ? globalThis.Number(object.pieces) : 0 };
-  },
-
-  toJSON(message: SnapshotEnd): unknown {
-    const obj: any = {};
-    if (message.pieces !== 0) {
-      obj.pieces = Math.round(message.pieces);
-    }
-    return obj;
   },
 
   create<I extends Exact<DeepPartial<SnapshotEnd>, I>>(base?: I): SnapshotEnd {
@@ -552,24 +448,6 @@ export const SnapshotAnswer = {
     return message;
   },
 
-  fromJSON(object: any): SnapshotAnswer {
-    return {
-      pieces: isSet(object.pieces) ? globalThis.Number(object.pieces) : 0,
-      isTaken: isSet(object.isTaken) ? globalThis.Boolean(object.isTaken) : false,
-    };
-  },
-
-  toJSON(message: SnapshotAnswer): unknown {
-    const obj: any = {};
-    if (message.pieces !== 0) {
-      obj.pieces = Math.round(message.pieces);
-    }
-    if (message.isTaken !== false) {
-      obj.isTaken = message.isTaken;
-    }
-    return obj;
-  },
-
   create<I extends Exact<DeepPartial<SnapshotAnswer>, I>>(base?: I): SnapshotAnswer {
     return SnapshotAnswer.fromPartial(base ?? ({} as any));
   },
@@ -581,14 +459,6 @@ export const SnapshotAnswer = {
     return message;
   },
 };
-
-function bytesFromBase64(b64: string): Uint8Array {
-  return Uint8Array.from(globalThis.Buffer.from(b64, "base64"));
-}
-
-function base64FromBytes(arr: Uint8Array): string {
-  return globalThis.Buffer.from(arr).toString("base64");
-}
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 
@@ -617,10 +487,6 @@ function longToNumber(long: Long): number {
 if (_m0.util.Long !== Long) {
   _m0.util.Long = Long as any;
   _m0.configure();
-}
-
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
 }
 
 interface MayHaveUnknown {
