@@ -7,7 +7,7 @@ import type { Server } from "node:http";
 import { credentialHelpers, openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
 import { type Log, messageOf } from "../base/index.js";
 import { type DockerEngine, type EmbeddedEngine, openEngine, parseEngineAddress } from "../engine/index.js";
-import { createPki, preloadPki } from "../manager/ca/host/index.js";
+import { createPki } from "../manager/ca/host/index.js";
 import { openHostNetwork } from "../worker/host/index.js";
 import { findApiSocket } from "./api-socket.js";
 import { type DaemonOptions, parseDaemonFlags, UsageExit } from "./flags.js";
@@ -209,8 +209,6 @@ class Daemon {
     if (signal.aborted) return;
     open();
     await notifySystemd("READY=1");
-    // A node without a swarm will soon create or join one. So the library for that is loaded now.
-    if (!isMember) await preloadPki();
   }
 
   async #end(isMachineStopping: boolean): Promise<void> {

@@ -5,7 +5,8 @@ import { issueExternally } from "./cfssl.js";
 import { canonical, readRoot } from "./given-root.js";
 import { tryHandshake } from "./handshake.js";
 import { digest, inspect, isKeyOf, isProof, issuerOf, prove, rootOf, sameSecret } from "./inspect.js";
-import { createRequest, createRoot, issue } from "./x509.js";
+import { createRequest } from "./request.js";
+import { createRoot, issue } from "./x509.js";
 
 export function createPki(): Pki {
   return {

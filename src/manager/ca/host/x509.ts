@@ -1,12 +1,11 @@
-// Makes roots, requests and certificates. The library takes 0.1 s to load, so it is loaded at its first use: a node
-// that only restarts never needs it.
+// Makes roots and certificates. The library takes 0.1 s to load, so it is loaded at its first use.
 
-import { createPrivateKey, webcrypto } from "node:crypto";
-import type * as X509 from "@peculiar/x509";
+import { createPrivateKey, KeyObject, webcrypto } from "node:crypto";
 import { messageOf, SwarmError } from "../../../base/index.js";
-import type { IssuedCertificate, NewRequest, SigningRoot } from "../pki.js";
+import type { IssuedCertificate, SigningRoot } from "../pki.js";
 import type { CertificateProfile } from "../profile.js";
 import { fingerprintOfPem } from "./inspect.js";
+import type * as X509 from "./x509-library.js";
 
 const curve = { name: "ECDSA", namedCurve: "P-256" } as const;
 const signature = { name: "ECDSA", hash: "SHA-256" } as const;
@@ -38,14 +37,7 @@ export async function createRoot(validity: {
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  return { certificate: pem(certificate), key: await keyPem(keys.privateKey) };
-}
-
-export async function createRequest(): Promise<NewRequest> {
-  const x509 = await library();
-  const keys = await webcrypto.subtle.generateKey(curve, true, ["sign", "verify"]);
-  const request = await x509.Pkcs10CertificateRequestGenerator.create({ keys, signingAlgorithm: signature });
-  return { csr: pem(request), key: await keyPem(keys.privateKey) };
+  return { certificate: pem(certificate), key: keyPem(keys.privateKey) };
 }
 
 export async function issue(root: SigningRoot, csr: string, profile: CertificateProfile): Promise<IssuedCertificate> {
@@ -135,31 +127,16 @@ function invalidRequest(why: string): SwarmError {
   return new SwarmError("InvalidArgument", `invalid certificate request: ${why}`);
 }
 
-/** Loads the library before its first use. A node in no swarm will soon create one or join. */
-export async function preloadPki(): Promise<void> {
-  await library();
-}
-
-let loaded: Promise<typeof X509> | undefined;
-
 function library(): Promise<typeof X509> {
-  loaded ??= load();
-  return loaded;
-}
-
-async function load(): Promise<typeof X509> {
-  await import("reflect-metadata");
-  return import("@peculiar/x509");
+  return import("./x509-library.js");
 }
 
 function pem(data: X509.PemData<unknown>): string {
   return `${data.toString("pem").trimEnd()}\n`;
 }
 
-async function keyPem(key: webcrypto.CryptoKey): Promise<string> {
-  const der = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", key));
-  const lines = der.toString("base64").match(/.{1,64}/g) ?? [];
-  return `-----BEGIN PRIVATE KEY-----\n${lines.join("\n")}\n-----END PRIVATE KEY-----\n`;
+function keyPem(key: webcrypto.CryptoKey): string {
+  return KeyObject.from(key).export({ type: "pkcs8", format: "pem" }).toString();
 }
 
 async function signingWith(keyText: string): Promise<{

@@ -1,0 +1,18 @@
+// Makes a node's key and certificate request without the X.509 library, so that a worker never loads that library.
+
+import { generateKeyPair, sign } from "node:crypto";
+import { promisify } from "node:util";
+import { requestInfo, signedRequest } from "../der.js";
+import type { NewRequest } from "../pki.js";
+
+export async function createRequest(): Promise<NewRequest> {
+  const { publicKey, privateKey: key } = await promisify(generateKeyPair)("ec", {
+    namedCurve: "P-256",
+    publicKeyEncoding: { type: "spki", format: "der" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
+  const info = requestInfo(publicKey);
+  const request = Buffer.from(signedRequest(info, sign("sha256", info, key)));
+  const lines = request.toString("base64").replace(/.{1,64}/g, "$&\n");
+  return { csr: `-----BEGIN CERTIFICATE REQUEST-----\n${lines}-----END CERTIFICATE REQUEST-----\n`, key };
+}
