@@ -1,4 +1,3 @@
-import { performance } from "node:perf_hooks";
 import type { Clock } from "../clock.js";
 
 /** The machine's clocks and timers. */

@@ -1,12 +1,13 @@
 // Reads the files of commands, and writes files that are secret.
 
-import { open, rename, rm } from "node:fs/promises";
+// Unlike "node:fs/promises", this loads the functions at their first use.
+import { promises as fs } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
 const ownerOnly = 0o600;
 
 export async function openFile(path: string): Promise<AsyncIterable<Uint8Array>> {
-  const file = await open(path, "r");
+  const file = await fs.open(path, "r");
   // A folder can be opened, too, but reading it would fail later with an unclear error.
   if ((await file.stat()).isDirectory()) {
     await file.close();
@@ -20,16 +21,16 @@ export async function writeSecretFile(path: string, chunks: AsyncIterable<Uint8A
   const beside = join(dirname(path), `.${basename(path)}.${process.pid}.part`);
   try {
     const bytesTotal = await writeDurably(beside, chunks);
-    await rename(beside, path);
+    await fs.rename(beside, path);
     return bytesTotal;
   } catch (error) {
-    await rm(beside, { force: true });
+    await fs.rm(beside, { force: true });
     throw error;
   }
 }
 
 async function writeDurably(path: string, chunks: AsyncIterable<Uint8Array>): Promise<number> {
-  const file = await open(path, "wx", ownerOnly);
+  const file = await fs.open(path, "wx", ownerOnly);
   let bytesTotal = 0;
   try {
     for await (const chunk of chunks) {

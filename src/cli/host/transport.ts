@@ -1,6 +1,6 @@
 // HTTP to a daemon over a unix socket or TCP, with Node's own client.
 import type { IncomingMessage, RequestOptions } from "node:http";
-import http from "node:http";
+import * as http from "node:http";
 import { pipeline, Readable } from "node:stream";
 import { decodePem } from "../../base/index.js";
 import { CliError } from "../errors.js";
@@ -14,7 +14,9 @@ export function httpTransport(): HttpTransport {
   return async (address, request) => {
     const options = { ...(await connectionOf(address)), ...requestOptions(request) };
     if (address.kind === "tcp" && address.tls !== undefined) return send(await import("node:https"), options, request);
-    return send(http, { ...options, agent }, request);
+    // Without a server name, Node compiles a large pattern for IPv6 addresses to derive that name.
+    const plain = { ...options, agent, servername: "" };
+    return send(http, plain, request);
   };
 }
 

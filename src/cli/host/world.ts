@@ -46,7 +46,10 @@ function realOutput(stream: NodeJS.WriteStream): Output {
 
 function realInput(): Input {
   return {
-    isTerminal: process.stdin.isTTY === true,
+    // Node opens the stream at its first use, and most commands never need it.
+    get isTerminal() {
+      return process.stdin.isTTY === true;
+    },
     bytes: (signal) => (signal ? addAbortSignal(signal, process.stdin) : process.stdin),
     readLine,
     readSecret,
