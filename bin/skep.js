@@ -1,28 +1,39 @@
 #!/usr/bin/env -S node --max-semi-space-size=32 --
-// Starts the built CLI, which loads the daemon on demand. bin/skep runs this file with a heap that suits the host. The
-// `--` above stops Node 20 from reading our `--env-file` as its own flag. docs/decisions.md explains the heap flags.
-// Node 22 and newer cache the compiled code, which makes the next start faster.
-import * as module from "node:module";
-import { setFlagsFromString } from "node:v8";
+// Starts the built CLI or daemon. bin/skep runs this file with a heap that suits the host, see docs/decisions.md.
+// The `--` above stops Node 20 from reading our `--env-file` as its own flag.
+// This folder is CommonJS, because Node's loader for ES modules slows every start.
+const { existsSync } = require("node:fs");
+const { join } = require("node:path");
+const { loadBundle, refreshCache } = require("./code-cache.js");
 
-module.enableCompileCache?.();
-const { main } = await import("../dist/cli.js").catch(explain);
-await main(process.argv.slice(2), importDaemon);
+const cli = join(__dirname, "../dist/cli.js");
+const daemon = join(__dirname, "../dist/daemon.js");
+const argv = process.argv.slice(2);
 
-// Compiles the whole daemon at startup (0.12 s, 40 MB) and keeps the compiled code. Otherwise a new leader would
-// compile the leader's code while clients wait, which doubles the time of a failover.
-async function importDaemon() {
-  setFlagsFromString("--no-flush-bytecode");
-  setFlagsFromString("--no-lazy");
-  try {
-    return await import("../dist/daemon.js").catch(explain);
-  } finally {
-    setFlagsFromString("--lazy");
-  }
-}
-
-function explain(error) {
-  if (error?.code !== "ERR_MODULE_NOT_FOUND") throw error;
+if (!existsSync(cli)) {
   console.error("skep is not built here yet: run 'npm run build' in the checkout");
   process.exit(1);
+}
+
+// V8 accepts cached code, including Node's own, only with default flags. The heap keeps the sizes that it started with.
+if (process.execArgv.length > 0) setFlags("--max-semi-space-size=0 --max-old-space-size=0");
+
+void (argv[0] === "daemon" ? runDaemon() : loadBundle(cli, "warm").main(argv, loadDaemon));
+
+async function runDaemon() {
+  // The CLI's users may not be allowed to write its cache.
+  refreshCache(cli, "warm");
+  process.exitCode = await (await loadDaemon()).runDaemon(argv.slice(1));
+}
+
+// Loads all of the daemon's code and keeps it. Otherwise a new leader would compile the leader's code while clients
+// wait, which doubles the time of a failover.
+async function loadDaemon() {
+  const loaded = loadBundle(daemon, "eager");
+  setFlags("--no-flush-bytecode");
+  return loaded;
+}
+
+function setFlags(flags) {
+  require("node:v8").setFlagsFromString(flags);
 }

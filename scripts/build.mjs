@@ -1,5 +1,6 @@
-// Builds dist/: cli.js with its chunks, daemon.js with its native part, and the licence notices of their packages.
+// Builds dist/: cli.js, daemon.js with its native part, the files of `skep ui`, and the licence notices of all packages.
 // Usage: npm run build. npm also runs it as `prepare`: after `npm ci`, and for a package from a git repository.
+import { createHash } from "node:crypto";
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -18,7 +19,7 @@ const shared = {
   bundle: true,
   platform: "node",
   target: "node20",
-  format: "esm",
+  format: "cjs",
   legalComments: "eof",
   logLevel: "warning",
   sourcemap: false,
@@ -26,18 +27,23 @@ const shared = {
   define: { SKEP_VERSION: JSON.stringify(manifest.version) },
 };
 
+// A process keeps its source in memory, so the bundles are compact. They keep their names for stack traces and profiles.
+const forNode = {
+  ...shared,
+  minifySyntax: true,
+  minifyWhitespace: true,
+  lineLimit: 500,
+  sourcemap: "external",
+  supported: { "dynamic-import": false },
+};
+
 rmSync(`${root}dist`, { recursive: true, force: true });
 
-// Code behind an `import()` goes into dist/cli/, so that the other commands do not load it.
-const cli = await build({
-  ...shared,
-  entryPoints: { cli: "src/cli/index.ts" },
-  outdir: "dist",
-  splitting: true,
-  chunkNames: "cli/[name]-[hash]",
-  // The build of `yaml` for Node is CommonJS and needs `require`. Its other build has the same code as ES modules.
+const cli = await buildCacheable({
+  entryPoints: ["src/cli/index.ts"],
+  outfile: "dist/cli.js",
+  // The build of `yaml` for Node is CommonJS, which keeps unused code. Its other build has the same code as ES modules.
   alias: { yaml: "./node_modules/yaml/browser/index.js" },
-  minifySyntax: true,
 });
 
 // The files that `skep ui` serves.
@@ -45,6 +51,7 @@ const ui = await build({
   ...shared,
   platform: "browser",
   target: "es2022",
+  format: "esm",
   entryPoints: ["main.tsx", "main.css", "index.html", "icon.svg"].map((name) => `src/cli/ui/web/${name}`),
   loader: { ".html": "copy", ".svg": "copy" },
   tsconfigRaw: { compilerOptions: { jsx: "react-jsx", jsxImportSource: "preact" } },
@@ -53,19 +60,23 @@ const ui = await build({
   minify: true,
 });
 
-// One file for the daemon: Node spends most of a start finding, reading and scanning the many small files of its
-// packages. The bundled CommonJS code needs `require` and `__dirname`, which ES modules do not have.
-const daemon = await build({
-  ...shared,
+const daemon = await buildCacheable({
   entryPoints: ["src/daemon/index.ts"],
   outfile: "dist/daemon.js",
-  banner: {
-    js:
-      'import { createRequire as skepCreateRequire } from "node:module"; const require = skepCreateRequire(import.meta.url); ' +
-      "const __dirname = require('node:path').dirname(require('node:url').fileURLToPath(import.meta.url));",
-  },
-  sourcemap: true,
-  minifySyntax: true,
+  // grpc-js loads this package only for channelz and ORCA, which Skep does not use.
+  external: ["@grpc/proto-loader"],
+  plugins: [
+    {
+      name: "x509",
+      setup: (it) => it.onResolve({ filter: /\/x509-library\.js$/ }, () => ({ path: "./x509.cjs", external: true })),
+    },
+  ],
+});
+
+const x509 = await build({
+  ...forNode,
+  entryPoints: ["src/manager/ca/host/x509-library.ts"],
+  outfile: "dist/x509.cjs",
 });
 
 // The package needs no others, and so no install script. The native part of classic-level looks in these folders beside
@@ -76,10 +87,26 @@ for (const name of ["build/Release", "prebuilds"]) {
     cpSync(`${root}${native}/${name}`, `${root}dist/${name}`, { recursive: true, filter: isForHosts });
 }
 
-const inputs = [cli, ui, daemon].flatMap(({ metafile }) => Object.keys(metafile.inputs));
+const inputs = [cli, ui, daemon, x509].flatMap(({ metafile }) => Object.keys(metafile.inputs));
 writeFileSync(`${root}dist/THIRD-PARTY-NOTICES.txt`, noticesOf(root, inputs, [native]));
 // stage-image.mjs finds the packages that a build needs in this list.
 writeFileSync(`${root}dist/inputs.json`, JSON.stringify(inputs));
+
+/** Builds the form that bin/code-cache.js loads: a line with a digest, and one function in ASCII. */
+async function buildCacheable(options) {
+  const result = await build({
+    ...forNode,
+    ...options,
+    banner: { js: '\n(function (module, require, __dirname) { "use strict";' },
+    footer: { js: "})" },
+  });
+  const path = `${root}${options.outfile}`;
+  // esbuild escapes strings, but not regular expressions and comments.
+  const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  const source = readFileSync(path, "utf8").replace(/[\u0080-\uffff]/g, escaped);
+  writeFileSync(path, `// ${createHash("sha256").update(source).digest("hex")}${source}`);
+  return result;
+}
 
 function isForHosts(path) {
   return !/\/prebuilds\/(android|win32)/.test(path) && !/\/Release\/(obj|\.deps)/.test(path);

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
+const daemon = ["daemon", "--data-dir", "a b"];
 let folder: string;
 
 beforeAll(() => {
@@ -18,16 +19,16 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-function started(memory: string): Promise<{ readonly args: readonly string[]; readonly said: string }> {
+function started(memory: string, args = daemon): Promise<{ readonly args: readonly string[]; readonly said: string }> {
   const env = { PATH: `${folder}${delimiter}${process.env["PATH"]}`, SKEP_MEMORY_MIB: memory };
   return new Promise((done) => {
-    execFile(join(folder, "skep"), ["service", "ls", "--filter", "name=a b"], { env }, (_error, stdout, stderr) =>
+    execFile(join(folder, "skep"), args, { env }, (_error, stdout, stderr) =>
       done({ args: stdout.trimEnd().split("\n"), said: stderr }),
     );
   });
 }
 
-const command = ["--", resolve("bin/skep.js"), "service", "ls", "--filter", "name=a b"];
+const command = ["--", resolve("bin/skep.js"), ...daemon];
 
 describe("skep starts node", () => {
   test.each([
@@ -44,6 +45,10 @@ describe("skep starts node", () => {
     const { args } = await started("");
     expect(args[0]).toMatch(/^--max-semi-space-size=\d+$/);
     expect(args.slice(-command.length)).toEqual(command);
+  });
+
+  test("without heap sizes for other commands", async () => {
+    expect((await started("512", ["node", "ls"])).args).toEqual(["--", resolve("bin/skep.js"), "node", "ls"]);
   });
 
   test.each(["1g", "-5", "0"])("not with a memory of %s", async (memory) => {

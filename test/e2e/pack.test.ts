@@ -26,15 +26,18 @@ describe("the package that npm pack makes", () => {
   }, installMs);
 
   test("holds what a host needs and nothing of the workshop, and needs no other package", () => {
-    expect(filesBelow(installation.file("")).filter((path) => !/^dist\/(prebuilds|cli|ui)\//.test(path))).toEqual([
+    expect(filesBelow(installation.file("")).filter((path) => !/^dist\/(prebuilds|ui)\//.test(path))).toEqual([
       ...[
         "LICENSE",
         "README.md",
+        "bin/code-cache.js",
+        "bin/package.json",
         "bin/skep",
         "bin/skep.js",
         "dist/THIRD-PARTY-NOTICES.txt",
         "dist/cli.js",
         "dist/daemon.js",
+        "dist/x509.cjs",
       ],
       ...["package.json", ...readdirSync("packaging").map((name) => `packaging/${name}`)],
     ]);
@@ -42,16 +45,14 @@ describe("the package that npm pack makes", () => {
     expect(Object.keys(manifest)).not.toContain("dependencies");
   });
 
-  test.each(["dist/cli", "dist/ui"])("holds all of %s", (path) => {
-    expect(readdirSync(installation.file(path))).toEqual(readdirSync(path));
+  test("holds all of dist/ui", () => {
+    expect(readdirSync(installation.file("dist/ui"))).toEqual(readdirSync("dist/ui"));
   });
 
   test("has the licence notice of each package that is bundled", () => {
-    const bundles = ["dist/cli.js", "dist/daemon.js"].map((path) => readFileSync(installation.file(path), "utf8"));
-    // esbuild writes each file's name above its code.
-    const files = bundles.flatMap((text) => [
-      ...text.matchAll(/^\s*\/\/ (?:.*\/)?node_modules\/((?:@[^/]+\/)?[^/\n]+)\//gm),
-    ]);
+    const maps = ["cli.js", "daemon.js", "x509.cjs"].map((name) => readFileSync(`dist/${name}.map`, "utf8"));
+    const sources = maps.flatMap((text) => (JSON.parse(text) as { readonly sources: readonly string[] }).sources);
+    const files = sources.flatMap((path) => [...path.matchAll(/^.*node_modules\/((?:@[^/]+\/)?[^/]+)\//g)]);
     const names = new Set(files.map(([, name = ""]) => name));
     expect(names.size).toBeGreaterThan(40);
     const notices = readFileSync(installation.file("dist/THIRD-PARTY-NOTICES.txt"), "utf8");

@@ -1,7 +1,7 @@
 // Reads the built files of the pages. No path from a request reaches the file system.
 
 import { readdir, readFile } from "node:fs/promises";
-import { extname } from "node:path";
+import { extname, join } from "node:path";
 
 export type Files = ReadonlyMap<string, { readonly type: string; readonly bytes: Uint8Array }>;
 
@@ -13,9 +13,9 @@ const types: Readonly<Record<string, string>> = {
 };
 
 export async function readFiles(): Promise<Files> {
-  // This code runs from a chunk in dist/cli/.
-  const folder = new URL("../ui/", import.meta.url);
+  // This code runs from dist/cli.js.
+  const folder = join(__dirname, "ui");
   const read = async (name: string) =>
-    [name, { type: types[extname(name)] ?? "text/plain", bytes: await readFile(new URL(name, folder)) }] as const;
+    [name, { type: types[extname(name)] ?? "text/plain", bytes: await readFile(join(folder, name)) }] as const;
   return new Map(await Promise.all((await readdir(folder)).map(read)));
 }
