@@ -45,8 +45,8 @@ export class RaftMember implements RaftNode {
     this.#parts = partsOf(this.#options, modules, (error) => this.#fail(error));
     const { transport, exchange, tenure, doubt } = this.#parts;
     tenure.onChange(({ leading }) => {
-      if (leading) doubt.begin();
-      else doubt.end();
+      // A doubt stays when leading begins, because the votes may be older than a stall.
+      if (!leading) doubt.end();
     });
     this.#outgoing = new Outgoing({ id: options.id, transport, exchange, enter: (report) => this.#enter(report) });
   }
@@ -338,8 +338,11 @@ export class RaftMember implements RaftNode {
     this.#lookAtClock();
     if (this.#phase !== "running") return;
     this.#guarded(() => core.tick());
-    this.#parts.reads.tick();
-    if (this.#parts.doubt.isUnanswered && core.role === "leader") this.#askWhetherItLeads();
+    const { reads, doubt } = this.#parts;
+    reads.tick();
+    for (const member of core.newlySilent) void this.#outgoing.probeSilent(member);
+    const mustAsk = doubt.isOpen ? doubt.isUnanswered : core.isUnconfirmed;
+    if (mustAsk && core.role === "leader") this.#askWhetherItLeads();
     this.#askTurn();
   }
 
@@ -347,21 +350,13 @@ export class RaftMember implements RaftNode {
   #lookAtClock(): void {
     const { ticker, doubt } = this.#parts;
     const { lateMs } = ticker;
-    const todo = doubt.judge(lateMs);
     const core = this.#core;
-    if (todo === "none" || core?.role !== "leader" || this.#phase !== "running") return;
+    if (!doubt.isLongStall(lateMs) || core?.role !== "leader" || this.#phase !== "running") return;
     // A single voter continues.
     if (core.isAlone) return;
     ticker.noticed();
-    const ms = Math.round(lateMs);
-    if (todo === "doubt") {
-      this.#modules.log.warn("raft leader stalled", { ms });
-      return this.#askWhetherItLeads();
-    }
-    this.#modules.log.warn("raft leader stalled, stepping down", { ms });
-    this.#guarded(() => core.resign());
-    this.#parts.tenure.observe(core);
-    this.#askTurn();
+    this.#modules.log.warn("raft leader stalled", { ms: Math.round(lateMs) });
+    this.#askWhetherItLeads();
   }
 
   #askWhetherItLeads(): void {

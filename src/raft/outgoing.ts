@@ -33,6 +33,12 @@ export class Outgoing {
     this.#modules.transport.probe(member).then(report, () => report("unknown"));
   }
 
+  /** Finds out whether a silent member is only busy. Any other outcome leaves the decision to the election timeout. */
+  async probeSilent(member: number): Promise<void> {
+    const outcome = await this.#modules.transport.probe(member).catch(() => "unknown");
+    if (outcome === "alive") this.#modules.enter((core) => core.reportAlive(member));
+  }
+
   /** The leader ends, in whatever state its core is. After this message its successor need not wait for a timeout. */
   lastWord(core: RaftCore): void {
     const { id, transport } = this.#modules;

@@ -69,7 +69,7 @@ export function partsOf(options: Required<RaftOptions>, modules: RaftModules, on
     reads: new OpenReads(2 * electionTicks, Math.floor(modules.random.next() * 2 ** 52)),
     tenure: new Tenure({ proposals, log }),
     ticker: new Ticker(tickMs, modules.clock),
-    doubt: new Doubt(options, modules.clock),
+    doubt: new Doubt(options),
     persistSeconds: metrics.histogram("skep_raft_persist_seconds", "Time to make one batch of entries durable."),
     appliedIndex: metrics.gauge("skep_raft_applied_index", "Index of the last log entry applied here."),
   };

@@ -173,26 +173,6 @@ describe("a leader whose loop stood still", () => {
     }
   });
 
-  test("for more than an election timeout soon after its election does not step down by itself", async () => {
-    const swarm = await pausedFor(1050);
-    expect(swarm.get(1).leadingTerm()).toBe(undefined);
-    expect(swarm.get(1).status.role).toBe("leader");
-  });
-
-  test("for more than an election timeout when it has led for ten of them steps down, and another leads at once", async () => {
-    const swarm = aSwarm();
-    await swarm.start(3);
-    await swarm.clock.advance(10_000);
-    for (const life of swarm.lives.values()) life.pause();
-    await swarm.clock.advance(1100);
-    for (const id of [2, 3, 1]) swarm.lives.get(id)?.resume();
-    expect(swarm.get(1).leadingTerm()).toBe(undefined);
-    expect(swarm.get(1).status.role).toBe("follower");
-    await expect(swarm.get(1).propose(line("x"), 2)).rejects.toThrow(NotLeaderError);
-    const next = await successor(swarm, 20);
-    await swarm.write(next, ["y"]);
-  });
-
   test("has been replaced meanwhile, and follows", async () => {
     const swarm = await pausedFor(5000);
     const next = await successor(swarm, 1);

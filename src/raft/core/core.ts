@@ -61,6 +61,7 @@ export class RaftCore {
       membership: () => this.#membership,
       snapshot: () => this.#snapshot,
       isFit: () => this.#installation.isIdle && this.#persisting.ticks < this.#options.electionTicks,
+      writeTicks: () => this.#persisting.ticks,
     });
   }
 
@@ -218,12 +219,19 @@ export class RaftCore {
     return this.#roles.leading?.successor;
   }
 
-  /**
-   * leader → follower, when this member cannot continue leading. It tells its successor. A single voter stays the
-   * leader.
-   */
-  resign(): void {
-    this.#roles.resign();
+  /** Whether this member leads without a recent answer from a majority, because the silent members seem busy. */
+  get isUnconfirmed(): boolean {
+    return this.#roles.leading?.isConfirmed === false;
+  }
+
+  /** The voters that should be probed because they have become silent. Read it after each tick. */
+  get newlySilent(): readonly number[] {
+    return this.#membership.voters.filter((id) => this.#roles.silenceOf(id)?.needsProbe(this.#options.electionTicks));
+  }
+
+  /** The process of a silent member exists and can be reached. */
+  reportAlive(member: number): void {
+    this.#roles.silenceOf(member)?.foundAlive(this.#options.electionTicks);
   }
 
   /** Forgets who leads, so that this member may vote for another one at once. */

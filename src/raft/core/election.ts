@@ -42,10 +42,10 @@ export class Election {
     this.restartTimer();
   }
 
-  /** True when it is time to stand for election. */
-  tick(): boolean {
+  /** True when it is time to stand for election. `graceTicks` extends the wait. */
+  tick(graceTicks: number): boolean {
     this.#ticks += 1;
-    return this.#ticks >= this.#timeout;
+    return this.#ticks >= this.#timeout + graceTicks;
   }
 
   /**

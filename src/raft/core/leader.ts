@@ -9,6 +9,7 @@ import type { MemoryLog } from "./memory_log.js";
 import { Progress } from "./progress.js";
 import { majority, quorumIndex } from "./quorum.js";
 import { type OpenRead, Reads } from "./reads.js";
+import type { Silence } from "./silence.js";
 import { type Body, type CoreOptions, none, type ProgressStatus } from "./types.js";
 
 /** The maximum number of reads that wait for a majority. Further ones are dropped, and their callers ask again. */
@@ -100,17 +101,33 @@ export class Leader {
     return able.sort((a, b) => b.match - a.match)[0]?.member;
   }
 
-  /** False: a majority was silent for an election timeout, so the others may follow another leader (thesis §6.2). */
+  /** False: a majority was silent for too long, so the others may follow another leader (thesis §6.2). */
   tick(): boolean {
-    for (const progress of this.#progress.values()) progress.tick();
+    for (const progress of this.#progress.values()) progress.silence.tick();
     if (this.#transfer && ++this.#transfer.ticks >= this.#options.electionTicks) this.#transfer = undefined;
     if (++this.#heartbeatTicks >= this.#options.heartbeatTicks) {
       this.beat();
       this.#askAgain();
     }
+    return this.#hasMajority(({ isLost }) => !isLost);
+  }
+
+  /** Whether a majority was heard within an election timeout. Otherwise another member may lead already. */
+  get isConfirmed(): boolean {
+    return this.#hasMajority(({ isSilent }) => !isSilent);
+  }
+
+  #hasMajority(counts: (progress: Progress) => boolean): boolean {
     const { voters } = this.#membership;
-    const heard = voters.filter((id) => id === this.#options.id || this.#progress.get(id)?.isSilent === false);
-    return heard.length >= majority(voters.length);
+    const counted = voters.filter((id) => {
+      const progress = this.#progress.get(id);
+      return progress ? counts(progress) : id === this.#options.id;
+    });
+    return counted.length >= majority(voters.length);
+  }
+
+  silenceOf(member: number): Silence | undefined {
+    return this.#progress.get(member)?.silence;
   }
 
   beat(): void {

@@ -5,6 +5,7 @@
 
 import { invariant } from "../../base/index.js";
 import { type FlightLimits, Inflights } from "./inflights.js";
+import { Silence } from "./silence.js";
 import type { ProgressStatus } from "./types.js";
 
 type State =
@@ -22,7 +23,7 @@ export class Progress {
   #match = 0;
   #next: number;
   #isHeardOf = false;
-  #silentTicks = 0;
+  readonly silence = new Silence();
   /** The last commit index that the member was told. */
   toldCommit = 0;
   /** The last round of heartbeats that it answered. */
@@ -58,21 +59,23 @@ export class Progress {
    * first message.
    */
   get isSilent(): boolean {
-    return this.#silentTicks >= this.#limits.electionTicks;
+    return this.silence.ticks >= this.#limits.electionTicks;
   }
 
-  tick(): void {
-    this.#silentTicks += 1;
+  /** Whether it is silent, and has used up the additional time for a busy member. */
+  get isLost(): boolean {
+    const { electionTicks } = this.#limits;
+    return this.silence.ticks >= electionTicks + this.silence.graceTicks(electionTicks);
   }
 
   heard(): void {
     this.#isHeardOf = true;
-    this.#silentTicks = 0;
+    this.silence.heard();
   }
 
   status(member: number): ProgressStatus {
     const { kind: state, isActive } = this;
-    return { member, state, match: this.#match, next: this.#next, isActive, lastHeardTicks: this.#silentTicks };
+    return { member, state, match: this.#match, next: this.#next, isActive, lastHeardTicks: this.silence.ticks };
   }
 
   /** Whether no entries may be sent to it now. */

@@ -10,6 +10,7 @@ import { Leader } from "./leader.js";
 import type { MemoryLog } from "./memory_log.js";
 import type { Outbox } from "./outbox.js";
 import { voteResult } from "./quorum.js";
+import { graceTimeouts, Silence } from "./silence.js";
 import type { TermState } from "./term_state.js";
 import { type Body, type CoreOptions, none, type ProbeOutcome, type RoleName, type Ticks } from "./types.js";
 import { compareLogs, lastOf, yieldsTo } from "./votes.js";
@@ -28,6 +29,8 @@ export interface RolesModules {
   readonly snapshot: () => SnapshotMeta | undefined;
   /** Whether this member could lead: its disk works, and its state is not being replaced. */
   readonly isFit: () => boolean;
+  /** Ticks since the current write to disk began; 0 when there is none. */
+  readonly writeTicks: () => number;
 }
 
 export class Roles {
@@ -38,8 +41,8 @@ export class Roles {
   readonly #outbox: Outbox;
   readonly #election: Election;
   #role: Role;
-  /** Ticks since a leader was last heard. */
-  #silentTicks = 0;
+  /** The time since a leader was last heard. */
+  readonly #silence = new Silence();
 
   constructor(options: CoreOptions, modules: RolesModules) {
     this.#options = options;
@@ -77,7 +80,7 @@ export class Roles {
 
   /** Ticks since a leader was last heard; 0 while one is known. */
   get noLeaderTicks(): number {
-    return this.leader === none ? this.#silentTicks : 0;
+    return this.leader === none ? this.#silence.ticks : 0;
   }
 
   /**
@@ -100,20 +103,36 @@ export class Roles {
   }
 
   tick(): void {
-    this.#silentTicks = this.#role.kind === "leader" ? 0 : this.#silentTicks + 1;
     if (this.#role.kind !== "leader") {
-      if (this.#election.tick()) this.campaign();
+      this.#silence.tick();
+      const graceTicks = this.leader === none ? 0 : this.#silence.graceTicks(this.#options.electionTicks);
+      if (this.#election.tick(graceTicks)) this.campaign();
       return;
     }
+    this.#silence.heard();
     const hasQuorum = this.#role.leader.tick();
-    // A leader whose disk hangs acknowledges nothing and would hold up everybody. A single voter continues, since
-    // nobody could take over.
     if (!hasQuorum) this.becomeFollower(none);
-    else if (!this.#modules.isFit()) this.resign();
+    else if (this.#isDiskTooSlow) this.#resign();
+  }
+
+  /**
+   * A leader whose disk hangs acknowledges nothing and holds up everybody. But if the others have not written the
+   * entries after an election timeout either, no successor would be faster. Then the write gets more time.
+   */
+  get #isDiskTooSlow(): boolean {
+    const { electionTicks } = this.#options;
+    const ticks = this.#modules.writeTicks();
+    if (ticks === electionTicks) return this.#log.committed > this.#log.persisted;
+    return ticks >= (1 + graceTimeouts) * electionTicks;
+  }
+
+  /** Undefined if this member expects no messages from `member`. */
+  silenceOf(member: number): Silence | undefined {
+    return this.following?.leader === member ? this.#silence : this.leading?.silenceOf(member);
   }
 
   /** leader → follower, if others could lead. They are told, and the best of them stands at once. */
-  resign(): void {
+  #resign(): void {
     if (this.#role.kind !== "leader" || this.#modules.membership().voters.length === 1) return;
     this.#role.leader.resign();
     this.becomeFollower(none);
@@ -209,7 +228,7 @@ export class Roles {
   followerOf(leader: number): Follower {
     invariant(this.#role.kind !== "leader", "one leader in a term (§5.2)", { term: this.#state.term, other: leader });
     this.#election.restartTimer();
-    this.#silentTicks = 0;
+    this.#silence.heard();
     if (this.#role.kind !== "follower" || this.leader === none) return this.#follow(leader);
     invariant(this.leader === leader, "one leader in a term (§5.2)", {
       term: this.#state.term,

@@ -21,9 +21,9 @@ export function probe(addr: string, clock: Clock): Promise<LinkProbe> {
       socket.destroy();
       resolve(outcome);
     };
-    const late = clock.after(probeMs, () => settle("unknown"));
+    // After a stall, timers run before sockets are read. So both timers let an answer that has arrived go first.
+    const late = clock.after(probeMs, () => setImmediate(() => socket.connecting && settle("unknown")));
     socket.once("connect", () => {
-      // After a stall, timers run before sockets are read: the reset may be there already.
       clock.after(aliveMs, () => setImmediate(() => settle("alive")));
     });
     socket.once("end", () => settle("unknown"));

@@ -1182,7 +1182,7 @@ describe("who is not what it was (check-list 23, 38)", () => {
   });
 });
 
-describe("resigning", () => {
+describe("resigning because the disk hangs", () => {
   test("the voter that is there and has most is told to stand, and the leader follows at once", () => {
     const core = aCore({ voters: [1, 2, 3, 4], learners: [5] });
     elect(core, [2, 3]);
@@ -1190,17 +1190,14 @@ describe("resigning", () => {
     core.step(appendAnswer(3, 1, 1));
     core.step(appendAnswer(5, 1, 1));
     settle(core);
-    core.resign();
+    core.propose(Buffer.from("x"));
+    core.ready();
+    for (let tick = 0; tick < 30; tick++) {
+      for (const from of [2, 3, 5]) core.step(appendAnswer(from, 1, 0));
+      core.tick();
+    }
     expect(core.role).toBe("follower");
-    expect(lines(settle(core))).toEqual(["1→3 timeoutNow t1"]);
-  });
-
-  test("alone it goes on", () => {
-    const core = aCore({ voters: [1] });
-    core.campaign();
-    settle(core);
-    core.resign();
-    expect(core.role).toBe("leader");
+    expect(lines(settle(core)).filter((each) => !each.includes("heartbeat"))).toEqual(["1→3 timeoutNow t1"]);
   });
 });
 
