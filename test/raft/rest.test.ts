@@ -1,0 +1,54 @@
+// Members at rest wake up rarely, and keep the same timeouts.
+
+import { expect, test, vi } from "vitest";
+import { aSwarm, type Swarm } from "../support/raft_swarm.js";
+
+async function resting(forMs = 2_000): Promise<Swarm> {
+  const swarm = aSwarm();
+  await swarm.start(3);
+  await swarm.clock.advance(forMs);
+  return swarm;
+}
+
+test("in 3 s the leader sends 10 heartbeats to each follower, and no member ticks between them", async () => {
+  const swarm = await resting();
+  const moments = [...swarm.members.values()].map(({ core }) => {
+    if (!core) throw new Error("the member has not started");
+    const times = new Set<number>();
+    const tick = core.tick.bind(core);
+    vi.spyOn(core, "tick").mockImplementation(() => {
+      times.add(swarm.clock.monotonic());
+      tick();
+    });
+    return times;
+  });
+  const before = swarm.sent.length;
+  await swarm.clock.advance(3_000);
+  expect(swarm.sent.slice(before).filter(({ body }) => body?.$case === "heartbeat")).toHaveLength(20);
+  expect(moments.map(({ size }) => size)).toEqual([10, 10, 10]);
+});
+
+const phases = [2_000, 2_070, 2_140, 2_210, 2_280];
+
+test.each(phases)("after a rest of %i ms, followers apply a write within one tick", async (ms) => {
+  const swarm = await resting(ms);
+  await swarm.write(1, ["x"]);
+  await swarm.clock.advance(102);
+  expect([swarm.linesOf(2), swarm.linesOf(3)]).toEqual([["x"], ["x"]]);
+});
+
+test.each(phases)("after a rest of %i ms, a leader that is cut off ends before its successor begins", async (ms) => {
+  const swarm = await resting(ms);
+  swarm.down.add(1);
+  await swarm.clock.runUntil(() => swarm.get(1).leadingTerm() === undefined, 1_000, "the leader's end");
+  expect(swarm.leader()).toBeUndefined();
+  await swarm.clock.runUntil(() => swarm.leader() !== undefined, 1_100, "a successor");
+});
+
+test.each(phases)("after a rest of %i ms, a leader notices a stall of 700 ms", async (ms) => {
+  const swarm = await resting(ms);
+  swarm.lives.get(1)?.pause();
+  await swarm.clock.advance(700);
+  swarm.lives.get(1)?.resume();
+  expect(swarm.get(1).leadingTerm()).toBeUndefined();
+});
