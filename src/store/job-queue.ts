@@ -3,8 +3,13 @@
 
 /** After this many of a user's writes in a row, one of the loops' writes has its turn. */
 const urgentInRowMax = 100;
+/**
+ * A write of the loops that has waited this long takes turns with the users' writes. On a slow machine a hundred writes
+ * take seconds, and a node whose session waits for its write would be marked Down.
+ */
+const overdueMs = 100;
 
-export class JobQueue<Job> {
+export class JobQueue<Job extends { readonly queuedAt: number }> {
   #urgent: Job[] = [];
   #others: Job[] = [];
   #urgentInRow = 0;
@@ -19,10 +24,11 @@ export class JobQueue<Job> {
   }
 
   /** The next transaction; it stays in the queue until `shift`. */
-  peek(): Job | undefined {
-    const { length } = this.#urgent;
-    this.#isUrgentNext = length > 0 && (this.#others.length === 0 || this.#urgentInRow < urgentInRowMax);
-    return this.#isUrgentNext ? this.#urgent[0] : this.#others[0];
+  peek(nowMs: number): Job | undefined {
+    const other = this.#others[0];
+    const inRowMax = other && nowMs - other.queuedAt >= overdueMs ? 1 : urgentInRowMax;
+    this.#isUrgentNext = this.#urgent.length > 0 && (!other || this.#urgentInRow < inRowMax);
+    return this.#isUrgentNext ? this.#urgent[0] : other;
   }
 
   /** Takes out the transaction that `peek` returned, even if others came since. */

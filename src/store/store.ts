@@ -269,8 +269,9 @@ export class Store implements View {
     let changesTotal = 0;
     let bytesTotal = 0;
     while (changesTotal < entrySharedMax) {
-      const job = this.#queue.peek();
-      if (job === undefined || this.#clock.monotonic() > untilMs) break;
+      const nowMs = this.#clock.monotonic();
+      const job = this.#queue.peek(nowMs);
+      if (job === undefined || nowMs > untilMs) break;
       const run = runJob(job, draft);
       if ("error" in run) {
         this.#queue.shift();
