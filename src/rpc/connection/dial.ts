@@ -68,7 +68,8 @@ function targetOf(host: string, port: number): string {
 
 function credentialsFor(trust: Trust): ChannelCredentials {
   if (trust === "unverified") {
-    return channelCredentials.createSsl(null, null, null, {
+    // Without roots of our own, grpc-js would parse the host's whole CA bundle if the environment names it.
+    return channelCredentials.createSsl(Buffer.alloc(0), null, null, {
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     });
