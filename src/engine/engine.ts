@@ -273,6 +273,8 @@ export interface LogOptions {
 export type Outage = "none" | "stopped" | "crashed";
 
 export interface Engine {
+  /** The cheapest call. Fails with Unavailable within a bound when the engine is silent. */
+  ping(signal: AbortSignal): Promise<void>;
   /** The engine's description. Fails with Unavailable within a bound when the engine is silent. */
   info(signal: AbortSignal): Promise<EngineInfo>;
   /** Whether the engine has the image. Uses no network. */

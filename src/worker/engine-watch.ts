@@ -1,11 +1,13 @@
 // Checks whether the engine answers: periodically, and at once after a call without an answer.
 
 import { type Clock, type Log, messageOf, Wake, wallTime } from "../base/index.js";
-import type { Engine, EngineInfo } from "../engine/index.js";
+import { type Engine, type EngineInfo, engineBounds } from "../engine/index.js";
 import type { EngineHealth } from "../gen/skep/v1/dispatcher.js";
 
-/** Time between two checks while the engine answers. */
-const checkMs = 5_000;
+/** Time between two checks while the engine answers. A check comes just before the client's own ping, and replaces it. */
+const checkMs = engineBounds.livenessPeriodMs - 250;
+/** This many checks between two descriptions are only pings, because dockerd starts programs to describe itself. */
+const pingsMax = 3;
 /** Time between two checks while it is silent. */
 const recheckMs = 500;
 
@@ -25,6 +27,7 @@ export class EngineWatch {
   readonly #log: Log;
   readonly #onChange: (watch: EngineWatch) => void;
   readonly #suspected = new Wake();
+  #pingsLeft = 0;
   #info: EngineInfo | undefined;
   #silence: { readonly sinceMs: number; readonly error: string } | undefined;
   #judged: () => void = () => {};
@@ -58,6 +61,7 @@ export class EngineWatch {
 
   /** A call got no answer: checks the engine at once. */
   suspect(): void {
+    this.#pingsLeft = 0;
     this.#suspected.ring();
   }
 
@@ -73,6 +77,11 @@ export class EngineWatch {
   async #ask(signal: AbortSignal): Promise<void> {
     const askedMs = this.#clock.monotonic();
     try {
+      if (!this.#silence && this.#pingsLeft > 0) {
+        this.#pingsLeft -= 1;
+        return await this.#engine.ping(signal);
+      }
+      this.#pingsLeft = pingsMax;
       const info = withKnownAmounts(await this.#engine.info(signal), this.#info);
       if (info.inSwarm) this.#fallSilent(askedMs, inSwarmError);
       else this.#answer(info);

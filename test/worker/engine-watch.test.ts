@@ -5,20 +5,50 @@ import { EmbeddedEngine } from "../../src/engine/index.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { EngineWatch } from "../../src/worker/engine-watch.js";
 
-test("an engine that cannot read its host's size any more keeps the size it had", async () => {
+async function watched() {
   const clock = new VirtualClock();
   const real = new EmbeddedEngine({}, { clock, random: new SeededRandom(1) });
-  let read: Partial<EngineInfo> = { nanoCpus: 4e9, memoryBytes: 2 ** 30 };
-  const engine = { info: async (signal: AbortSignal) => ({ ...(await real.info(signal)), ...read }) } as Engine;
+  const fake = { read: { nanoCpus: 4e9, memoryBytes: 2 ** 30 }, calls: [] as string[], isOff: false };
+  const call = async (name: string, signal: AbortSignal): Promise<EngineInfo> => {
+    fake.calls.push(name);
+    if (fake.isOff) throw new Error("off");
+    return { ...(await real.info(signal)), ...fake.read };
+  };
+  const engine = {
+    info: (signal) => call("info", signal),
+    ping: async (signal): Promise<void> => void (await call("ping", signal)),
+  } as Engine;
   const watch = new EngineWatch({ engine, clock, log: silentLog, onChange: () => undefined });
-  const over = new AbortController();
-  watch.run(over.signal).catch(() => undefined);
+  void watch.run(new AbortController().signal);
   await clock.settle();
-  read = { nanoCpus: 0, memoryBytes: 0 };
-  await clock.advance(6_000);
+  return { clock, fake, watch };
+}
+
+test("an engine that cannot read its host's size any more keeps the size it had", async () => {
+  const { clock, fake, watch } = await watched();
+  fake.read = { nanoCpus: 0, memoryBytes: 0 };
+  await clock.advance(20_000);
   expect(watch.info).toMatchObject({ nanoCpus: 4e9, memoryBytes: 2 ** 30 });
-  read = { nanoCpus: 2e9, memoryBytes: 2 ** 29 };
-  await clock.advance(6_000);
-  expect(watch.info).toMatchObject(read);
-  over.abort();
+  fake.read = { nanoCpus: 2e9, memoryBytes: 2 ** 29 };
+  await clock.advance(20_000);
+  expect(watch.info).toMatchObject(fake.read);
+});
+
+test("an engine describes itself every 20 s, and at once when it is suspected", async () => {
+  const { clock, fake, watch } = await watched();
+  await clock.advance(20_000);
+  watch.suspect();
+  await clock.settle();
+  expect(fake.calls).toEqual(["info", "ping", "ping", "ping", "info", "info"]);
+});
+
+test("a ping finds a silent engine within 5 s, and a description ends the silence", async () => {
+  const { clock, fake, watch } = await watched();
+  fake.isOff = true;
+  await clock.advance(5_000);
+  expect(watch.isSilent).toBe(true);
+  fake.isOff = false;
+  await clock.advance(500);
+  expect(watch.isSilent).toBe(false);
+  expect(fake.calls).toEqual(["info", "ping", "info"]);
 });

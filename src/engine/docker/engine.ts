@@ -46,6 +46,7 @@ export class DockerEngine implements Engine {
   readonly #address: SocketAddress;
   readonly #clock: Clock;
   readonly #http: EngineHttp;
+  readonly #liveness: Liveness;
   /**
    * The API version chosen for this engine. It is dropped when the engine goes away, because another one may follow.
    */
@@ -54,12 +55,18 @@ export class DockerEngine implements Engine {
   constructor(options: { readonly address: SocketAddress }, modules: { readonly clock: Clock }) {
     this.#address = options.address;
     this.#clock = modules.clock;
-    const ping = async (): Promise<void> => void (await this.#ping(new AbortController().signal));
-    this.#http = new EngineHttp(options.address, { clock: modules.clock, watch: new Liveness({ ...modules, ping }) });
+    this.#liveness = new Liveness({ ...modules, ping: () => this.ping(new AbortController().signal) });
+    this.#http = new EngineHttp(options.address, { clock: modules.clock, watch: this.#liveness });
+  }
+
+  async ping(signal: AbortSignal): Promise<void> {
+    await this.#ping(signal);
+    this.#liveness.answered();
   }
 
   async info(signal: AbortSignal): Promise<EngineInfo> {
     const answer = await this.#send("GET", "/info", { what: "info", signal, quick: true });
+    this.#liveness.answered();
     return infoOf(parseJson(answer.body), await this.#agree(signal));
   }
 

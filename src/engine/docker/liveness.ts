@@ -26,6 +26,11 @@ export class Liveness implements SilenceWatch {
     };
   }
 
+  /** The engine answered another caller's check, so the next ping can wait. */
+  answered(): void {
+    if (this.#watched.size > 0) this.#arm();
+  }
+
   #arm(): void {
     this.#disarm();
     this.#timer = this.#clock.after(bounds.livenessPeriodMs, () => {

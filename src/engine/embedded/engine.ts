@@ -56,6 +56,10 @@ export class EmbeddedEngine implements Engine {
 
   // The methods for a worker follow.
 
+  async ping(signal: AbortSignal): Promise<void> {
+    await this.#power.enter(signal);
+  }
+
   async info(signal: AbortSignal): Promise<EngineInfo> {
     await this.#power.enter(signal);
     return embeddedInfo(this.id, this.options);

@@ -14,6 +14,7 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
       return fn();
     });
   return {
+    ping: (signal) => program.call(() => engine.ping(signal)),
     info: (signal) => program.call(() => engine.info(signal)),
     hasImage: (image, signal) => program.call(() => engine.hasImage(image, signal)),
     pull: (image, auth, onProgress, signal) =>
