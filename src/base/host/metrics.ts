@@ -1,7 +1,9 @@
 // Instruments, with one registry per daemon. They only store numbers, which are read when Prometheus asks. Passing each
 // value to prom-client took microseconds, and a write makes a dozen. Only its text format is used.
 
-import { type Metric, Registry } from "prom-client";
+import type { Metric, Registry as PromRegistry } from "prom-client";
+// @ts-expect-error This file has no types. The package's index would load 40 more files and several of Node's modules.
+import Registry from "prom-client/lib/registry.js";
 import type { Counter, Gauge, Histogram, Metrics } from "../metrics.js";
 
 export interface MetricsRegistry extends Metrics {
@@ -14,7 +16,7 @@ export interface MetricsRegistry extends Metrics {
 const buckets = [0.0001, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 
 export function openMetrics(): MetricsRegistry {
-  const registry = new Registry();
+  const registry = new (Registry as typeof PromRegistry)();
   const counters = new Map<string, Counter>();
   const gauges = new Map<string, Gauge>();
   const histograms = new Map<string, Histogram>();
@@ -140,7 +142,7 @@ interface Described {
 }
 
 /** The registry needs only a metric's name and `get`. */
-function register(registry: Registry, { values, ...described }: Described): void {
+function register(registry: PromRegistry, { values, ...described }: Described): void {
   const metric = { ...described, get: () => Promise.resolve({ ...described, values: values() }) };
   registry.registerMetric(metric as unknown as Metric);
 }
