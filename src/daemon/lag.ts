@@ -2,7 +2,7 @@
 
 import type { Clock, Metrics } from "../base/index.js";
 
-const periodMs = 100;
+const periodMs = 1_000;
 /** With a longer delay the loop is not healthy. */
 export const lagMaxMs = 5_000;
 

@@ -96,7 +96,7 @@ interface Parts {
   readonly node: LocalNode;
   readonly api: Api;
   readonly health: Server | undefined;
-  readonly lag: LoopLag;
+  readonly lag: LoopLag | undefined;
   readonly removePidfile: (() => Promise<void>) | undefined;
   /** From this call on the API answers. */
   readonly open: () => void;
@@ -129,8 +129,6 @@ class Daemon {
       await makePrivate(options.dataDir, log);
       const engine = openEngine(address, { clock, random: systemRandom });
       opened.unshift(() => engine.close());
-      const lag = watchLoopLag(clock, metrics);
-      opened.unshift(() => lag.stop());
       const version = SKEP_VERSION;
       const starter = new MemberStarter(
         {
@@ -163,8 +161,10 @@ class Daemon {
       });
       const api: Api = await serveApi(options, { address, engine, node, version, clock, log, metrics, placed });
       opened.unshift(() => api.close());
-      const health =
-        options.metricsAddr && (await serveHealth(options.metricsAddr, { metrics, ...checks(node, lag, fatal) }));
+      // Only the metrics address shows the lag, and measuring it wakes the process.
+      const lag = options.metricsAddr && watchLoopLag(clock, metrics);
+      opened.unshift(() => lag?.stop());
+      const health = lag && (await serveHealth(options.metricsAddr, { metrics, ...checks(node, lag, fatal) }));
       if (health) opened.unshift(() => void health.close());
       const removePidfile =
         options.pidfile === undefined ? undefined : await writePidfile(options.pidfile, process.pid);
@@ -220,7 +220,7 @@ class Daemon {
     health?.close();
     health?.closeAllConnections();
     engine.close();
-    lag.stop();
+    lag?.stop();
     await removePidfile?.();
     await state.close();
   }

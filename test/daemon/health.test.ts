@@ -62,7 +62,7 @@ it("the loop's lag is seen while it is still standing still", async () => {
   const lag = watchLoopLag(late, metrics);
   await clock.advance(1_000);
   expect(lag.lastMs()).toBe(0);
-  stalledMs = lagMaxMs + 100;
+  stalledMs = lagMaxMs + 1_000;
   expect(lag.lastMs()).toBeGreaterThanOrEqual(lagMaxMs);
   lag.stop();
 });
