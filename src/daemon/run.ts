@@ -16,6 +16,7 @@ import { inheritedSockets } from "./inherited.js";
 import { type LoopLag, lagMaxMs, watchLoopLag } from "./lag.js";
 import { LocalNode } from "./node.js";
 import { machineIsStopping, notifySystemd } from "./notify.js";
+import { deferOptimizer, nodeRuntime } from "./optimizer.js";
 import { openPayloadFolder } from "./payload-folder.js";
 import { writePidfile } from "./pidfile.js";
 import { untilPlaced } from "./placed.js";
@@ -129,6 +130,8 @@ class Daemon {
       await makePrivate(options.dataDir, log);
       const engine = openEngine(address, { clock, random: systemRandom });
       opened.unshift(() => engine.close());
+      const startOptimizer = deferOptimizer(clock, nodeRuntime);
+      opened.unshift(startOptimizer);
       const version = SKEP_VERSION;
       const starter = new MemberStarter(
         {
@@ -148,6 +151,7 @@ class Daemon {
           ...(address.kind === "unix" && { network: openHostNetwork(), apiSocket: () => findApiSocket(options) }),
           payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),
+          onManagerStart: startOptimizer,
           pki: createPki(),
           askCredentialHelper: credentialHelpers(systemClock),
           random: systemRandom,

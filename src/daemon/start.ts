@@ -64,6 +64,8 @@ export interface MemberStarterModules {
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
+  /** Called before the manager part starts. */
+  readonly onManagerStart?: () => void;
   /** Answers an API request that another manager received. */
   readonly answer: ForwardHandler;
 }

@@ -38,6 +38,8 @@ export interface ManagerPartModules extends Omit<ManagingModules, "keys"> {
   readonly managers: () => readonly string[];
   /** Contains a manager's keys while the node is one. */
   readonly ring: KeyRing;
+  /** Called before the manager part starts. */
+  readonly onManagerStart?: () => void;
   /** Called after a bug: the daemon cannot continue. */
   readonly onFatal: (error: Error) => void;
 }
@@ -183,7 +185,8 @@ export class ManagerPart {
   }
 
   async #start(beginning: Beginning, signal: AbortSignal): Promise<Managing> {
-    const { clock, ring, record } = this.#modules;
+    const { clock, ring, record, onManagerStart } = this.#modules;
+    onManagerStart?.();
     this.#failure = undefined;
     this.#retryAtMs = undefined;
     if (record.current.raftId === undefined) await this.#enrol(beginning, signal);
