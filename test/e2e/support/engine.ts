@@ -39,6 +39,11 @@ export class Engine {
     return this.#process?.isAlive ?? false;
   }
 
+  /** The process id of dockerd as this process sees it. */
+  get pid(): number | undefined {
+    return this.#process?.pid;
+  }
+
   /** `extra` are further flags of `dockerd`. */
   async start(extra: readonly string[] = []): Promise<void> {
     const { namespaces, folder, cgroup, isLiveRestore } = this.#options;
