@@ -71,7 +71,8 @@ export class Pace {
   }
 
   #expectTurn(): void {
-    const isCalm = this.#row.size === 0 && this.#spokeNow === 0 && this.#answeredNow === 0;
+    // Single heartbeats need no timer, which would wake an idle leader once more for each of them.
+    const isCalm = this.#row.size === 0 && this.#spokeNow === 0 && this.#answeredNow < answersMax;
     if (this.#isTurnDue || isCalm) return;
     this.#isTurnDue = true;
     this.#clock.after(turnMs, () => {
