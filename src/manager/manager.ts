@@ -155,6 +155,7 @@ export class Manager {
     this.#managerStatuses = managerStatusesOf({ ...seen, consensus: this.#raft });
     this.#quorum = new QuorumWatch({ ...seen, clock, metrics, store: this.store, status: () => this.#raft.status });
     this.#raft.onLeadership(({ leading, term }) => (leading ? this.#lead(term) : this.#unlead()));
+    this.#raft.onLeader(() => this.#quorum.leaderChanged());
     this.#raft.onLeader(() => options.onLeader?.());
     this.#raft.onFatal(options.onFatal);
   }

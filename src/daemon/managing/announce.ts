@@ -5,8 +5,9 @@
 import { type Clock, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../../base/index.js";
 import type { JoinMembersResponse } from "../../gen/skep/v1/members.js";
 
-/** Time between two checks whether a request is needed. */
+/** Time between two checks whether a request is needed, without a leader and with a leader. */
 const lookMs = 250;
+const restMs = 2_000;
 /** After an answer, the manager's own log has this long to show the change before the next request. */
 const answeredMs = 1_000;
 const retryFirstMs = 100;
@@ -55,10 +56,11 @@ export async function announce(modules: AnnounceModules, signal: AbortSignal): P
   const trouble = new LastingTrouble(texts, log);
   for (let failures = 0; ; ) {
     signal.throwIfAborted();
-    if (!mustJoin(standing())) {
+    const current = standing();
+    if (!mustJoin(current)) {
       failures = 0;
       trouble.over();
-      await sleep(clock, lookMs, signal);
+      await sleep(clock, current.hasLeader ? restMs : lookMs, signal);
       continue;
     }
     try {

@@ -72,7 +72,6 @@ export class Managing {
   readonly #links: RaftLinks;
   readonly #server: RpcServer;
   readonly #scope: Scope;
-  #leaderSeenMs: number;
   /** The host:port of a member that says that this one was removed. */
   #removedBy: string | undefined;
 
@@ -82,7 +81,6 @@ export class Managing {
     const { raftId } = record.current;
     if (raftId === undefined) throw new SwarmError("FailedPrecondition", "this node is not a Raft member");
     this.#raftId = raftId;
-    this.#leaderSeenMs = clock.monotonic();
     this.#links = this.#newLinks();
     this.manager = this.#newManager(options);
     this.leaderLinks = new LeaderLinks({
@@ -282,14 +280,13 @@ export class Managing {
   }
 
   #standing(): Standing {
-    const { clock, record } = this.#modules;
+    const { record } = this.#modules;
     const { voters, learners } = this.manager.membership;
-    const nowMs = clock.monotonic();
-    if (this.hasLeader) this.#leaderSeenMs = nowMs;
+    const { hasLeader } = this;
     return {
       isMember: [...voters, ...learners].includes(this.#raftId) && this.#removedBy === undefined,
-      hasLeader: this.hasLeader,
-      silentForMs: nowMs - this.#leaderSeenMs,
+      hasLeader,
+      silentForMs: hasLeader ? 0 : this.manager.quorum().noLeaderForMs,
       knownAddr: this.manager.addressOf(this.#raftId),
       ownAddr: record.current.advertiseAddr,
     };

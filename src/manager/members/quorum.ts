@@ -1,6 +1,6 @@
 // What this manager knows of the others when nobody leads: which ones answer, and how long there has been no leader.
 
-import type { Clock, Gauge, Metrics, Timer } from "../../base/index.js";
+import type { Clock, Metrics } from "../../base/index.js";
 import type { Quorum, QuorumManager } from "../../model/index.js";
 import type { RaftStatus } from "../../raft/index.js";
 import type { Store } from "../../store/index.js";
@@ -22,49 +22,38 @@ export interface QuorumModules {
  * longer time.
  */
 const answersMs = 4_000;
-/** How precisely the beginning of a time without a leader is known. */
-const lookMs = 500;
 
 export class QuorumWatch {
   readonly #modules: QuorumModules;
-  readonly #leads: Gauge;
-  readonly #managersCount: Gauge;
-  #leaderSeenMs: number;
-  #timer: Timer | undefined;
+  /** Undefined while there is a leader. */
+  #noLeaderSinceMs: number | undefined;
 
   constructor(modules: QuorumModules) {
     this.#modules = modules;
-    this.#leaderSeenMs = modules.clock.monotonic();
-    const { metrics } = modules;
-    this.#leads = metrics.gauge("skep_manager_leads", "1 while this manager leads the swarm.");
-    this.#managersCount = metrics.gauge("skep_managers", "Managers as seen by this manager.", ["state"]);
+    this.#noLeaderSinceMs = modules.clock.monotonic();
   }
 
-  /** Checks whether there is a leader, now and then periodically. */
   start(): void {
-    const { managers } = this.now();
-    const reachable = managers.filter((manager) => manager.reachable).length;
-    this.#managersCount.set(reachable, { state: "reachable" });
-    this.#managersCount.set(managers.length - reachable, { state: "unreachable" });
-    this.#leads.set(this.#modules.status().role === "leader" ? 1 : 0);
-    this.#timer = this.#modules.clock.after(lookMs, () => this.start());
+    const { metrics, status } = this.#modules;
+    this.leaderChanged();
+    showMetrics(metrics, () => ({ leads: status().role === "leader", managers: this.now().managers }));
   }
 
   stop(): void {
-    this.#timer?.cancel();
+    showMetrics(this.#modules.metrics, stopped);
+  }
+
+  leaderChanged(): void {
+    if (this.#modules.status().leader !== undefined) this.#noLeaderSinceMs = undefined;
+    else this.#noLeaderSinceMs ??= this.#modules.clock.monotonic();
   }
 
   now(): Quorum {
-    const { clock } = this.#modules;
-    const hasLeader = this.#look();
-    const noLeaderForMs = hasLeader ? 0 : clock.monotonic() - this.#leaderSeenMs;
+    this.leaderChanged();
+    const sinceMs = this.#noLeaderSinceMs;
+    const hasLeader = sinceMs === undefined;
+    const noLeaderForMs = hasLeader ? 0 : this.#modules.clock.monotonic() - sinceMs;
     return { hasLeader, noLeaderForMs, managers: this.#managers(hasLeader) };
-  }
-
-  #look(): boolean {
-    const hasLeader = this.#modules.status().leader !== undefined;
-    if (hasLeader) this.#leaderSeenMs = this.#modules.clock.monotonic();
-    return hasLeader;
   }
 
   /** Under a leader a follower hears no other member. So a member counts as reachable unless it is known to be gone. */
@@ -80,4 +69,20 @@ export class QuorumWatch {
       return isOut ? { ...known, unreachableSince: heard.lastWallMs(raftId) } : known;
     });
   }
+}
+
+const stopped = () => ({ leads: false, managers: [] });
+
+function showMetrics(metrics: Metrics, read: () => { readonly leads: boolean } & Pick<Quorum, "managers">): void {
+  metrics.collected("skep_manager_leads", "1 while this manager leads the swarm.", () => [
+    { labels: {}, value: Number(read().leads) },
+  ]);
+  metrics.collected("skep_managers", "Managers as seen by this manager.", () => {
+    const { managers } = read();
+    const reachable = managers.filter((manager) => manager.reachable).length;
+    return [
+      { labels: { state: "reachable" }, value: reachable },
+      { labels: { state: "unreachable" }, value: managers.length - reachable },
+    ];
+  });
 }
