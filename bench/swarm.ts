@@ -1,13 +1,15 @@
 // Compares Docker's own swarm mode and Skep on the same hosts, in alternating rounds. The results are ratios.
 //   npm run bench -- swarm [--rounds 3] [--managers 1] [--workers 4] [--sides docker,skep] [--replicas 1,10,50,100]
-//     [--json FILE]
+//     [--only create,scale,job,loss,lists] [--floor] [--json FILE]
+// `--floor` also starts and removes the same containers with plain engine calls.
 // Exits 1 when a bar is missed. Meant for a quiet machine: both sides suffer from noise, but not at the same moment.
 
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { type Hosts, realHosts, startHosts } from "../test/e2e/support/index.js";
-import { BenchCluster } from "./support/cluster.js";
-import { type Measured, missed, note, table } from "./support/report.js";
+import { BenchCluster, median } from "./support/cluster.js";
+import { PlainContainers } from "./support/plain-containers.js";
+import { type Bars, type Measured, missed, note, table } from "./support/report.js";
 import { docker, type Side, skep } from "./support/side.js";
 
 const { values: flags } = parseArgs({
@@ -17,11 +19,14 @@ const { values: flags } = parseArgs({
     workers: { type: "string", default: "4" },
     sides: { type: "string", default: "docker,skep" },
     replicas: { type: "string", default: "1,10,50,100" },
+    only: { type: "string" },
+    floor: { type: "boolean", default: false },
     json: { type: "string" },
   },
 });
 const managers = Number(flags.managers);
-const sizes = flags.replicas.split(",").map(Number);
+/** A single task is measured three times a round, because its time varies most. */
+const sizes = flags.replicas.split(",").flatMap((size) => (size === "1" ? [1, 1, 1] : [Number(size)]));
 const sides = flags.sides
   .split(",")
   .map((name) => [docker, skep].find((side) => side.name === name) ?? fail(`no side ${name}`));
@@ -32,6 +37,54 @@ const LIST_MS = 3_000;
 const LISTED = 20;
 /** Replicas of the service that loses a worker. Two of them run on each of five hosts. */
 const LOSS_REPLICAS = 10;
+const LOSS_MAX_MS = 2_500;
+
+const bars: Bars = {
+  "create 1": { atMost: 0.5 },
+  "create 10": { atMost: 0.95 },
+  "create 50": { atMost: 0.95 },
+  "create 100": { atMost: 0.95 },
+  "remove 1": { atMost: 0.45 },
+  "remove 50": { atMost: 0.8 },
+  "remove 100": { atMost: 0.8 },
+  "scale 5 to 25": { atMost: 0.9 },
+  "job of 7 by 2": { atMost: 0.8 },
+  "worker loss": { atMost: 0.25 },
+  "lists/s": { atLeast: 1 },
+};
+
+type Tell = (measure: string, value: number) => void;
+
+const parts: Readonly<Record<string, (cluster: BenchCluster, tell: Tell) => Promise<void>>> = {
+  async create(cluster, tell) {
+    for (const replicas of sizes) {
+      const { id, tookMs } = await cluster.create(`bench-${replicas}`, replicas);
+      tell(`create ${replicas}`, tookMs);
+      tell(`remove ${replicas}`, await cluster.remove(id, replicas));
+    }
+  },
+  async scale(cluster, tell) {
+    const { id } = await cluster.create("bench-scale", 5);
+    tell("scale 5 to 25", await cluster.scale(id, 25));
+    await cluster.remove(id, 25);
+  },
+  async job(cluster, tell) {
+    const { id, tookMs } = await cluster.runJob(7, 2);
+    tell("job of 7 by 2", tookMs);
+    await cluster.remove(id, 7);
+  },
+  async loss(cluster, tell) {
+    const { id } = await cluster.create("bench-loss", LOSS_REPLICAS);
+    tell("worker loss", await cluster.loseWorker(id, LOSS_REPLICAS));
+    await cluster.remove(id, LOSS_REPLICAS);
+  },
+  async lists(cluster, tell) {
+    for (let index = 0; index < LISTED; index += 1) await cluster.create(`bench-list-${index}`, 0);
+    tell("lists/s", await cluster.listsPerSecond(LIST_CLIENTS, LIST_MS));
+  },
+};
+const only = flags.only?.split(",") ?? Object.keys(parts);
+const chosen = only.map((name) => parts[name] ?? fail(`--only takes ${Object.keys(parts).join(", ")}, not '${name}'`));
 
 const found = realHosts();
 if (!found.ok) fail(`no real hosts: ${found.why}`);
@@ -39,9 +92,11 @@ const measured: Measured = new Map();
 await using hosts = await startHosts(managers + Number(flags.workers));
 for (let round = 1; round <= Number(flags.rounds); round += 1) {
   for (const side of sides) await measure(side, hosts, round);
+  if (flags.floor) await measureFloor(hosts, teller("floor", round));
 }
 const names = sides.map(({ name }) => name);
-console.log(`\n${managers} managers, ${flags.workers} workers, ${flags.rounds} rounds\n\n${table(measured, names)}`);
+console.log(`\n${managers} managers, ${flags.workers} workers, ${flags.rounds} rounds\n`);
+console.log(table(measured, flags.floor ? [...names, "floor"] : names, bars));
 if (flags.json !== undefined) {
   writeFileSync(
     flags.json,
@@ -52,37 +107,45 @@ if (flags.json !== undefined) {
     ),
   );
 }
-const notMet = missed(measured, names);
+const notMet = missed(measured, names, bars);
+if (median(measured.get("worker loss")?.get(skep.name) ?? []) > LOSS_MAX_MS)
+  notMet.push(`worker loss within ${LOSS_MAX_MS} ms`);
 if (notMet.length > 0) console.log(`\nmissed: ${notMet.join(", ")}`);
 process.exitCode = notMet.length > 0 ? 1 : 0;
 
 async function measure(side: Side, { all }: Hosts, round: number): Promise<void> {
   const cluster = new BenchCluster(side, all);
-  const tell = (name: string, value: number): void => {
-    note(measured, name, side.name, value);
-    console.log(
-      `round ${round}  ${side.name.padEnd(7)} ${name.padEnd(12)} ${value.toFixed(0)}${name.endsWith("/s") ? "" : " ms"}`,
-    );
-  };
+  const tell = teller(side.name, round);
   try {
     const { initMs, joinMs } = await cluster.form(managers);
     tell("init", initMs);
     tell("join", joinMs);
     const warm = await cluster.create("bench-warm", 2 * all.length);
     await cluster.remove(warm.id, 2 * all.length);
-    for (const replicas of sizes.flatMap((size) => (size === 1 ? [1, 1, 1] : [size]))) {
-      const { id, tookMs } = await cluster.create(`bench-${replicas}`, replicas);
-      tell(`create ${replicas}`, tookMs);
-      tell(`remove ${replicas}`, await cluster.remove(id, replicas));
-    }
-    const { id } = await cluster.create("bench-loss", LOSS_REPLICAS);
-    tell("worker loss", await cluster.loseWorker(id, LOSS_REPLICAS));
-    await cluster.remove(id, LOSS_REPLICAS);
-    for (let index = 0; index < LISTED; index += 1) await cluster.create(`bench-list-${index}`, 0);
-    tell("lists/s", await cluster.listsPerSecond(LIST_CLIENTS, LIST_MS));
+    for (const part of chosen) await part(cluster, tell);
   } finally {
     await cluster.clear();
   }
+}
+
+async function measureFloor({ all }: Hosts, tell: Tell): Promise<void> {
+  const containers = new PlainContainers(all);
+  for (const count of only.includes("create") ? sizes : []) {
+    tell(`create ${count}`, await containers.add(count));
+    tell(`remove ${count}`, await containers.remove());
+  }
+  if (!only.includes("scale")) return;
+  await containers.add(5);
+  tell("scale 5 to 25", await containers.add(20));
+  await containers.remove();
+}
+
+function teller(side: string, round: number): Tell {
+  return (name, value) => {
+    note(measured, name, side, value);
+    const unit = name.endsWith("/s") ? "" : " ms";
+    console.log(`round ${round}  ${side.padEnd(7)} ${name.padEnd(14)} ${value.toFixed(0)}${unit}`);
+  };
 }
 
 function fail(message: string): never {

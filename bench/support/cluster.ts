@@ -51,19 +51,54 @@ export class BenchCluster {
   }
 
   /** Measures from the request until the cluster shows all replicas running. */
-  async create(name: string, replicas: number): Promise<{ readonly id: string; readonly tookMs: number }> {
+  async create(
+    name: string,
+    replicas: number,
+    everyMs = pollMs(replicas),
+  ): Promise<{ readonly id: string; readonly tookMs: number }> {
     const from = performance.now();
     const { ID: id } = (await this.#ok("POST", "/services/create", serviceSpec(name, replicas))) as { ID: string };
-    await eventually(async () => (await this.#running(id)).length >= replicas, {
-      what: `${this.#side.name}: ${replicas} tasks of ${name} run`,
+    return { id, tookMs: await this.#untilRunning(id, replicas, from, everyMs) };
+  }
+
+  /** Measures from the request until the cluster shows the higher number of replicas running. */
+  async scale(id: string, replicas: number): Promise<number> {
+    const { Version, Spec } = (await this.#ok("GET", `/services/${id}`)) as ServiceRow;
+    const body = { ...Spec, Mode: { Replicated: { Replicas: replicas } } };
+    const from = performance.now();
+    await this.#ok("POST", `/services/${id}/update?version=${Version.Index}`, body);
+    return this.#untilRunning(id, replicas, from, pollMs(replicas));
+  }
+
+  /** Measures from the request until all tasks of a job are complete. Each task ends at once. */
+  async runJob(total: number, concurrent: number): Promise<{ readonly id: string; readonly tookMs: number }> {
+    const from = performance.now();
+    const { ID: id } = (await this.#ok("POST", "/services/create", {
+      Name: "bench-job",
+      TaskTemplate: { ContainerSpec: { Image: "busybox:latest", Command: ["true"] } },
+      Mode: { ReplicatedJob: { MaxConcurrent: concurrent, TotalCompletions: total } },
+    })) as { ID: string };
+    const isComplete = ({ Status }: Task): boolean => Status.State === "complete";
+    await eventually(async () => (await this.#tasks({ service: [id] })).filter(isComplete).length >= total, {
+      what: `${this.#side.name}: ${total} tasks of the job are complete`,
       withinMs: CREATE_MS,
-      everyMs: pollMs(replicas),
+      everyMs: 20,
+    });
+    return { id, tookMs: performance.now() - from };
+  }
+
+  async #untilRunning(id: string, replicas: number, from: number, everyMs: number): Promise<number> {
+    await eventually(async () => (await this.#running(id)).length >= replicas, {
+      what: `${this.#side.name}: ${replicas} tasks run`,
+      withinMs: CREATE_MS,
+      everyMs,
     });
     const tookMs = performance.now() - from;
-    const containers = await this.#containers(id);
+    const counts = await Promise.all(this.#hosts.map((host) => containersOn(host, id)));
+    const containers = counts.reduce((total, count) => total + count, 0);
     if (containers !== replicas)
       throw new Error(`${this.#side.name} says ${replicas} run, the engines have ${containers}`);
-    return { id, tookMs };
+    return tookMs;
   }
 
   /**
@@ -93,8 +128,7 @@ export class BenchCluster {
       withinMs: UPDATE_MS,
       everyMs: pollMs(replicas),
     });
-    const all = encodeURIComponent(JSON.stringify({ service: [id] }));
-    const tasks = (await this.#ok("GET", `/tasks?filters=${all}`)) as readonly Task[];
+    const tasks = await this.#tasks({ service: [id] });
     return { tookMs, completeMs: performance.now() - from, leastRunning: leastRunning(tasks, isNew) };
   }
 
@@ -106,11 +140,14 @@ export class BenchCluster {
   async remove(id: string, replicas: number): Promise<number> {
     const from = performance.now();
     await this.#ok("DELETE", `/services/${id}`);
-    await eventually(async () => (await this.#containers(id)) === 0, {
-      what: `${this.#side.name}: no container of the removed service is left`,
-      withinMs: REMOVE_MS,
-      everyMs: pollMs(replicas),
-    });
+    // Asks one engine for one container at a time. Full lists would slow down the removal.
+    for (const host of this.#hosts) {
+      await eventually(async () => (await containersOn(host, id, 1)) === 0, {
+        what: `${this.#side.name}: no container of the removed service is left`,
+        withinMs: REMOVE_MS,
+        everyMs: pollMs(replicas),
+      });
+    }
     return performance.now() - from;
   }
 
@@ -160,9 +197,12 @@ export class BenchCluster {
   }
 
   async #running(serviceId: string): Promise<readonly Task[]> {
-    const filters = encodeURIComponent(JSON.stringify({ service: [serviceId], "desired-state": ["running"] }));
-    const tasks = (await this.#ok("GET", `/tasks?filters=${filters}`)) as readonly Task[];
+    const tasks = await this.#tasks({ service: [serviceId], "desired-state": ["running"] });
     return tasks.filter(({ Status }) => Status.State === "running");
+  }
+
+  async #tasks(filters: object): Promise<readonly Task[]> {
+    return (await this.#ok("GET", `/tasks?filters=${encodeURIComponent(JSON.stringify(filters))}`)) as readonly Task[];
   }
 
   async #readyNodes(): Promise<number> {
@@ -173,15 +213,6 @@ export class BenchCluster {
   async #nodeId(host: Host): Promise<string> {
     const { json } = await this.#side.http(host).ok("GET", "/info");
     return (json as { Swarm: { NodeID: string } }).Swarm.NodeID;
-  }
-
-  /** Containers of a service in all engines, running or not. */
-  async #containers(serviceId: string): Promise<number> {
-    const filters = encodeURIComponent(JSON.stringify({ label: [`com.docker.swarm.service.id=${serviceId}`] }));
-    const lists = await Promise.all(
-      this.#hosts.map((host) => host.engine.http.ok("GET", `/containers/json?all=1&filters=${filters}`)),
-    );
-    return lists.reduce((total, { json }) => total + (json as readonly unknown[]).length, 0);
   }
 
   /** Asks the first host, a manager. */
@@ -235,6 +266,13 @@ function leastRunning(tasks: readonly Task[], isNew: (task: Task) => boolean): n
   return least;
 }
 
+/** Counts the containers of a service in one engine, running or not. The limit 0 counts all. */
+async function containersOn(host: Host, serviceId: string, limit = 0): Promise<number> {
+  const filters = encodeURIComponent(JSON.stringify({ label: [`com.docker.swarm.service.id=${serviceId}`] }));
+  const { json } = await host.engine.http.ok("GET", `/containers/json?all=1&limit=${limit}&filters=${filters}`);
+  return (json as readonly unknown[]).length;
+}
+
 /** As process 1, `sleep` ignores SIGTERM. So a stop takes the whole grace period of 1 s. */
 function serviceSpec(Name: string, Replicas: number): unknown {
   return {
@@ -251,7 +289,7 @@ function pollMs(replicas: number): number {
   return Math.max(10, replicas);
 }
 
-async function timed(work: () => Promise<unknown>): Promise<number> {
+export async function timed(work: () => Promise<unknown>): Promise<number> {
   const from = performance.now();
   await work();
   return performance.now() - from;

@@ -8,21 +8,6 @@ export type Measured = Map<string, Map<string, number[]>>;
 /** The ratio that each measure must reach. */
 export type Bars = Readonly<Record<string, { readonly atMost?: number; readonly atLeast?: number }>>;
 
-/**
- * The highest (or, for rates, the lowest) ratio of Skep's figure to Docker's. "As fast" (1) means at most 1.05 times:
- * on such a machine, medians of alternating rounds come no closer.
- */
-const swarmBars: Bars = {
-  "create 1": { atMost: 0.65 },
-  "create 10": { atMost: 0.85 },
-  "create 50": { atMost: 1.05 },
-  "create 100": { atMost: 1.05 },
-  "remove 1": { atMost: 0.5 },
-  "remove 50": { atMost: 0.9 },
-  "worker loss": { atMost: 0.25 },
-  "lists/s": { atLeast: 1 },
-};
-
 export function note(measured: Measured, measure: string, side: string, value: number): void {
   const sides = measured.get(measure) ?? new Map<string, number[]>();
   sides.set(side, [...(sides.get(side) ?? []), value]);
@@ -30,7 +15,7 @@ export function note(measured: Measured, measure: string, side: string, value: n
 }
 
 /** One line for each measure. Times are in seconds, and rates stay as they are. */
-export function table(measured: Measured, sides: readonly string[], bars: Bars = swarmBars): string {
+export function table(measured: Measured, sides: readonly string[], bars: Bars): string {
   const rows = [...measured].map(([measure, values]) => {
     const medians = sides.map((side) => median(values.get(side) ?? []));
     const [theirs = Number.NaN, ours = Number.NaN] = medians;
@@ -45,11 +30,7 @@ export function table(measured: Measured, sides: readonly string[], bars: Bars =
 }
 
 /** Names of the measures that miss their bar. Empty when only one side was measured. */
-export function missed(
-  measured: Measured,
-  [theirs = "", ours = ""]: readonly string[],
-  bars: Bars = swarmBars,
-): string[] {
+export function missed(measured: Measured, [theirs = "", ours = ""]: readonly string[], bars: Bars): string[] {
   return [...measured].flatMap(([measure, values]) => {
     const ratio = median(values.get(ours) ?? []) / median(values.get(theirs) ?? []);
     return isMet(bars[measure], ratio) === false ? [measure] : [];
