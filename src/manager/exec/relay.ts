@@ -2,6 +2,7 @@
 
 import {
   type Clock,
+  type ErrorKind,
   type Log,
   type LogFields,
   messageOf,
@@ -124,9 +125,10 @@ export class Relay implements ExecHandle {
     return this.#orders;
   }
 
-  fail(reason: string): void {
+  /** The default kind tells the client that the node or the leader was out of reach. */
+  fail(reason: string, kind: ErrorKind = "Unavailable"): void {
     if (this.#phase === "over") return;
-    this.#failure = new SwarmError("Aborted", reason);
+    this.#failure = new SwarmError(kind, reason);
     this.#end({ reason });
   }
 
@@ -157,7 +159,7 @@ export class Relay implements ExecHandle {
         this.#output.push(report);
         return this.#end({ exitCode: report.value });
       case "failure":
-        return this.fail(`node ${this.#options.target.nodeName}: ${report.value}`);
+        return this.fail(`node ${this.#options.target.nodeName}: ${report.value}`, "Aborted");
       default:
         return report satisfies never;
     }

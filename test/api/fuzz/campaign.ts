@@ -62,8 +62,6 @@ const dockers500 = [
   /^Invalid (role|membership|desired-state) filter/,
   /^invalid join token$/,
 ];
-/** No agent has a session in the fuzzed swarm. So this failure of an exec is true, and the user made no mistake. */
-const noSession = /^node h\d is not connected to the leader: try again$/;
 const ofJavaScript =
   /\[object |Cannot (read|convert)|is not (a function|iterable)|\bNaN\b|call stack|Invalid (\w+ length|time value)|native code|undefined(?! variable)/;
 const secrets = [planted, btoa(planted)];
@@ -75,8 +73,7 @@ export function faultOf({ status, text, isJson, hasWritten }: Reply): string | u
   const { message = "" } = json as { readonly message?: string };
   if (hasWritten) return `a refused request changed the store: ${message}`;
   if (message === "" || message.length > 1_000 || ofJavaScript.test(message)) return `a useless message: ${message}`;
-  if (status === 500 && ![...dockers500, noSession].some((pattern) => pattern.test(message)))
-    return `status 500: ${message}`;
+  if (status === 500 && !dockers500.some((pattern) => pattern.test(message))) return `status 500: ${message}`;
   return undefined;
 }
 

@@ -11,8 +11,10 @@ const { RUNNING, STARTING, SHUTDOWN, FAILED } = TaskState;
 
 let clock: VirtualClock;
 let broker: ExecBroker;
+let isConnected: boolean;
 
 beforeEach(async () => {
+  isConnected = true;
   clock = new VirtualClock();
   const { store, writer } = memoryStore(clock);
   await writer.update((tx) => {
@@ -47,7 +49,7 @@ beforeEach(async () => {
   });
   broker = new ExecBroker(
     {},
-    { store, clock, random: new SeededRandom(1), log: silentLog, metrics: silentMetrics, offer: () => true },
+    { store, clock, random: new SeededRandom(1), log: silentLog, metrics: silentMetrics, offer: () => isConnected },
   );
 });
 
@@ -109,6 +111,14 @@ test("another node does not get the command, and a silent node ends it (X3)", as
   await expect(attach("old", exec.id).orders.next()).rejects.toThrow("Permission denied");
   await clock.advance(20_000);
   expect(await failure).toContain("new.lan did not start the command");
+});
+
+test("a node without a session is unavailable", async () => {
+  isConnected = false;
+  await expect(create().start(signal)).rejects.toMatchObject({
+    kind: "Unavailable",
+    message: "node new.lan is not connected to the leader: try again",
+  });
 });
 
 test("input is not taken while the command does not read (X4)", async () => {
