@@ -74,3 +74,7 @@ export function rpcError(kind: ErrorKind, message: string): SwarmError {
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+export function isKind(error: unknown, kind: ErrorKind): error is SwarmError {
+  return error instanceof SwarmError && error.kind === kind;
+}

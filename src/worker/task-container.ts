@@ -1,6 +1,6 @@
 // The one container of a task (W1): what is known of it, and the calls of the engine for it.
 
-import { SwarmError } from "../base/index.js";
+import { isKind } from "../base/index.js";
 import type { Container, ContainerSummary, CreateContainer } from "../engine/index.js";
 import { taskLabel } from "./container/names.js";
 import type { Observed } from "./step.js";
@@ -128,8 +128,4 @@ export class TaskContainer {
   get #ref(): string {
     return this.#id ?? this.#options.name;
   }
-}
-
-function isKind(error: unknown, kind: SwarmError["kind"]): boolean {
-  return error instanceof SwarmError && error.kind === kind;
 }

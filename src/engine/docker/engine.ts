@@ -1,6 +1,6 @@
 // The client of a real Docker Engine. Each method of `Engine` is one bounded call of Docker's API.
 
-import { type Clock, SwarmError, sleep } from "../../base/index.js";
+import { type Clock, isKind, SwarmError, sleep } from "../../base/index.js";
 import type { SocketAddress } from "../address.js";
 import type { AttachedContainer } from "../attached.js";
 import { bounds } from "../bounds.js";
@@ -138,7 +138,7 @@ export class DockerEngine implements Engine {
     try {
       await absentIsUndefined(this.#send("DELETE", path`/containers/${id}`, request));
     } catch (error) {
-      if (!isRefusal(error, "FailedPrecondition")) throw error;
+      if (!isKind(error, "FailedPrecondition")) throw error;
       await this.#awaitRemoval(id, error, signal);
     }
   }
@@ -262,7 +262,7 @@ export class DockerEngine implements Engine {
     try {
       return text(object(parseJson((await this.#send("POST", to, request)).body))["Id"]);
     } catch (error) {
-      throw isRefusal(error, "FailedPrecondition") ? new SwarmError("AlreadyExists", error.message) : error;
+      throw isKind(error, "FailedPrecondition") ? new SwarmError("AlreadyExists", error.message) : error;
     }
   }
 
@@ -306,8 +306,8 @@ export class DockerEngine implements Engine {
 
   /** Whether the engine was replaced by one of another version, and did not carry out the call. */
   #forgets(error: unknown): boolean {
-    const isOther = isRefusal(error, "InvalidArgument") && /is too (new|old)\./.test(error.message);
-    if (isOther || isRefusal(error, "Unavailable")) this.#version = undefined;
+    const isOther = isKind(error, "InvalidArgument") && /is too (new|old)\./.test(error.message);
+    if (isOther || isKind(error, "Unavailable")) this.#version = undefined;
     return isOther;
   }
 
@@ -330,15 +330,11 @@ export class DockerEngine implements Engine {
 /** The kinds of failures in which the engine repeats an error of the registry. */
 const pullRefusals: ReadonlySet<string> = new Set(["NotFound", "Unknown", "PermissionDenied", "Unauthenticated"]);
 
-function isRefusal(error: unknown, kind: SwarmError["kind"]): error is SwarmError {
-  return error instanceof SwarmError && error.kind === kind;
-}
-
 async function absentIsUndefined<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer;
   } catch (error) {
-    if (isRefusal(error, "NotFound")) return undefined;
+    if (isKind(error, "NotFound")) return undefined;
     throw error;
   }
 }

@@ -8,6 +8,7 @@ import type { SocketAddress } from "../address.js";
 import { answerBytesMax } from "../bounds.js";
 import { refusal, silent, tooLong, unreachable } from "./errors.js";
 import { connectPatiently } from "./patient-socket.js";
+import { compareVersions } from "./version.js";
 
 export type Query = Readonly<Record<string, string | number | undefined>>;
 
@@ -42,19 +43,28 @@ export interface RawConnection {
 
 /** The maximum number of open connections: each stop under way and each stream needs one. */
 const connectionsMax = 1024;
+/** An unused connection is closed after this time, before a proxy or a firewall drops it. */
+const idleMs = 2_000;
+/**
+ * Connections are reused from this API version on (Engine 25). Older engines still answer on open connections while
+ * they shut down. Tasks would then count the end of their containers as their own failure.
+ */
+const reuseSince = "1.44";
+/** Without `servername`, Node would derive a TLS name from the host for each call. */
+const agentOptions = { keepAlive: true, timeout: idleMs, maxSockets: connectionsMax, servername: "" };
+
+export type Abortable = Pick<AbortController, "abort">;
 
 /** Ends calls when the engine falls silent. `watch` protects a call until the returned function is called. */
 export interface SilenceWatch {
-  watch(end: AbortController): () => void;
+  watch(end: Abortable): () => void;
 }
 
 export class EngineHttp {
   readonly #address: SocketAddress;
   readonly #clock: Clock;
   readonly #watch: SilenceWatch;
-  // Each call has its own connection. Over a unix socket that takes 0.1 ms, and no call gets a connection that died
-  // while idle.
-  readonly #agent = new Agent({ keepAlive: false, maxSockets: connectionsMax });
+  readonly #agent = new Agent(agentOptions);
 
   constructor(address: SocketAddress, modules: { readonly clock: Clock; readonly watch: SilenceWatch }) {
     this.#address = address;
@@ -68,6 +78,8 @@ export class EngineHttp {
     try {
       const response = await exchange.response;
       const answer = { status: response.statusCode ?? 0, headers: response.headers, body: await readAll(response) };
+      // An abort drops the unread part of the body.
+      call.signal.throwIfAborted();
       if (answer.status >= 400) throw refusal(answer.status, answer.body, call.what);
       return answer;
     } catch (error) {
@@ -94,13 +106,14 @@ export class EngineHttp {
 
   /** Posts a request after which the connection is raw. The call's bound counts only until then. */
   async upgrade(path: string, call: Call): Promise<RawConnection> {
-    const exchange = this.#begin("POST", path, { ...call, headers: { Connection: "Upgrade", Upgrade: "tcp" } });
+    const ended = new AbortController();
+    const exchange = this.#begin("POST", path, { ...call, headers: { Connection: "Upgrade", Upgrade: "tcp" } }, ended);
     try {
       const response = await exchange.response;
       const { statusCode = 0, socket } = response;
       if (statusCode !== 101) throw refusal(statusCode, await readAll(response), call.what);
       exchange.liftBound();
-      return { socket: socket.once("close", () => exchange.close()), ended: exchange.ended };
+      return { socket: socket.once("close", () => exchange.close()), ended: ended.signal };
     } catch (error) {
       exchange.close();
       throw exchange.reasonOf(error);
@@ -111,19 +124,26 @@ export class EngineHttp {
     this.#agent.destroy();
   }
 
-  #begin(method: string, path: string, call: Call): Exchange {
-    const end = new AbortController();
+  /** `listener` learns of an abort. The exchange has no AbortController of its own, because those are slow to make. */
+  #begin(method: string, path: string, call: Call, listener?: Abortable): Exchange {
+    call.signal.throwIfAborted();
+    const wire = exchangeOf(this.#address, this.#agent, method, path, call);
+    let aborted: { readonly reason: unknown } | undefined;
+    const end: Abortable = {
+      abort: (reason: unknown) => {
+        aborted ??= { reason };
+        listener?.abort(reason);
+        wire.destroy();
+      },
+    };
     const liftBound = this.#deadline(end, call);
     const closers = [liftBound, call.quick ? nothing : this.#watch.watch(end)];
     const onAbort = (): void => end.abort(call.signal.reason);
     call.signal.addEventListener("abort", onAbort, { once: true });
-    if (call.signal.aborted) onAbort();
-    const wire = exchangeOf(this.#address, this.#agent, method, path, call, end.signal);
     return {
       response: wire.response,
-      ended: end.signal,
       liftBound,
-      reasonOf: (error) => this.#reasonOf(error, end.signal),
+      reasonOf: (error) => (aborted ? aborted.reason : this.#failureOf(error)),
       close: () => {
         call.signal.removeEventListener("abort", onAbort);
         for (const close of closers) close();
@@ -132,7 +152,7 @@ export class EngineHttp {
     };
   }
 
-  #deadline(end: AbortController, call: Call): () => void {
+  #deadline(end: Abortable, call: Call): () => void {
     const boundMs = call.boundMs;
     if (boundMs === undefined) return nothing;
     const late = (): void =>
@@ -141,15 +161,13 @@ export class EngineHttp {
     return () => timer.cancel();
   }
 
-  #reasonOf(error: unknown, end: AbortSignal): unknown {
-    if (end.aborted) return end.reason;
+  #failureOf(error: unknown): SwarmError {
     return error instanceof SwarmError ? error : unreachable(this.#address, error);
   }
 }
 
 interface Exchange {
   readonly response: Promise<IncomingMessage>;
-  readonly ended: AbortSignal;
   liftBound(): void;
   /** The reason for the end: the signal, the bound, the engine's refusal, or a broken connection. */
   reasonOf(error: unknown): unknown;
@@ -164,7 +182,6 @@ function exchangeOf(
   method: string,
   path: string,
   call: Call,
-  end: AbortSignal,
 ): { readonly response: Promise<IncomingMessage>; destroy(): void } {
   const body = call.body === undefined ? undefined : Buffer.from(JSON.stringify(call.body));
   const target = address.kind === "unix" ? { socketPath: address.path } : { host: address.host, port: address.port };
@@ -181,18 +198,21 @@ function exchangeOf(
       ...call.headers,
     },
   });
+  // After a complete answer, this leaves the connection open for the next call.
   const destroy = (): void => {
     outgoing.destroy();
     raw?.destroy();
   };
   const response = new Promise<IncomingMessage>((resolve, reject) => {
-    outgoing.on("response", resolve).on("error", reject);
+    outgoing.on("response", (incoming) => {
+      outgoing.shouldKeepAlive &&= compareVersions(String(incoming.headers["api-version"] ?? "0.0"), reuseSince) >= 0;
+      resolve(incoming);
+    });
+    outgoing.on("error", reject);
     outgoing.on("upgrade", (upgraded, socket, head) => {
       socket.unshift(head);
       resolve(upgraded);
     });
-    if (end.aborted) destroy();
-    end.addEventListener("abort", destroy, { once: true });
   });
   // If the caller is aborted before it awaits this promise, its rejection must not count as unhandled.
   response.catch(nothing);
@@ -206,15 +226,17 @@ function queryText(query: Query | undefined): string {
   return search.size === 0 ? "" : `?${search.toString()}`;
 }
 
-async function readAll(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response) {
-    bytes += (chunk as Buffer).length;
-    if (bytes > answerBytesMax) throw new SwarmError("Unknown", `the engine's answer exceeds ${answerBytesMax} bytes`);
-    chunks.push(chunk as Buffer);
-  }
-  return Buffer.concat(chunks).toString("utf8");
+function readAll(response: IncomingMessage): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    response.on("data", (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (bytes <= answerBytesMax) chunks.push(chunk);
+      else reject(new SwarmError("Unknown", `the engine's answer exceeds ${answerBytesMax} bytes`));
+    });
+    response.on("end", () => resolve(Buffer.concat(chunks).toString("utf8"))).on("error", reject);
+  });
 }
 
 /** Builds a path and escapes every value in it, so that no name can reach another endpoint. */

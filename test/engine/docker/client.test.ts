@@ -170,6 +170,19 @@ describe("an engine that says nothing", () => {
   });
 });
 
+test.each([
+  ["1.41", 3],
+  ["1.44", 1],
+])("three calls to an engine of API %s use %i connections", async (version, count) => {
+  const sockets = new Set<unknown>();
+  fake.answers["POST /containers/x1/start"] = ({ socket }, response) => {
+    sockets.add(socket);
+    response.writeHead(204, { "Api-Version": version }).end();
+  };
+  for (let call = 0; call < 3; call++) await fake.client.start("x1", signal);
+  expect(sockets.size).toBe(count);
+});
+
 describe("names in paths", () => {
   for (const [name, path] of [
     ["a/../../images", "/containers/a%2F..%2F..%2Fimages/json"],
