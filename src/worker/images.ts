@@ -1,8 +1,9 @@
 // Gets the image of a task. A pull is always tried, unless the reference is an image id or a digest that is here
 // already. Its failure counts only if the image is not here. Unlike Docker, a task does not wait long for a silent
 // registry while the image is here.
+// A task does not usually ask whether a tag is here, because the create tells. Engine 28 needs 15 ms for that question.
 
-import { type Clock, type Log, messageOf, SwarmError, type Timer } from "../base/index.js";
+import { type Clock, isKind, type Log, messageOf, SwarmError, type Timer } from "../base/index.js";
 import type { Engine, PullProgress } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
@@ -35,6 +36,15 @@ interface Pull {
   endedMs: number | undefined;
 }
 
+/** A task that needs its image. */
+export interface ImageUser {
+  readonly task: TaskAssignment;
+  readonly order: number;
+  readonly onProgress: (progress: PullProgress) => void;
+  /** Ends the task's waits. A pull continues while other tasks wait. */
+  readonly signal: AbortSignal;
+}
+
 export interface ImagesModules {
   readonly engine: Engine;
   readonly clock: Clock;
@@ -46,6 +56,7 @@ export class Images {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #pulls = new Map<string, Pull>();
+  readonly #lookups = new Map<string, Promise<boolean>>();
   readonly #silentUntilMs = new Map<string, number>();
   readonly #semaphore = new Semaphore(() => pullsMax);
   /** A pull may outlive the tasks that need it for a short time, but not the daemon. */
@@ -59,28 +70,66 @@ export class Images {
   }
 
   /**
-   * Resolves when the task may use its image; rejects with the registry's error. `signal` ends the wait; the pull
-   * continues while others wait.
+   * Calls `create` when the task may use its image. If the engine then lacks the image, `create` is called again after a
+   * pull. Rejects with the error of the registry or of `create`.
    */
-  async ensure(
-    task: TaskAssignment,
-    order: number,
-    onProgress: (progress: PullProgress) => void,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const image = task.spec?.container?.image ?? "";
-    if (isImageId(image)) return;
-    const isHere = await this.#engine.hasImage(image, signal);
-    if (isHere && image.includes("@sha256:")) return;
-    const registry = registryOf(image);
-    if (isHere && (this.#silentUntilMs.get(registry) ?? 0) > this.#clock.monotonic()) return;
-    const pull = this.#pullOf(task, image, order, isHere);
+  async use(user: ImageUser, create: () => Promise<void>): Promise<void> {
+    const image = user.task.spec?.container?.image ?? "";
+    if (isImageId(image)) return create();
+    const isSilent = (this.#silentUntilMs.get(registryOf(image)) ?? 0) > this.#clock.monotonic();
+    if (isSilent || image.includes("@sha256:")) {
+      await this.#pullIfMissing(image, user);
+      return create();
+    }
+    const failure = await this.#refresh(image, user);
+    if (isKind(failure, "Unavailable")) throw failure;
+    try {
+      await create();
+    } catch (error) {
+      if (!isKind(error, "NotFound")) throw error;
+      await this.#pullIfMissing(image, user, failure);
+      await create();
+    }
+  }
+
+  /** `failure`: the error of a pull that this task has already waited for. Then the registry is not asked again. */
+  async #pullIfMissing(image: string, user: ImageUser, failure?: Error): Promise<void> {
+    if (await orAborted(this.#isHere(image), user.signal)) return;
+    if (failure) throw failure;
+    const pull = this.#pullOf(image, user, 0);
+    const error = await this.#waiting(pull, image, user, () => orAborted(pull.ended, user.signal));
+    if (error) throw error;
+  }
+
+  /**
+   * Pulls a tag, so that a new image is used. Returns the error of a pull that the task waited for. An earlier failure
+   * does not count, because a user may have repaired its cause.
+   */
+  async #refresh(image: string, user: ImageUser): Promise<Error | undefined> {
+    const pull = this.#pullOf(image, user, reuseMs);
+    if (pull.endedMs !== undefined) return undefined;
+    return this.#waiting(pull, image, user, () => this.#waitBriefly(pull, image, user.signal));
+  }
+
+  /** Tasks that ask at the same time share one call of the engine. */
+  #isHere(image: string): Promise<boolean> {
+    let lookup = this.#lookups.get(image);
+    if (lookup === undefined) {
+      lookup = this.#abortFanOut.lend((signal) => this.#engine.hasImage(image, signal));
+      this.#lookups.set(image, lookup);
+      const forget = (): boolean => this.#lookups.delete(image);
+      lookup.then(forget, forget);
+    }
+    return lookup;
+  }
+
+  /** Keeps the pull going, and tells the task of its progress, until `wait` ends. */
+  async #waiting<T>(pull: Pull, image: string, { onProgress }: ImageUser, wait: () => Promise<T>): Promise<T> {
     pull.watchers.add(onProgress);
     pull.waiting += 1;
     pull.unwanted?.cancel();
     try {
-      if (isHere) await this.#waitBriefly(pull, registry, signal);
-      else await this.#waitFor(pull, signal);
+      return await wait();
     } finally {
       pull.watchers.delete(onProgress);
       pull.waiting -= 1;
@@ -95,26 +144,27 @@ export class Images {
     });
   }
 
-  async #waitFor(pull: Pull, signal: AbortSignal): Promise<void> {
-    const error = await orAborted(pull.ended, signal);
-    if (error) throw error;
-  }
-
-  /**
-   * Waits to the end of the pull if the registry answers, so that a new image is used. The pull's failure does not
-   * matter.
-   */
-  async #waitBriefly(pull: Pull, registry: string, signal: AbortSignal): Promise<void> {
-    const leftMs = pull.startedMs + answerMs - this.#clock.monotonic();
-    const isSilent = await orAborted(this.#firstWord(pull, leftMs), signal);
-    if (isSilent) {
+  /** Waits for the end of the pull, unless the registry is silent and the image is here. Returns the pull's error. */
+  async #waitBriefly(pull: Pull, image: string, signal: AbortSignal): Promise<Error | undefined> {
+    if (await this.#isUseless(pull, image, signal)) {
+      const registry = registryOf(image);
       const nowMs = this.#clock.monotonic();
       for (const [each, untilMs] of this.#silentUntilMs) if (untilMs <= nowMs) this.#silentUntilMs.delete(each);
       this.#silentUntilMs.set(registry, nowMs + silenceMs);
       this.#log.warn("registry does not answer; the image that is here is used", { registry });
-      return;
+      return undefined;
     }
-    await orAborted(pull.ended, signal);
+    return orAborted(pull.ended, signal);
+  }
+
+  /** True when the registry is silent and the image is here. */
+  async #isUseless(pull: Pull, image: string, signal: AbortSignal): Promise<boolean> {
+    const isSilentFor = (ms: number): Promise<boolean> => orAborted(this.#firstWord(pull, ms), signal);
+    if (!(await isSilentFor(pull.startedMs + answerMs - this.#clock.monotonic()))) return false;
+    const askedMs = this.#clock.monotonic();
+    if (!(await orAborted(this.#isHere(image), signal))) return false;
+    // A slow answer shows that the engine was stalled. The registry gets that time again.
+    return isSilentFor(this.#clock.monotonic() - askedMs);
   }
 
   /** True when the registry sent nothing and the pull did not end within `leftMs`. */
@@ -135,12 +185,12 @@ export class Images {
     });
   }
 
-  /** The pull of the same image for the same update, if it is under way or has just ended; else a new one. */
-  #pullOf(task: TaskAssignment, image: string, order: number, isHere: boolean): Pull {
+  /** The pull of the same image for the same update, if it is under way or ended within `withinMs`; else a new one. */
+  #pullOf(image: string, { task, order }: ImageUser, withinMs: number): Pull {
     const auth = task.spec?.container?.registryAuth ?? "";
     const key = JSON.stringify([task.serviceId, task.spec?.forceUpdate ?? 0, image, auth]);
     const known = this.#pulls.get(key);
-    if (known && this.#isFresh(known, isHere)) return known;
+    if (known && this.#isFresh(known, withinMs)) return known;
     const pull = this.#begin(image, auth, order);
     this.#pulls.delete(key);
     this.#pulls.set(key, pull);
@@ -148,13 +198,9 @@ export class Images {
     return pull;
   }
 
-  /**
-   * A failure counts for other tasks only while the image is here. Otherwise a user who repairs the cause would have to
-   * wait.
-   */
-  #isFresh(pull: Pull, isHere: boolean): boolean {
+  #isFresh(pull: Pull, withinMs: number): boolean {
     if (pull.stop.signal.aborted) return false;
-    return pull.endedMs === undefined || (isHere && this.#clock.monotonic() - pull.endedMs < reuseMs);
+    return pull.endedMs === undefined || this.#clock.monotonic() - pull.endedMs < withinMs;
   }
 
   #begin(image: string, auth: string, order: number): Pull {
@@ -185,6 +231,8 @@ export class Images {
         (error: unknown) => {
           if (pull.stop.signal.aborted) this.#log.info("pull ended", { image, why: messageOf(error) });
           else this.#log.warn("pull failed", { image, error: messageOf(error) });
+          // No task reuses this pull, because a silent engine may not have asked the registry.
+          if (isKind(error, "Unavailable")) pull.stop.abort(error);
           settle(error instanceof Error ? error : new Error(String(error)));
         },
       );

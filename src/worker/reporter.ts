@@ -13,7 +13,7 @@ const reportBytesMax = 60_000;
  * A step on the way to RUNNING waits this long for the next one. Nobody acts on such a step, and a report costs the
  * leader as much as a hundred statuses in it.
  */
-export const stepsMs = 50;
+export const stepsMs = 500;
 
 export type SendReport = (report: StatusReport) => void;
 
@@ -49,10 +49,12 @@ export class Reporter {
     this.#send = undefined;
   }
 
-  report(taskId: string, status: TaskStatus): void {
+  /** `isMoreToCome`: other tasks are waiting to start. Then RUNNING also waits, to share a report with them. */
+  report(taskId: string, status: TaskStatus, isMoreToCome = false): void {
     this.#known.set(taskId, status);
     this.#pending.add(taskId);
-    if (status.state < TaskState.RUNNING && this.#clock) return this.#scheduleSteps(this.#clock);
+    const mayWait = status.state < TaskState.RUNNING || (status.state === TaskState.RUNNING && isMoreToCome);
+    if (mayWait && this.#clock) return this.#scheduleSteps(this.#clock);
     this.#isPressing = true;
     this.#schedule();
   }
@@ -91,6 +93,8 @@ export class Reporter {
     if (!this.#send || this.#isInFlight || this.#pending.size === 0) return;
     this.#isInFlight = true;
     this.#number += 1;
+    this.#steps?.cancel();
+    this.#steps = undefined;
     this.#send({ number: this.#number, tasks: this.#take() });
     this.#isPressing = this.#pending.size > 0;
   }

@@ -15,6 +15,11 @@ export class Semaphore {
     this.#max = max;
   }
 
+  /** Whether calls are waiting for room. */
+  get hasQueue(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /** Runs `fn` when there is room; the lowest `order` goes first. `signal` ends only the wait, not a running call. */
   async run<T>(order: number, fn: () => Promise<T>, signal: AbortSignal): Promise<T> {
     await this.#enter(order, signal);

@@ -103,6 +103,11 @@ export class TaskRun {
     return this.#status.state === TaskState.RUNNING ? this.#status.container?.containerId : undefined;
   }
 
+  /** The time since this process started the container; infinite if it did not. */
+  get sinceStartMs(): number {
+    return this.#modules.clock.monotonic() - (this.#startedMs ?? Number.NEGATIVE_INFINITY);
+  }
+
   get isRemoved(): boolean {
     return this.#isRemoved;
   }
@@ -138,8 +143,12 @@ export class TaskRun {
     this.#wake.ring();
   }
 
-  /** Something happened to the container. */
-  lookAgain(): void {
+  /** Something happened to the container. A task that is told to stop ignores this, because a look follows its stop. */
+  heard(): void {
+    if (this.#isWanted) this.#lookAgain();
+  }
+
+  #lookAgain(): void {
     this.#container.doubt();
     this.#wake.ring();
   }
@@ -173,7 +182,7 @@ export class TaskRun {
     }
     // Lists do not contain the health, and an event about it may have been lost.
     const isStarting = this.#status.state === TaskState.STARTING;
-    if (this.#container.isContradictedBy(summary) || isStarting) this.lookAgain();
+    if (this.#container.isContradictedBy(summary) || isStarting) this.#lookAgain();
   }
 
   /** Drives the task. Resolves when it was removed and nothing of it is left; rejects with the signal's reason. */
@@ -271,20 +280,21 @@ export class TaskRun {
 
   /** True when the engine died a second time: then the task fails. */
   #countDeath(): boolean {
-    const nowMs = this.#modules.clock.monotonic();
-    const isSuspect = this.#startedMs !== undefined && nowMs - this.#startedMs < suspectMs;
-    this.#deaths = isSuspect ? this.#deaths + 1 : 0;
+    this.#deaths = this.sinceStartMs < suspectMs ? this.#deaths + 1 : 0;
     if (this.#deaths < 2) return false;
     this.#report(failure(this.#status, engineDiedTwice));
     return true;
   }
 
+  get #isWanted(): boolean {
+    return !this.#isRemoved && this.#assignment.desiredState < TaskState.SHUTDOWN;
+  }
+
   /** Whether the task was started and should run, and is not about to be restarted anyway. */
   get #isToRun(): boolean {
     const { state } = this.#status;
-    const isWanted = !this.#isRemoved && this.#assignment.desiredState < TaskState.SHUTDOWN;
     return (
-      isWanted &&
+      this.#isWanted &&
       !this.#isInterrupted &&
       !this.#wasUnhealthy &&
       state >= TaskState.STARTING &&
@@ -310,9 +320,13 @@ export class TaskRun {
     const joining = await this.#modules.joining(this.#assignment, waits);
     const config = containerConfig(this.#assignment, this.#modules.node(), joining);
     const onProgress = (progress: PullProgress): void => this.#progress(config.Image, progress);
-    await this.#modules.images.ensure(this.#assignment, this.#order, onProgress, waits);
-    const whole = this.#payloads ? await this.#payloads.mountedIn(config, waits) : config;
-    await this.#container.create(withApiSocket(whole, this.#modules.apiSocket), waits, this.#calls.signal);
+    await this.#modules.images.use(
+      { task: this.#assignment, order: this.#order, onProgress, signal: waits },
+      async () => {
+        const whole = this.#payloads ? await this.#payloads.mountedIn(config, waits) : config;
+        await this.#container.create(withApiSocket(whole, this.#modules.apiSocket), waits, this.#calls.signal);
+      },
+    );
   }
 
   async #start(signal: AbortSignal): Promise<void> {

@@ -13,6 +13,7 @@ import {
 import type { ContainerEvent, ContainerSummary, Engine, EngineInfo } from "../engine/index.js";
 import type { Assignments, HeldAssignment, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../gen/skep/v1/objects.js";
+import { usagePeriodMs } from "../model/index.js";
 import { AbortFanOut } from "./abort-fan-out.js";
 import { ownLabels, taskLabel } from "./container/names.js";
 import { ContainerWatch } from "./container-watch.js";
@@ -130,9 +131,11 @@ export class Tasks {
     return held;
   }
 
+  /** The tasks whose usage is sampled. New tasks are left out while starts wait for the engine. */
   get running(): readonly RunningTask[] {
-    return [...this.#runs.values()].flatMap(({ assignment, runningContainerId: containerId }) =>
-      containerId ? [{ assignment, containerId }] : [],
+    const ageMinMs = this.#taskModules.starts.hasQueue ? usagePeriodMs : 0;
+    return [...this.#runs.values()].flatMap(({ assignment, runningContainerId: containerId, sinceStartMs }) =>
+      containerId && sinceStartMs >= ageMinMs ? [{ assignment, containerId }] : [],
     );
   }
 
@@ -223,7 +226,8 @@ export class Tasks {
   /** The status is stored first, then reported. So a leader never knows more than the node remembers. */
   #report(taskId: string, status: TaskStatus): void {
     this.journal.write({ kind: "status", taskId, status }, () => {
-      if (this.#runs.get(taskId)?.isRemoved === false) this.#modules.reporter.report(taskId, status);
+      if (this.#runs.get(taskId)?.isRemoved !== false) return;
+      this.#modules.reporter.report(taskId, status, this.#taskModules.starts.hasQueue);
     });
   }
 
@@ -323,7 +327,7 @@ export class Tasks {
       case "destroy":
       case "oom":
       case "health":
-        return run?.lookAgain();
+        return run?.heard();
       default:
         return action satisfies never;
     }

@@ -150,7 +150,10 @@ describe("a bug planted into a running swarm is found", () => {
     const plant = bent("dispatcher", (row) =>
       row.status?.state === TaskState.RUNNING ? { ...row, status: back } : row,
     );
-    expect(await found(plant, {})).toMatch(/only forward: task \w+: status went back from starting to accepted/);
+    // Only a slow start is reported as STARTING.
+    expect(await found({ ...plant, engine: { startMs: 1_000 } }, {})).toMatch(
+      /only forward: task \w+: status went back from starting to accepted/,
+    );
   });
 
   test("a scheduler that places on a drained node", async () => {

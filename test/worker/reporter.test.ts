@@ -86,3 +86,19 @@ test("a step that comes while a report is under way does not go with its acknowl
   await clock.advance(stepsMs);
   expect(contents(sent[1])).toEqual([`t2=${ACCEPTED}`]);
 });
+
+test("while more tasks are to start, RUNNING waits like a step, but a failure does not", async () => {
+  const clock = new VirtualClock();
+  const reporter = new Reporter(clock);
+  const sent: StatusReport[] = [];
+  reporter.attach((report) => sent.push(report));
+  await clock.settle();
+  reporter.report("t1", status(RUNNING), true);
+  await clock.advance(stepsMs - 1);
+  reporter.report("t2", status(RUNNING), true);
+  await clock.advance(1);
+  reporter.acknowledge(1);
+  reporter.report("t3", status(TaskState.FAILED), true);
+  await clock.settle();
+  expect(sent.map(({ tasks }) => tasks.length)).toEqual([2, 1]);
+});

@@ -1,0 +1,83 @@
+// Counts the calls that tasks make to the engine. Each call takes processor time away from the starts.
+
+import { expect, test } from "vitest";
+import { SwarmError } from "../../src/base/index.js";
+import type { Engine } from "../../src/engine/index.js";
+import { TaskState } from "../../src/gen/skep/v1/objects.js";
+import { usagePeriodMs } from "../../src/model/index.js";
+import { Bench } from "./bench.js";
+import { anAssignment } from "./support.js";
+
+const { RUNNING, SHUTDOWN, REJECTED, REMOVE } = TaskState;
+const ids = Array.from({ length: 10 }, (_, at) => `t${at}`);
+const tasksOf = (image: string) => ids.map((id) => anAssignment({ id, spec: { container: { image } } }));
+/** The number of these calls does not depend on the tasks. */
+const periodic: readonly string[] = ["ping", "info", "list", "events"];
+
+/** `failures`: the error of the first call of a method. */
+async function counting(failures: Partial<Record<keyof Engine, SwarmError>> = {}) {
+  const calls: Record<string, number> = {};
+  const get =
+    (engine: Engine, method: keyof Engine) =>
+    (...args: unknown[]): unknown => {
+      if (!periodic.includes(method)) calls[method] = (calls[method] ?? 0) + 1;
+      if (failures[method] && calls[method] === 1) return Promise.reject(failures[method]);
+      return Reflect.apply(engine[method] as () => unknown, engine, args);
+    };
+  const embedded = { pullMs: 10, createMs: 10, startMs: 20 };
+  const bench = await Bench.start({ embedded, seenAs: (engine) => new Proxy<Engine>(engine, { get }) });
+  const run = async (image: string, state: TaskState = RUNNING): Promise<void> => {
+    await bench.assign(...tasksOf(image));
+    await bench.until(state, ...ids);
+  };
+  return { bench, calls, run };
+}
+
+test("a task takes three calls to start, and three to go", async () => {
+  const { bench, calls, run } = await counting();
+  await run("busybox");
+  expect(calls).toEqual({ pull: 1, create: 10, start: 10, inspect: 10 });
+  await bench.assign(...tasksOf("busybox").map((task) => ({ ...task, desiredState: REMOVE })));
+  await bench.until(SHUTDOWN, ...ids);
+  await bench.remove(...ids);
+  await bench.clock.advance(60_000);
+  expect(calls).toEqual({ pull: 1, create: 10, start: 10, inspect: 20, stop: 10, remove: 10 });
+});
+
+test("tasks of a digest share one lookup", async () => {
+  const { calls, run } = await counting();
+  await run(`busybox@sha256:${"a".repeat(64)}`);
+  expect(calls).toEqual({ hasImage: 1, pull: 1, create: 10, start: 10, inspect: 10 });
+});
+
+test("a registry that refuses is asked once, and all tasks get its error", async () => {
+  const { bench, calls, run } = await counting({ pull: new SwarmError("PermissionDenied", "denied") });
+  await run("private", REJECTED);
+  expect(calls["pull"]).toBe(1);
+  expect(ids.map((id) => bench.statuses.get(id)?.err)).toEqual(ids.map(() => "denied"));
+});
+
+test("a pull that met a silent engine is repeated, although an older image is here", async () => {
+  const { bench, calls, run } = await counting({ pull: new SwarmError("Unavailable", "no answer") });
+  void bench.engine.pull("busybox", "", () => undefined, new AbortController().signal);
+  await bench.clock.advance(100);
+  await run("busybox");
+  expect(calls).toMatchObject({ pull: 2, create: 10 });
+});
+
+test("a create that missed its image is repeated", async () => {
+  const { calls, run } = await counting({ create: new SwarmError("NotFound", "No such image: busybox") });
+  await run("busybox");
+  expect(calls).toMatchObject({ hasImage: 1, create: 11 });
+});
+
+test("while starts wait, a new task is left out of one round of usage at most", async () => {
+  const bench = await Bench.start({ embedded: { startMs: 4_000 }, tasks: { startsMax: 1 } });
+  await bench.assign(...tasksOf("busybox"));
+  await bench.until(RUNNING, "t0");
+  expect(bench.tasks.running).toHaveLength(0);
+  await bench.clock.advance(usagePeriodMs);
+  expect(bench.tasks.running).toHaveLength(1);
+  await bench.until(RUNNING, ...ids);
+  expect(bench.tasks.running).toHaveLength(10);
+});
