@@ -1,6 +1,6 @@
 // Compares Docker's own swarm mode and Skep on the same hosts, in alternating rounds. The results are ratios.
 //   npm run bench -- swarm [--rounds 3] [--managers 1] [--workers 4] [--sides docker,skep] [--replicas 1,10,50,100]
-//     [--only create,scale,job,loss,lists] [--floor] [--json FILE]
+//     [--only create,scale,job,loss,lists] [--floor] [--heartbeat-ms 700] [--json FILE]
 // `--floor` also starts and removes the same containers with plain engine calls.
 // Exits 1 when a bar is missed. Meant for a quiet machine: both sides suffer from noise, but not at the same moment.
 
@@ -21,6 +21,7 @@ const { values: flags } = parseArgs({
     replicas: { type: "string", default: "1,10,50,100" },
     only: { type: "string" },
     floor: { type: "boolean", default: false },
+    "heartbeat-ms": { type: "string" },
     json: { type: "string" },
   },
 });
@@ -96,7 +97,7 @@ for (let round = 1; round <= Number(flags.rounds); round += 1) {
 }
 const names = sides.map(({ name }) => name);
 console.log(`\n${managers} managers, ${flags.workers} workers, ${flags.rounds} rounds\n`);
-console.log(table(measured, flags.floor ? [...names, "floor"] : names, bars));
+console.log(table(measured, names, bars, flags.floor ? ["floor"] : []));
 if (flags.json !== undefined) {
   writeFileSync(
     flags.json,
@@ -120,6 +121,7 @@ async function measure(side: Side, { all }: Hosts, round: number): Promise<void>
     const { initMs, joinMs } = await cluster.form(managers);
     tell("init", initMs);
     tell("join", joinMs);
+    if (flags["heartbeat-ms"] !== undefined) await cluster.setHeartbeat(Number(flags["heartbeat-ms"]));
     const warm = await cluster.create("bench-warm", 2 * all.length);
     await cluster.remove(warm.id, 2 * all.length);
     for (const part of chosen) await part(cluster, tell);

@@ -14,10 +14,15 @@ export function note(measured: Measured, measure: string, side: string, value: n
   measured.set(measure, sides);
 }
 
-/** One line for each measure. Times are in seconds, and rates stay as they are. */
-export function table(measured: Measured, sides: readonly string[], bars: Bars): string {
+/** One line for each measure. Times are in seconds, and rates stay as they are. `others` are shown, not compared. */
+export function table(
+  measured: Measured,
+  sides: readonly string[],
+  bars: Bars,
+  others: readonly string[] = [],
+): string {
   const rows = [...measured].map(([measure, values]) => {
-    const medians = sides.map((side) => median(values.get(side) ?? []));
+    const medians = [...sides, ...others].map((side) => median(values.get(side) ?? []));
     const [theirs = Number.NaN, ours = Number.NaN] = medians;
     return [
       measure,
@@ -25,7 +30,7 @@ export function table(measured: Measured, sides: readonly string[], bars: Bars):
       ...(sides.length < 2 ? [] : verdict(bars[measure], ours / theirs)),
     ];
   });
-  const head = ["median of rounds", ...sides, ...(sides.length < 2 ? [] : ["ratio", "bar"])];
+  const head = ["median of rounds", ...sides, ...others, ...(sides.length < 2 ? [] : ["ratio", "bar"])];
   return align([head, ...rows]);
 }
 
