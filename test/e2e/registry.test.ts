@@ -65,7 +65,7 @@ onRealHosts("images from a registry", () => {
         "an image that is not there",
         missing,
         ["--with-registry-auth"],
-        /manifest for 127\.0\.0\.1:5000\/missing:1 not found: manifest unknown: the test registry has no such manifest/,
+        /manifest for 127\.0\.0\.1:5000\/missing:1 not found: manifest unknown: the test registry has no such manifest|failed to resolve .*missing:1: not found/,
       ],
       ["no registry", "127.0.0.1:9/web:1", [], /connection refused/],
     ])("%s", async (_, image, flags, words) => {
@@ -77,7 +77,9 @@ onRealHosts("images from a registry", () => {
       const script = `mkdir -p /run/wrong; echo '{"auths":{"${registry}":{"auth":"${auth}"}}}' > /run/wrong/config.json`;
       await hosts.host(1).exec(["sh", "-c", script]);
       const words = await rejection(`${registry}/web:1`, ["--with-registry-auth"], ["--config", "/run/wrong"]);
-      expect(words).toMatch(/unauthorized: the test registry does not know you|no basic auth credentials/);
+      expect(words).toMatch(
+        /unauthorized: the test registry does not know you|no basic auth credentials|401 Unauthorized/,
+      );
     });
   });
 

@@ -60,6 +60,7 @@ async function upload(request, response, name, id) {
 async function finishUpload(request, response, name, id, query) {
   await pipeline(request, createWriteStream(fileOf(id), { flags: "a" }));
   renameSync(fileOf(id), fileOf(query.get("digest")));
+  response.setHeader("Docker-Content-Digest", query.get("digest"));
   response.writeHead(201, { Location: `/v2/${name}/blobs/${query.get("digest")}` }).end();
 }
 
