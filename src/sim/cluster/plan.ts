@@ -24,6 +24,8 @@ export interface Plan {
   readonly hosts: number;
   readonly linkDelayMs: number;
   readonly isEncoded: boolean;
+  /** Whether pulls and starts take so long that agents report the states before RUNNING. */
+  readonly hasSlowEngines?: boolean;
   /** How the lines between managers treat messages until the faults end. */
   readonly mix: Mix;
   /** Whether all managers but one are lost at the end, and the last one begins a new cluster. */
@@ -63,6 +65,7 @@ export function drawPlan(seed: number, stepsWanted?: number): Plan {
     hosts: Math.max(0, nodes - managers),
     linkDelayMs: 1 + random.int(20),
     isEncoded: random.chance(encodedShare),
+    hasSlowEngines: random.fork("engines").chance(0.5),
     mix: drawMix(heldUpMs, random.fork("mix")),
     isForced: managers > 1 && random.fork("forced").chance(forcedShare),
     snapshotEntries: random.pick([20, 60, 10_000]) ?? 60,

@@ -78,7 +78,7 @@ export async function runPlan(plan: Plan, isTraced = false): Promise<SeedResult>
       isEncoded,
       raftSizes,
       areManagersHosts: true,
-      engine: { cpus },
+      engine: { cpus, ...(plan.hasSlowEngines && { pullMs: 600, startMs: 600 }) },
       isSilent: !isTraced,
     });
     run = new Run(cluster);
