@@ -7,7 +7,7 @@ import { type ApiVersion, isBelow } from "./api-version.js";
 import { swarmSpec } from "./cluster.js";
 import { Reader } from "./json/reader.js";
 import { serviceSpec } from "./service-spec.js";
-import type { AnyTable } from "./table.js";
+import { type AnyTable, fieldsOf, type NamedField } from "./table.js";
 
 type Model = Readonly<Record<string, unknown>>;
 
@@ -19,14 +19,23 @@ export function forClient(spec: ServiceSpec, version: ApiVersion): ServiceSpec {
 }
 
 function drop(table: AnyTable, value: Model, version: ApiVersion): Model {
-  const kept = { ...value };
-  for (const [name, field] of Object.entries(table.fields)) {
-    const had = kept[field.at];
-    if (had === undefined) continue;
-    if (field.isIgnoredBefore && isOlder(version, field)) kept[field.at] = field.read(Reader.none, name);
-    else if (field.table) kept[field.at] = each(had, (part) => drop(field.table as AnyTable, part, version));
+  return mapFields(table, value, (field, had) => {
+    if (had === undefined) return had;
+    if (field.isIgnoredBefore && isOlder(version, field)) return field.read(Reader.none, field.name);
+    const inner = field.table;
+    return inner ? each(had, (part) => drop(inner, part, version)) : had;
+  });
+}
+
+/** Replaces each field by the result of `change`. The value is copied only if a field changes, which is rare. */
+function mapFields(table: AnyTable, value: Model, change: (field: NamedField, had: unknown) => unknown): Model {
+  let changed = value;
+  for (const field of fieldsOf(table)) {
+    const had = changed[field.at];
+    const now = change(field, had);
+    if (now !== had) changed = { ...changed, [field.at]: now };
   }
-  return kept;
+  return changed;
 }
 
 /**
@@ -46,14 +55,10 @@ export function withoutCleared(spec: ServiceSpec): ServiceSpec {
 }
 
 function clear(table: AnyTable, value: Model): Model {
-  const kept = { ...value };
-  for (const { at, isOurs, table: inner } of Object.values(table.fields)) {
-    const had = kept[at];
-    if (had === undefined) continue;
-    if (isOurs && isCleared(had)) kept[at] = undefined;
-    else if (inner) kept[at] = each(had, (part) => clear(inner, part));
-  }
-  return kept;
+  return mapFields(table, value, ({ isOurs, table: inner }, had) => {
+    if (had === undefined || (isOurs && isCleared(had))) return undefined;
+    return inner ? each(had, (part) => clear(inner, part)) : had;
+  });
 }
 
 function isCleared(value: unknown): boolean {
@@ -66,15 +71,13 @@ export function keepCluster(asked: ClusterSpec, stored: ClusterSpec, version: Ap
 
 /** `asked`, with the stored value in each field that is newer than the client and missing in the request. */
 function keep<T extends object>(table: AnyTable, asked: T, stored: T, version: ApiVersion): T {
-  const kept = { ...asked } as Record<string, unknown>;
-  for (const field of Object.values(table.fields)) {
-    const [sent, had] = [kept[field.at], (stored as Model)[field.at]];
-    if (isUnset(field, had)) continue;
-    if (field.isOurs) kept[field.at] = sent ?? had;
-    else if (isOlder(version, field)) kept[field.at] = isUnset(field, sent) ? had : sent;
-    else if (field.table) kept[field.at] = keepPart(field, field.table, sent, had as Model, version);
-  }
-  return kept as T;
+  return mapFields(table, asked as Model, (field, sent) => {
+    const had = (stored as Model)[field.at];
+    if (isUnset(field, had)) return sent;
+    if (field.isOurs) return sent ?? had;
+    if (isOlder(version, field)) return isUnset(field, sent) ? had : sent;
+    return field.table ? keepPart(field, field.table, sent, had as Model, version) : sent;
+  }) as T;
 }
 
 function keepPart(
@@ -114,12 +117,13 @@ function identityOf({ type, source, target, protocol, targetPort, publishedPort,
   return JSON.stringify([type, source, target, protocol, targetPort, publishedPort, url]);
 }
 
-function isOlder(version: ApiVersion, { since }: { readonly since?: ApiVersion }): boolean {
+function isOlder(version: ApiVersion, { since }: NamedField): boolean {
   return since !== undefined && isBelow(version, since);
 }
 
 function each(value: unknown, change: (part: Model) => Model): unknown {
-  return Array.isArray(value) ? value.map((part: Model) => change(part)) : change(value as Model);
+  if (!Array.isArray(value)) return change(value as Model);
+  return value.length === 0 ? value : value.map((part: Model) => change(part));
 }
 
 /** Behind a pointer, 0 and false are values: a swap of 0 bytes turns swapping off. */
@@ -129,6 +133,7 @@ function isUnset({ go }: { readonly go: string }, value: unknown): boolean {
 
 function isZero(value: unknown): boolean {
   if (value === undefined || value === "" || value === 0 || value === false) return true;
+  if (Array.isArray(value)) return value.length === 0;
   return typeof value === "object" && value !== null && Object.keys(value).length === 0;
 }
 

@@ -98,23 +98,55 @@ export function table<const S extends Readonly<Record<string, object>>, const Ow
   return { go, fields, own: own ?? {} } as never;
 }
 
+/** A field with its name. All have the same properties, which keeps the loops over them fast. */
+export type NamedField = ReturnType<typeof named>;
+
+function named([name, field]: readonly [string, AnyField]) {
+  const { at, go, since, table, read, write } = field;
+  const { isIgnoredBefore = false, isWhole = false, isOurs = false, embeds = false } = field;
+  const isStored = at !== "" && at !== "*";
+  return { name, at, go, since, table, read, write, isIgnoredBefore, isWhole, isOurs, embeds, isStored } as const;
+}
+
+interface Layout {
+  readonly fields: readonly NamedField[];
+  /** A model with all its keys. V8 turns an object into a slow dictionary if many keys are added one by one. */
+  readonly blank: object;
+}
+const layouts = new WeakMap<AnyTable, Layout>();
+
+function layoutOf(table: AnyTable): Layout {
+  const known = layouts.get(table);
+  if (known) return known;
+  const fields = Object.entries(table.fields).map(named);
+  const stored = fields.filter(({ isStored }) => isStored).map(({ at }) => [at, undefined]);
+  const layout = { fields, blank: Object.fromEntries([...Object.entries(table.own), ...stored]) };
+  layouts.set(table, layout);
+  return layout;
+}
+
+export function fieldsOf(table: AnyTable): readonly NamedField[] {
+  return layoutOf(table).fields;
+}
+
 /** Reads every field, even those that the model lacks: they may refuse a client's value. */
-export function decode<T extends AnyTable>({ fields, own }: T, from: Reader): ModelOf<T> {
-  const model: Record<string, unknown> = { ...own };
-  for (const [name, field] of Object.entries(fields)) {
-    const value = field.read(from, name);
-    if (field.at !== "" && field.at !== "*") model[field.at] = value;
+export function decode<T extends AnyTable>(table: T, from: Reader): ModelOf<T> {
+  const { fields, blank } = layoutOf(table);
+  const model: Record<string, unknown> = { ...blank };
+  for (const field of fields) {
+    const value = field.read(from, field.name);
+    if (field.isStored) model[field.at] = value;
   }
   return model as ModelOf<T>;
 }
 
-export function encode<T extends AnyTable>({ fields }: T, model: Encodable<T>): JsonOf<T> {
+export function encode<T extends AnyTable>(table: T, model: Encodable<T>): JsonOf<T> {
   const from = model as Readonly<Record<string, never>>;
   const json: Record<string, unknown> = {};
-  for (const [name, field] of Object.entries(fields)) {
+  for (const field of fieldsOf(table)) {
     const value = field.write((field.at === "*" ? model : from[field.at]) as never);
     if (field.embeds) Object.assign(json, value);
-    else if (value !== undefined) json[name] = value;
+    else if (value !== undefined) json[field.name] = value;
   }
   return json as JsonOf<T>;
 }
