@@ -65,12 +65,9 @@ export function noteChange(call: LeaderCall): (answer: Answer) => void {
     const now = thingOf(view, change.noun, before?.id ?? (call.id || createdId(answer)));
     const changes = before?.spec && now?.spec && specChanges(before.spec, now.spec).join(", ");
     const { id, name } = now ?? before ?? { id: call.id || createdId(answer), name: undefined };
-    shared.modules.log.info(`${change.noun} ${change.verb}`, {
-      ...(id && { id }),
-      ...(name && { name }),
-      ...(changes && { changes }),
-      ...askerOf(call),
-    });
+    const { from, at } = askerOf(call);
+    const fields = { id: id || undefined, name: name || undefined, changes: changes || undefined, from, at };
+    shared.modules.log.info(`${change.noun} ${change.verb}`, fields);
   };
 }
 

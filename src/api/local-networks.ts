@@ -18,6 +18,7 @@ const engineMs = 1_000;
 
 const predefined: ReadonlySet<unknown> = new Set(["bridge", "host", "none"]);
 const target = /"Target"\s*:\s*"([0-9a-f]{12,64})"/gi;
+const anyTarget = /"Target"/i;
 const namedTarget = /"Target"\s*:\s*"(?![0-9a-f]{12,64}")(\w[\w.-]*)"/gi;
 /** `ID=name,ID=name` */
 const namesHeader = "skep-local-networks";
@@ -25,6 +26,7 @@ const namesHeader = "skep-local-networks";
 /** The request with a header that names the networks behind the engine's ids. */
 export async function withNetworkNames(call: Call): Promise<Call> {
   const { request, shared } = call;
+  if (!anyTarget.test(Buffer.from(request.body).toString("latin1"))) return call;
   await refuseEngineNetworks(call);
   const ids = targetsIn(request, target);
   if (ids.length === 0) return call;

@@ -5,6 +5,8 @@ const cases: readonly [string, Record<string, unknown>, string][] = [
   ["leader elected", { term: 5, node: "h2" }, "INFO  leader elected term=5 node=h2"],
   ["task failed", { exit: 137, why: "out of memory" }, 'INFO  task failed exit=137 why="out of memory"'],
   ["empty", { text: "" }, 'INFO  empty text=""'],
+  ["absent", { id: undefined, size: 1n }, "INFO  absent size=1"],
+  ["odd", { list: [1n] }, 'INFO  odd list="[not JSON]"'],
   ["nested", { list: [1, 2] }, "INFO  nested list=[1,2]"],
   ["quotes", { text: 'say "x"=y' }, 'INFO  quotes text="say \\"x\\"=y"'],
 ];
@@ -23,4 +25,12 @@ it("JSON lines carry level, time and fields of the parent", () => {
   expect(lines.map((line) => ({ ...(JSON.parse(line) as object), time: "T" }))).toEqual([
     { level: "warn", time: "T", node: "h1", port: 1, msg: "shown" },
   ]);
+});
+
+it("text lines respect the level, and carry the fields of the parent", () => {
+  const lines: string[] = [];
+  const log = openLog({ level: "warn", format: "text", write: (line) => lines.push(line) }).with({ node: "h1" });
+  log.info("not shown");
+  log.error("shown", { port: 1 });
+  expect(lines).toEqual([expect.stringMatching(/^\d{4}-\S+Z ERROR shown node=h1 port=1\n$/)]);
 });

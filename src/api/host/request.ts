@@ -53,7 +53,7 @@ export function apiRequest(
     method,
     path: target.path,
     query: target.query,
-    headers: isRead ? headers : { ...headers, [askedByHeader]: askerOf(message.socket), [askedAtHeader]: undefined },
+    headers: isRead ? headers : withAsker(headers, message.socket),
     body,
     closed: () => {
       closed ??= signalOfClose(response);
@@ -61,6 +61,14 @@ export function apiRequest(
     },
     whenClosed: (fn) => onClose(response, fn),
   };
+}
+
+/** A spread that adds keys is many times slower, because V8 gives each result a new shape. */
+function withAsker(headers: ApiRequest["headers"], socket: Socket): ApiRequest["headers"] {
+  const all: Record<string, string | undefined> = Object.assign({}, headers);
+  all[askedByHeader] = askerOf(socket);
+  all[askedAtHeader] = undefined;
+  return all;
 }
 
 /**

@@ -1,9 +1,10 @@
-// The daemon's log, on pino: JSON lines for programs, or one readable line per event for people.
+// The daemon's log: pino's JSON lines for programs, or one readable line per event for people.
 
-import { type DestinationStream, type Logger, pino } from "pino";
+import { type Logger, pino } from "pino";
 import type { Log, LogFields } from "../log.js";
 
-export type LogLevel = "debug" | "info" | "warn" | "error";
+const levels = ["debug", "info", "warn", "error"] as const;
+export type LogLevel = (typeof levels)[number];
 export type LogFormat = "text" | "json";
 
 export interface LogOptions {
@@ -16,9 +17,7 @@ export interface LogOptions {
 /** Opens the log of a process. */
 export function openLog(options: LogOptions): Log {
   const write = options.write ?? ((line: string) => void process.stderr.write(line));
-  const destination: DestinationStream = {
-    write: options.format === "json" ? write : (line) => write(textLine(line)),
-  };
+  if (options.format === "text") return textLog(options.level, write, undefined);
   const logger = pino(
     {
       level: options.level,
@@ -26,7 +25,7 @@ export function openLog(options: LogOptions): Log {
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (level) => ({ level }) },
     },
-    destination,
+    { write },
   );
   return wrap(logger);
 }
@@ -42,14 +41,36 @@ function wrap(logger: Logger): Log {
 }
 
 /** `2026-11-20T16:40:00.123Z INFO  leader elected term=5 node=h2` */
-export function textLine(json: string): string {
-  const { time, level, msg, ...fields } = JSON.parse(json) as Record<string, unknown>;
-  const rest = Object.entries(fields).map(([key, value]) => ` ${key}=${fieldText(value)}`);
-  return `${String(time)} ${String(level).toUpperCase().padEnd(5)} ${String(msg)}${rest.join("")}\n`;
+function textLog(lowest: LogLevel, write: (line: string) => void, shared: LogFields | undefined): Log {
+  const method = (level: LogLevel): Log[LogLevel] => {
+    if (levels.indexOf(level) < levels.indexOf(lowest)) return () => {};
+    const label = level.toUpperCase().padEnd(5);
+    return (message, own = {}) => {
+      const fields = shared ? { ...shared, ...own } : own;
+      let line = `${new Date().toISOString()} ${label} ${message}`;
+      for (const key of Object.keys(fields)) if (fields[key] !== undefined) line += ` ${key}=${fieldText(fields[key])}`;
+      write(`${line}\n`);
+    };
+  };
+  return {
+    debug: method("debug"),
+    info: method("info"),
+    warn: method("warn"),
+    error: method("error"),
+    with: (fields) => textLog(lowest, write, { ...shared, ...fields }),
+  };
 }
 
 function fieldText(value: unknown): string {
-  if (typeof value === "number" || typeof value === "boolean") return String(value);
-  const text = typeof value === "string" ? value : JSON.stringify(value);
+  const text = typeof value === "object" ? jsonOf(value) : String(value);
   return /[\s"=]/.test(text) || text === "" ? JSON.stringify(text) : text;
+}
+
+/** A log call must not throw, even for a value with a cycle. */
+function jsonOf(value: unknown): string {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    return "[not JSON]";
+  }
 }

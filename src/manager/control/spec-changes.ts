@@ -5,7 +5,7 @@ import { deepEqual, replicasOf } from "../../model/index.js";
 
 type Part = readonly [name: string, of: (spec: ServiceSpec) => unknown];
 
-const parts: readonly Part[] = [
+const taskParts: readonly Part[] = [
   ["image", ({ task }) => task?.container?.image],
   ["command", ({ task }) => [task?.container?.command, task?.container?.args]],
   ["env", ({ task }) => task?.container?.env],
@@ -23,6 +23,8 @@ const parts: readonly Part[] = [
   ["log driver", ({ task }) => task?.logDriver],
   ["networks", ({ task }) => task?.networks],
   ["forced", ({ task }) => task?.forceUpdate],
+];
+const serviceParts: readonly Part[] = [
   ["mode", (spec) => (replicasOf(spec) === undefined ? spec.mode : spec.mode?.$case)],
   ["ports", ({ endpoint }) => endpoint],
   ["labels", ({ annotations }) => annotations?.labels],
@@ -32,6 +34,7 @@ const parts: readonly Part[] = [
 
 /** The parts that differ, the most important first: `image`, `replicas 3 → 5`. */
 export function specChanges(before: ServiceSpec, after: ServiceSpec): readonly string[] {
+  const parts = deepEqual(before.task, after.task) ? serviceParts : [...taskParts, ...serviceParts];
   const changed = parts.filter(([, of]) => !deepEqual(of(before), of(after))).map(([name]) => name);
   const replicas = [replicasOf(before), replicasOf(after)];
   return replicas[0] === replicas[1] ? changed : [...changed, `replicas ${replicas.join(" → ")}`];
