@@ -6,7 +6,7 @@
 import { invariant, type Random } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Entry, Membership, SnapshotMeta } from "../../gen/skep/raft/v1/raft.js";
-import { ConfChange, EntryKind, HardState } from "../../gen/skep/raft/v1/raft.js";
+import { ConfChange, EntryKind } from "../../gen/skep/raft/v1/raft.js";
 import { type ConfRefusal, changedMembership, nobody } from "./conf.js";
 import type { Follower } from "./follower.js";
 import { Installation } from "./installation.js";
@@ -411,7 +411,8 @@ export class RaftCore {
     // committed is on disk with the commit index.
     const commit = Math.min(this.#log.committed, this.#log.persisting);
     this.#persisting.begin(commit);
-    return { hardState: HardState.fromPartial({ ...this.#state.take(), commit }), entries };
+    const { term, vote } = this.#state.take();
+    return { hardState: { term, vote, commit }, entries };
   }
 
   #persisted(): void {

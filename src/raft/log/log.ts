@@ -137,7 +137,7 @@ export class RaftLog {
 
   #encode(batch: Batch, isFirst: boolean): Uint8Array {
     const hardState = batch.hardState ?? (isFirst ? this.#hardState : undefined);
-    const whole = { ...batch, hardState, start: this.#startsAnewAt };
+    const whole = { entries: batch.entries, closed: batch.closed ?? false, hardState, start: this.#startsAnewAt };
     return encodeFrame(this.#sequence, this.#modules.sealer.seal(encodeBatch(whole)));
   }
 

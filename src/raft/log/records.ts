@@ -58,12 +58,11 @@ function ownEntry(record: Uint8Array): Entry {
 
 function join(records: readonly { readonly kind: number; readonly bytes: Uint8Array }[]): Uint8Array {
   const length = records.reduce((sum, record) => sum + recordHeaderBytes + record.bytes.length, 0);
-  const all = new Uint8Array(length);
-  const view = new DataView(all.buffer);
+  const all = Buffer.allocUnsafe(length);
   let at = 0;
   for (const { kind, bytes } of records) {
-    view.setUint8(at, kind);
-    view.setUint32(at + 1, bytes.length, true);
+    all[at] = kind;
+    all.writeUInt32LE(bytes.length, at + 1);
     all.set(bytes, at + recordHeaderBytes);
     at += recordHeaderBytes + bytes.length;
   }

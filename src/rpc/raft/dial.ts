@@ -104,7 +104,7 @@ export class RaftDial {
    */
   write(messages: readonly Message[], done: () => void): number {
     if (this.#openedMs === undefined) this.#early += messages.length;
-    const bytes = Batch.encode({ ...this.#ends, messages }).finish();
+    const bytes = Batch.encode({ from: this.#ends.from, to: this.#ends.to, messages }).finish();
     this.#writes += 1;
     this.#line.write(bytes, () => {
       this.#writes -= 1;
