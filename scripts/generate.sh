@@ -19,6 +19,9 @@ main() {
 generate() {
   buf generate -o "$1"
   node scripts/keep-unknown-fields.mjs "$1/src/gen"
+  # Comparing a Long with a number makes another Long, twice for each decoded integer. Plain numbers compare the same.
+  find "$1/src/gen" -name '*.ts' -exec sed -i -E \
+    -e 's/long\.gt\((globalThis[^)]*)\)/long.toNumber() > \1/' -e 's/long\.lt\((globalThis[^)]*)\)/long.toNumber() < \1/' {} +
   # ts-proto imports grpc-js's types as values; verbatimModuleSyntax wants them marked.
   find "$1/src/gen" -name '*_service.ts' -exec sed -i -E \
     -e 's/^  (handleBidiStreamingCall|handleServerStreamingCall|handleClientStreamingCall|handleUnaryCall|UntypedServiceImplementation|CallOptions|ClientOptions|ClientUnaryCall|ClientDuplexStream|ClientReadableStream|ClientWritableStream|ChannelCredentials|ServiceError|Metadata),/  type \1,/' \
