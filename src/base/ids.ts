@@ -9,7 +9,9 @@ export function newId(random: Random): string {
   bytes[0] = (bytes[0] ?? 0) | 0x80;
   let digits = "0x";
   for (const byte of bytes) digits += hexOf[byte];
-  return BigInt(digits).toString(36).slice(1, 26);
+  const text = BigInt(digits).toString(36);
+  // Joining makes a flat string. A slice points into `text`, which costs memory and slows each look-up in a map.
+  return [text.slice(1, 13), text.slice(13, 26)].join("");
 }
 
 const hexOf: readonly string[] = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
