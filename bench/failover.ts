@@ -2,14 +2,16 @@
 // when its connections break. First three managers of Docker's own swarm mode run, then three of Skep, each on its own
 // host.
 //   npm run bench -- failover [--rounds 30] [--docker-rounds 3] [--strokes kill,cut,stop,break]
-//     [--sides docker,skep] [--json FILE] [--logs FOLDER]
+//     [--sides docker,skep] [--load 20 [--nice 0]] [--json FILE] [--logs FOLDER]
 // Exits 1 when a bar is missed, an election was needless, or an acknowledged write is lost.
 
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { setPriority } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { type Kind, type ManagerHost, type Managers, startManagers } from "../test/e2e/support/managers.js";
 import { WriteLoad } from "../test/e2e/support/write-load.js";
+import { busyMachine } from "./support/busy-machine.js";
 import { median } from "./support/cluster.js";
 import { align } from "./support/report.js";
 
@@ -19,6 +21,10 @@ const { values: flags } = parseArgs({
     "docker-rounds": { type: "string", default: "3" },
     strokes: { type: "string", default: "kill,cut,stop,break" },
     sides: { type: "string", default: "docker,skep" },
+    /** The number of other processes that compute all the time. */
+    load: { type: "string", default: "0" },
+    /** The priority of managers and clients beside these processes. The default is that of the systemd unit. */
+    nice: { type: "string", default: /^Nice=(.+)$/m.exec(readFileSync("packaging/skep.service", "utf8"))?.[1] ?? "0" },
     json: { type: "string" },
     /** The folder for the managers' logs. */
     logs: { type: "string" },
@@ -39,11 +45,12 @@ const BROKEN = 1_000;
 /** Mean pause between two breaks. A connection lives about ten times as long on average. */
 const BREAK_MS = 20;
 
+const busyProcesses = Number(flags.load);
 /** The times that Skep must reach, in milliseconds. */
 const bars: Readonly<Record<Stroke, { readonly median: number; readonly worst?: number }>> = {
-  kill: { median: 50, worst: 300 },
+  kill: busyProcesses > 0 ? { median: 300 } : { median: 50, worst: 300 },
   cut: { median: 2_500 },
-  stop: { median: 50 },
+  stop: { median: busyProcesses > 0 ? 300 : 50 },
 };
 const told: Readonly<Record<Stroke, string>> = {
   kill: "kill -9 → next write accepted",
@@ -58,6 +65,7 @@ const faults: string[] = [];
 /** Faults of the other side. They do not fail the run. */
 const said: string[] = [];
 const sides = flags.sides.split(",") as readonly Kind[];
+if (busyProcesses > 0) setPriority(Number(flags.nice));
 for (const kind of sides) await measure(kind);
 
 const rows = (["kill", "cut", "stop"] as const).filter((stroke) => flags.strokes.includes(stroke)).map(row);
@@ -72,14 +80,19 @@ async function measure(kind: Kind): Promise<void> {
   await using managers = await startManagers(kind, MANAGERS);
   await managers.form();
   const load = await WriteLoad.start(managers.all, LOAD);
+  using _busy = busyMachine(busyProcesses);
+  let expectedLeaders = leaderTerms(kind, managers).size;
   const rounds = Number(kind === "docker" ? flags["docker-rounds"] : flags.rounds);
   for (const stroke of ["kill", "cut", "stop"] as const) {
     for (let at = 1; flags.strokes.includes(stroke) && at <= rounds; at += 1) {
       const took = await round(managers, load, stroke);
+      expectedLeaders += 1;
       times.set(`${kind} ${stroke}`, [...(times.get(`${kind} ${stroke}`) ?? []), took]);
       console.log(`${kind.padEnd(7)} ${stroke.padEnd(5)} round ${String(at).padStart(2)}  ${took.toFixed(1)} ms`);
     }
   }
+  const needless = leaderTerms(kind, managers).size - expectedLeaders;
+  if (needless > 0) (kind === "skep" ? faults : said).push(`${kind}: ${needless} leaders were lost without a fault`);
   if (flags.strokes.includes("break")) await breakConnections(kind, managers, load);
   await load.stop();
   if (flags.logs !== undefined) {
@@ -163,12 +176,17 @@ async function breakConnections(kind: Kind, managers: Managers, load: WriteLoad)
 
 /** The highest term in any manager's log. */
 function termOf(kind: Kind, managers: Managers): number {
+  return Math.max(...leaderTerms(kind, managers));
+}
+
+/** The terms that had a leader, according to the managers' logs. */
+function leaderTerms(kind: Kind, managers: Managers): ReadonlySet<number> {
   const line = kind === "skep" ? / raft leader term=(\d+)/g : /elected leader .*? at term (\d+)/g;
   const terms = managers.all.flatMap(({ folder }) => {
     const log = readFileSync(join(folder, `${kind}.log`), "utf8");
     return [...log.matchAll(line)].map(([, term]) => Number(term));
   });
-  return Math.max(...terms);
+  return new Set(terms);
 }
 
 function row(stroke: Stroke): readonly string[] {
