@@ -87,6 +87,7 @@ else {
 
 async function rounds({ managers, workers }: LoopbackSwarm): Promise<void> {
   const left = [...managers];
+  for (const each of managers) each.watchLag();
   await sleep(calmMs);
   for (const round of flags.rounds.split(",")) {
     if (round === "kill") await killRound(left, workers);

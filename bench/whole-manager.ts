@@ -1,7 +1,7 @@
 // The whole manager at scale. Services are created over the HTTP API. Their tasks go through the orchestrator, the
 // allocator, the scheduler and the dispatcher to the agents of many nodes. Embedded engines run them.
 //   npm run bench -- whole-manager [--nodes 1000] [--tasks 100000] [--managers 3] [--services 100] [--hosts 2]
-//     [--cpu-prof FOLDER]
+//     [--simulated] [--no-kill] [--cpu-prof FOLDER]
 // Managers run the real daemon in their own processes. Nodes share a few processes (`--hosts`), each with its own
 // certificate, its own connection and the real worker. All share this machine's processors. So the processor time per
 // task is printed, too: other programs change it less than the clock.
@@ -10,6 +10,7 @@
 
 import os from "node:os";
 import { parseArgs } from "node:util";
+import { tasksMax } from "../src/model/index.js";
 import { eventually } from "../test/e2e/support/eventually.js";
 import { quantile } from "./support/load.js";
 import { type LoopbackManager, leaderOf } from "./support/loopback-manager.js";
@@ -25,6 +26,10 @@ const { values: flags } = parseArgs({
     managers: { type: "string", default: "3" },
     services: { type: "string", default: "100" },
     hosts: { type: "string", default: "2" },
+    /** The nodes have real sessions, but no containers. */
+    simulated: { type: "boolean", default: false },
+    /** The leader ends cleanly, so it writes its profile. */
+    "no-kill": { type: "boolean", default: false },
     "cpu-prof": { type: "string" },
   },
 });
@@ -36,6 +41,8 @@ const formedMs = 300_000;
 const runningMs = 1_800_000;
 /** The pause between two creates of a small service while the large ones start. */
 const probeEveryMs = 100;
+/** A full swarm has no room for the tasks of the small services. */
+const smallReplicas = tasks < tasksMax ? 1 : 0;
 /**
  * A process of nodes stands for hundreds of machines and collects their garbage. It does so rarely, so that this is not
  * what the bench measures.
@@ -54,7 +61,10 @@ interface Named {
 
 if (process.argv[2] === workerRole) runWorkerProcess();
 else
-  await withLoopbackSwarm({ prefix: "skep-scale-", managers: Number(flags.managers), nodes, hosts, nodeFlags }, main);
+  await withLoopbackSwarm(
+    { prefix: "skep-scale-", managers: Number(flags.managers), nodes, hosts, isSimulated: flags.simulated, nodeFlags },
+    main,
+  );
 
 async function main({ managers, workers }: LoopbackSwarm): Promise<void> {
   const leader = await leaderOf(managers);
@@ -64,7 +74,7 @@ async function main({ managers, workers }: LoopbackSwarm): Promise<void> {
   ];
   await measure(leader, workers, processes);
   if ((await leaderOf(managers)) !== leader) throw new Error("another manager leads now: these are no figures");
-  await failOver(leader, managers, workers);
+  if (!flags["no-kill"]) await failOver(leader, managers, workers);
 }
 
 function nodeFlags(name: string): readonly string[] {
@@ -78,6 +88,7 @@ function nodeFlags(name: string): readonly string[] {
 
 async function measure(leader: LoopbackManager, workers: Workers, processes: readonly Named[]): Promise<void> {
   await atRest(processes);
+  leader.watchLag();
   const before = processes.map(({ use }) => use().cpuSeconds);
   const [sinceMs, startedMs] = [Date.now(), performance.now()];
   const probing = probe(leader);
@@ -86,7 +97,15 @@ async function measure(leader: LoopbackManager, workers: Workers, processes: rea
   }
   const createdSeconds = seconds(startedMs);
   const wanted = services * replicas;
-  await eventually(async () => (await counts(workers)).running >= wanted, {
+  let fifths = 0;
+  const allRun = async (): Promise<boolean> => {
+    const { running } = await counts(workers);
+    const reached = Math.floor((5 * running) / wanted);
+    if (reached > fifths) console.log(`${running} tasks run after ${seconds(startedMs).toFixed(1)} s`);
+    fifths = reached;
+    return running >= wanted;
+  };
+  await eventually(allRun, {
     what: `${wanted} tasks run`,
     withinMs: runningMs,
     everyMs: countEveryMs,
@@ -125,13 +144,17 @@ async function failOver(
   const others = managers.filter((each) => each !== leader);
   const [asked] = others;
   if (asked === undefined) return;
+  for (const each of others) each.watchLag();
   const [sinceMs, startedMs] = [Date.now(), performance.now()];
   await leader.kill();
-  await eventually(async () => (await asked.http.post("/services/create", service("after", 1))).status === 201, {
-    what: "a service is created after the leader was killed",
-    withinMs: formedMs,
-    everyMs: 5,
-  });
+  await eventually(
+    async () => (await asked.http.post("/services/create", service("after", smallReplicas))).status === 201,
+    {
+      what: "a service is created after the leader was killed",
+      withinMs: formedMs,
+      everyMs: 5,
+    },
+  );
   const wroteMs = performance.now() - startedMs;
   // By then, each node either has a session with the next leader or has noticed that it lost the old one.
   await new Promise((resolve) => setTimeout(resolve, noticedMs));
@@ -175,7 +198,7 @@ function probe({ http }: LoopbackManager): { end(): Promise<readonly number[]> }
   const done = (async () => {
     while (!isOver) {
       const fromMs = performance.now();
-      const { status, text } = await http.post("/services/create", service(`probe-${delaysMs.length}`, 1));
+      const { status, text } = await http.post("/services/create", service(`probe-${delaysMs.length}`, smallReplicas));
       if (status !== 201) console.log(`a create failed: ${text.trim()}`);
       delaysMs.push(performance.now() - fromMs);
       await new Promise((resolve) => setTimeout(resolve, probeEveryMs));

@@ -76,10 +76,16 @@ export class LoopbackManager {
     return useOf(this.pid);
   }
 
+  /** Starts recording the event loop's delays for `lagSince`. */
+  watchLag(): void {
+    this.#process.kill("SIGURG");
+  }
+
   /** The longest delays since a wall time. */
   lagSince(sinceMs: number): LoopLag {
     const lines = readFileSync(this.#lagPath, "latin1").trim().split("\n");
     const rows = lines.map((line) => line.split(" ").map(Number)).filter(([at = 0]) => at >= sinceMs);
+    if (rows.length === 0) throw new Error(`${this.name} recorded no delays`);
     const most = (column: number): number => Math.max(0, ...rows.map((row) => row[column] ?? 0));
     return { byTheClock: most(1), itsOwn: most(2) };
   }

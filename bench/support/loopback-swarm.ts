@@ -21,6 +21,8 @@ export interface LoopbackSwarmOptions {
   readonly nodes: number;
   /** The number of processes that the nodes share. */
   readonly hosts: number;
+  /** Whether the nodes only report their tasks as running. */
+  readonly isSimulated?: boolean;
   /**
    * Arguments of node for the process with this name. "m1" and so on are managers; "workers-1" and so on hold nodes.
    */
@@ -70,7 +72,7 @@ async function joinAll(
   folder: string,
   leader: LoopbackManager,
   workers: Workers,
-  { nodes, hosts }: LoopbackSwarmOptions,
+  { nodes, hosts, isSimulated = false }: LoopbackSwarmOptions,
 ): Promise<void> {
   const startedMs = performance.now();
   const token = (await joinTokens(leader)).Worker;
@@ -83,6 +85,7 @@ async function joinAll(
         addr: leader.addr,
         token,
         subnet: at + 1,
+        isSimulated,
       }),
     ),
   );

@@ -1,5 +1,5 @@
 // Many nodes in one process. Each has joined with the token, and has its own certificate and connection to the leader.
-// Each runs the real worker on an embedded engine. Only the nodes' memory is not on disk.
+// Each runs the real worker on an embedded engine, or a simulated worker. Only the nodes' memory is not on disk.
 
 import { once } from "node:events";
 import net from "node:net";
@@ -9,10 +9,15 @@ import { silentLog, silentMetrics } from "../../src/base/index.js";
 import { Connector } from "../../src/daemon/connector.js";
 import { joinSwarm } from "../../src/daemon/identity/index.js";
 import { EmbeddedEngine } from "../../src/engine/embedded/index.js";
+import type { TlsInfo } from "../../src/gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../src/gen/skep/v1/specs.js";
 import { createPki } from "../../src/manager/ca/host/index.js";
+import type { Credentials } from "../../src/rpc/index.js";
 import { MemoryState, Worker } from "../../src/worker/index.js";
+import { eventually } from "../../test/e2e/support/eventually.js";
 import { answerAsChild, Child } from "./child.js";
+import { quickJoin } from "./quick-join.js";
+import { SimulatedWorker } from "./simulated-worker.js";
 
 /** The argument that makes the bench's program such a process. */
 export const workerRole = "worker-process";
@@ -22,6 +27,9 @@ const joinsMax = 2;
 /** How often each node tries to join. While many join at once, the manager may have no time for it. */
 const joinTriesMax = 5;
 const level = 1;
+/** How many simulated nodes open their session at once. */
+const connectingMax = 20;
+const world = { clock: systemClock, random: systemRandom, log: silentLog };
 
 interface Start {
   readonly names: readonly string[];
@@ -31,14 +39,16 @@ interface Start {
   readonly token: string;
   /** The nodes connect from 127.`subnet`.0.0/16, because an unknown address may call only so often. */
   readonly subnet: number;
+  readonly isSimulated: boolean;
 }
 
 class Workers {
-  readonly #nodes: { readonly worker: Worker; readonly engine: EmbeddedEngine }[] = [];
+  readonly #nodes: { readonly worker: Worker | SimulatedWorker; readonly engine: EmbeddedEngine }[] = [];
 
   /** Resolves when all nodes have joined. Their sessions follow. */
   async start(options: Start): Promise<void> {
     const door = await doorTo(options.addr, options.subnet);
+    if (options.isSimulated) return this.#simulate(door, options);
     const names = [...options.names];
     const joinAll = async (): Promise<void> => {
       for (let name = names.shift(); name !== undefined; name = names.shift()) {
@@ -53,6 +63,7 @@ class Workers {
     let [connected, running] = [0, 0];
     for (const { worker, engine } of this.#nodes) {
       connected += Number(worker.isConnected);
+      if (worker instanceof SimulatedWorker) running += worker.running;
       for (const { phase } of engine.machines) running += Number(phase.kind === "running");
     }
     return { connected, running };
@@ -68,8 +79,8 @@ class Workers {
     }
   }
 
-  async #join(name: string, door: string, { folder, addr, token }: Start): Promise<void> {
-    const world = { clock: systemClock, random: systemRandom, log: silentLog };
+  async #join(name: string, door: string, options: Start): Promise<void> {
+    const { folder, token } = options;
     const { identity } = await joinSwarm(
       {
         remoteAddrs: [door],
@@ -80,17 +91,32 @@ class Workers {
       },
       { ...world, disk: openDisk(join(folder, name)), pki },
     );
+    this.#run(name, options, identity.current, identity.tlsInfo);
+  }
+
+  async #simulate(door: string, options: Start): Promise<void> {
+    for (const [name, credentials] of await quickJoin(options.names, door, options.token)) {
+      await eventually(() => this.#nodes.at(-connectingMax)?.worker.isConnected ?? true, {
+        what: "earlier nodes have a session",
+        withinMs: joinMs,
+        everyMs: 10,
+      });
+      this.#run(name, options, credentials);
+    }
+  }
+
+  #run(name: string, { addr, isSimulated }: Start, credentials: Credentials, tlsInfo?: TlsInfo): void {
     const engine = new EmbeddedEngine({ hostname: name }, world);
     const connector = new Connector([addr], {
       clock: systemClock,
       random: systemRandom,
-      credentials: () => identity.current,
+      credentials: () => credentials,
       local: () => undefined,
       own: () => ({ addr: "", leaderAddr: "" }),
       changed: () => undefined,
     });
-    const { nodeId, clusterId } = identity;
-    const worker = new Worker(
+    const { nodeId, clusterId } = credentials;
+    const worker = new (isSimulated ? SimulatedWorker : Worker)(
       { nodeId, clusterId, bootId: "boot", advertiseAddr: "127.0.0.1" },
       {
         ...world,
@@ -98,7 +124,7 @@ class Workers {
         state: new MemoryState(),
         metrics: silentMetrics,
         connect: (signal, patience) => connector.connect(signal, patience),
-        daemonFacts: () => ({ name, skepVersion: "bench", level, tlsInfo: identity.tlsInfo }),
+        daemonFacts: () => ({ name, skepVersion: "bench", level, ...(tlsInfo && { tlsInfo }) }),
         stateChanged: ({ managers }) => connector.managersAre(managers),
         leaderIs: (leader) => connector.leaderIs(leader),
         removed: (message) => console.error(`${name}: ${message}`),
@@ -117,10 +143,10 @@ const pki = createPki();
 async function doorTo(addr: string, subnet: number): Promise<string> {
   const port = Number(addr.slice(addr.lastIndexOf(":") + 1));
   let number = 0;
-  const server = net.createServer((client) => {
+  const server = net.createServer({ noDelay: true }, (client) => {
     number += 1;
     const localAddress = `127.${subnet}.${number >> 8}.${number & 255}`;
-    const target = net.connect({ host: "127.0.0.1", port, localAddress });
+    const target = net.connect({ host: "127.0.0.1", port, localAddress, noDelay: true });
     const end = (): void => {
       client.destroy();
       target.destroy();

@@ -1,0 +1,71 @@
+// A node with the real agent and session, but without containers. It reports each task as running at once.
+// A million tasks of real workers do not fit into one machine's memory.
+
+import { wallTime } from "../../src/base/index.js";
+import type { Assignments } from "../../src/gen/skep/v1/dispatcher.js";
+import { type NodeDescription, OverlayAbility, TaskState } from "../../src/gen/skep/v1/objects.js";
+import { Agent } from "../../src/worker/agent.js";
+import { describeNode } from "../../src/worker/description.js";
+import { LogReadings } from "../../src/worker/logs/index.js";
+import { Reporter } from "../../src/worker/reporter.js";
+import type { WorkerModules, WorkerOptions } from "../../src/worker/worker.js";
+
+const containerId = "c".repeat(64);
+
+export class SimulatedWorker {
+  readonly #modules: WorkerModules;
+  readonly #reporter: Reporter;
+  readonly #agent: Agent;
+  /** The version of each running task's assignment. */
+  readonly #versions = new Map<string, number>();
+  #description: NodeDescription | undefined;
+
+  constructor(options: WorkerOptions, modules: WorkerModules) {
+    this.#modules = modules;
+    this.#reporter = new Reporter(modules.clock);
+    this.#agent = new Agent(options, {
+      ...modules,
+      reporter: this.#reporter,
+      logs: new LogReadings(options, modules),
+      held: () => [...this.#versions].map(([id, version]) => ({ id, version })),
+      describe: () => this.#description,
+      engineHealth: () => ({ silentFor: undefined, error: "" }),
+      networks: { held: [], apply: (_change, done) => done() },
+      attachments: { report: undefined, refused: () => {} },
+      assigned: (assignments) => this.#apply(assignments),
+      exec: () => {},
+      pruneVolumes: () => {},
+    });
+  }
+
+  get isConnected(): boolean {
+    return this.#agent.isConnected;
+  }
+
+  get running(): number {
+    return this.#versions.size;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { engine, daemonFacts } = this.#modules;
+    this.#description = describeNode(await engine.info(signal), daemonFacts(), OverlayAbility.create());
+    await this.#agent.run(signal);
+  }
+
+  #apply({ update, remove }: Assignments): void {
+    const timestamp = wallTime(this.#modules.clock.now());
+    const container = { containerId, pid: 1, exitCode: 0 };
+    const status = { timestamp, message: "started", err: "", container, ports: [], appliedAt: undefined };
+    for (const { id, version, desiredState } of update) {
+      if (desiredState < TaskState.RUNNING) continue;
+      const runs = desiredState === TaskState.RUNNING;
+      if (runs) this.#versions.set(id, version);
+      else this.#versions.delete(id);
+      this.#reporter.report(id, { state: runs ? TaskState.RUNNING : TaskState.SHUTDOWN, ...status });
+    }
+    for (const id of remove) {
+      this.#versions.delete(id);
+      this.#reporter.forget(id);
+    }
+  }
+}
