@@ -1,9 +1,12 @@
 // Values that are derived from an address, so that every host computes the same values.
 
+const hex = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+
 /** `02:42` and the four bytes of the address: 10.0.1.12 → 02:42:0a:00:01:0c. */
 export function macOf(ip: string): string {
-  const bytes = ip.split(".").map((part) => Number(part).toString(16).padStart(2, "0"));
-  return ["02", "42", ...bytes].join(":");
+  let mac = "02:42";
+  for (const byte of ip.split(".")) mac += `:${hex[Number(byte)]}`;
+  return mac;
 }
 
 /** The address for which one of Skep's MAC addresses stands. */

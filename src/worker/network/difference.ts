@@ -64,6 +64,7 @@ function endpointChanges(
   have: ReadonlyMap<string, string>,
   { far: want, port: { isEncrypted } }: NetworkTable,
 ): readonly Change[] {
+  if (have === want) return [];
   const set = (ip: string, host: string): Change => ({
     kind: "set endpoint",
     vni,

@@ -8,6 +8,7 @@ import {
   type NetworkService,
 } from "../../gen/skep/v1/dispatcher.js";
 import { networkDigest, networkRowHash, networkRowKey } from "../../model/index.js";
+import { EndpointIndex } from "./endpoint-index.js";
 
 /** The rows that a part changed, for the node's memory: keys and encoded rows. */
 export interface RowsChange {
@@ -18,6 +19,7 @@ export interface RowsChange {
 /** A network, as far as the kernel's tables depend on it. */
 export interface KnownNetwork {
   readonly head: NetworkHead;
+  readonly index: Omit<EndpointIndex, "replace">;
   endpoints(): Iterable<NetworkEndpoint>;
   services(): Iterable<NetworkService>;
 }
@@ -29,11 +31,13 @@ interface HeldRow {
 
 export class NetworkRows {
   readonly id: string;
+  readonly index = new EndpointIndex();
   #head: NetworkHead;
   #digest = 0;
   /** False once the digest differed from the manager's: then all rows are needed again. */
   #isSure = true;
   readonly #rows = new Map<string, HeldRow>();
+  readonly #services = new Map<string, NetworkService>();
   /** The number of each task's addresses in this network. */
   readonly #addresses = new Map<string, number>();
   #version = 0;
@@ -62,8 +66,8 @@ export class NetworkRows {
     return this.#addresses.get(taskId) ?? 0;
   }
 
-  *services(): Generator<NetworkService, void, undefined> {
-    for (const { row } of this.#rows.values()) if (row.row?.$case === "service") yield row.row.value;
+  services(): Iterable<NetworkService> {
+    return this.#services.values();
   }
 
   *endpoints(): Generator<NetworkEndpoint, void, undefined> {
@@ -76,7 +80,7 @@ export class NetworkRows {
     const put = part.rows.map((bytes) => [this.put(bytes), bytes] as const);
     const kept = new Set(part.whole ? put.map(([key]) => key) : []);
     const removed = part.whole ? [...this.#rows.keys()].filter((key) => !kept.has(key)) : part.removed;
-    for (const key of removed) this.#remove(key);
+    for (const key of removed) this.#replace(key, undefined);
     this.#isSure = this.#digest === part.digest;
     return { put, removed, isEqual: this.#isSure };
   }
@@ -85,11 +89,7 @@ export class NetworkRows {
   put(bytes: Uint8Array): string {
     const row = NetworkRow.decode(bytes);
     const key = networkRowKey(row);
-    const hash = networkRowHash(bytes);
-    this.#digest = networkDigest(this.#digest, hash, this.#rows.get(key)?.hash);
-    this.#count(this.#rows.get(key)?.row, -1);
-    this.#rows.set(key, { row, hash });
-    this.#count(row, 1);
+    this.#replace(key, { row, hash: networkRowHash(bytes) });
     return key;
   }
 
@@ -97,20 +97,27 @@ export class NetworkRows {
     return [...this.#rows.keys()];
   }
 
-  #count(row: NetworkRow | undefined, by: number): void {
+  #replace(key: string, after: HeldRow | undefined): void {
+    const before = this.#rows.get(key);
     this.#version += 1;
-    if (row?.row?.$case !== "endpoint") return;
-    const { taskId } = row.row.value;
-    const count = this.endpointsOf(taskId) + by;
-    if (count > 0) this.#addresses.set(taskId, count);
-    else this.#addresses.delete(taskId);
+    this.#digest = networkDigest(this.#digest, after?.hash ?? 0, before?.hash);
+    if (after) this.#rows.set(key, after);
+    else this.#rows.delete(key);
+    if (after?.row.row?.$case === "service") this.#services.set(key, after.row.row.value);
+    else this.#services.delete(key);
+    this.index.replace(endpointOf(before), endpointOf(after));
+    this.#count(endpointOf(before), -1);
+    this.#count(endpointOf(after), 1);
   }
 
-  #remove(key: string): void {
-    const held = this.#rows.get(key);
-    if (!held) return;
-    this.#digest = networkDigest(this.#digest, 0, held.hash);
-    this.#rows.delete(key);
-    this.#count(held.row, -1);
+  #count(endpoint: NetworkEndpoint | undefined, by: number): void {
+    if (!endpoint) return;
+    const count = this.endpointsOf(endpoint.taskId) + by;
+    if (count > 0) this.#addresses.set(endpoint.taskId, count);
+    else this.#addresses.delete(endpoint.taskId);
   }
+}
+
+function endpointOf(held: HeldRow | undefined): NetworkEndpoint | undefined {
+  return held?.row.row?.$case === "endpoint" ? held.row.row.value : undefined;
 }

@@ -27,12 +27,8 @@ export function wantedTables(networks: readonly KnownNetwork[], local: string): 
   for (const network of networks) {
     const { vni, mtu } = network.head;
     udpPort = network.head.udpPort || defaultUdpPort;
-    const far = new Map<string, string>();
-    for (const { ip, host } of network.endpoints()) {
-      if (host === local || host === "") continue;
-      far.set(ip, host);
-      peers.add(host);
-    }
+    const far = network.index.far(local);
+    for (const host of network.index.peers(local)) peers.add(host);
     const port = {
       local,
       udpPort,

@@ -16,6 +16,7 @@ export function changedFronts(from: Fronts, to: Fronts): readonly string[] {
   const changed = [...without(from.keys(), to)];
   for (const [front, backends] of to) {
     const before = from.get(front);
+    if (before === backends) continue;
     if (before?.length !== backends.length || backends.some((each, at) => each !== before[at])) changed.push(front);
   }
   return changed;

@@ -6,7 +6,6 @@
 
 import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
 import { PortProtocol } from "../../../gen/skep/v1/specs.js";
-import { grouped } from "../collections.js";
 import type { KnownNetwork } from "../rows.js";
 import { addressFront, type Balancer, type Leg } from "./tables.js";
 
@@ -20,16 +19,13 @@ export function wantedBalancer(networks: readonly KnownNetwork[], local: string)
   const fronts = new Map<string, readonly string[]>();
   const lost = new Set<string>();
   for (const network of networks) {
-    const endpoints = [...network.endpoints()];
-    const own = endpoints.filter(({ host }) => host === local);
-    const relays = network.head.ingress ? relaysOf(own, networks) : new Map<string, string>();
+    const own = [...network.index.on(local)];
+    const relays = network.head.ingress ? relaysOf(own, networks, local) : new Map<string, string>();
     const leg = legOf(network, own, relays);
     if (!leg) continue;
     legs.set(network.head.vni, leg);
-    for (const [front, backends] of frontsOf(network, endpoints, relays)) fronts.set(front, backends);
-    for (const each of endpoints) {
-      if (each.state === EndpointState.LOST && each.host !== local && !isBalancer(each)) lost.add(each.ip);
-    }
+    for (const [front, backends] of frontsOf(network, relays)) fronts.set(front, backends);
+    for (const each of network.index.lost) if (each.host !== local && !isBalancer(each)) lost.add(each.ip);
   }
   return { legs, rules: { fronts, lost } };
 }
@@ -48,11 +44,15 @@ function isLiveTask(endpoint: NetworkEndpoint): boolean {
 }
 
 /** Ingress address → the address of the same task in its network with the lowest VXLAN id. */
-function relaysOf(own: readonly NetworkEndpoint[], networks: readonly KnownNetwork[]): ReadonlyMap<string, string> {
+function relaysOf(
+  own: readonly NetworkEndpoint[],
+  networks: readonly KnownNetwork[],
+  local: string,
+): ReadonlyMap<string, string> {
   const ingress = new Map(own.filter(isLiveTask).map(({ taskId, ip }) => [taskId, ip]));
   const relays = new Map<string, string>();
   for (const network of networks.filter(({ head }) => !head.ingress).sort((a, b) => a.head.vni - b.head.vni)) {
-    for (const endpoint of network.endpoints()) {
+    for (const endpoint of network.index.on(local)) {
       const ip = ingress.get(endpoint.taskId);
       if (ip !== undefined && isLiveTask(endpoint) && !relays.has(ip)) relays.set(ip, endpoint.ip);
     }
@@ -78,19 +78,15 @@ function legOf(
 }
 
 /** A virtual address in the ingress network gets no front, because a front would open all ports of its service. */
-function* frontsOf(
-  network: KnownNetwork,
-  endpoints: readonly NetworkEndpoint[],
-  relays: ReadonlyMap<string, string>,
-): Generator<Front, void, undefined> {
+function* frontsOf(network: KnownNetwork, relays: ReadonlyMap<string, string>): Generator<Front, void, undefined> {
   const { vni, ingress } = network.head;
-  const serving = endpoints.filter(({ state }) => state === EndpointState.SERVING);
-  const byService = grouped(serving, ({ serviceId }) => serviceId);
   for (const { id, vip, ports } of network.services()) {
-    const ips = byService.get(id)?.map(({ ip }) => relays.get(ip) ?? ip);
+    const ips = network.index.serving(id);
     if (!ips) continue;
-    if (ingress) yield* ports.map((port): Front => [portFront(port), ips.map((ip) => `${ip}:${port.target}`).sort()]);
-    else if (vip !== "") yield [addressFront(vni, vip), ips.sort()];
+    if (ingress) {
+      for (const port of ports)
+        yield [portFront(port), ips.map((ip) => `${relays.get(ip) ?? ip}:${port.target}`).sort()];
+    } else if (vip !== "") yield [addressFront(vni, vip), ips];
   }
   for (const [ip, target] of relays) yield [addressFront(vni, ip), [target]];
 }

@@ -1,0 +1,80 @@
+// Finds the endpoints of one network without a walk over all of them. `serving` and `far` return the same object until
+// their answer changes, so a comparison of two tables can skip it.
+
+import { EndpointState, type NetworkEndpoint } from "../../gen/skep/v1/dispatcher.js";
+
+export class EndpointIndex {
+  readonly #byHost = new Groups();
+  readonly #byService = new Groups();
+  readonly #lost = new Set<NetworkEndpoint>();
+  readonly #serving = new Map<string, readonly string[]>();
+  #far: { readonly local: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
+
+  /** Without `before` it adds an endpoint, and without `after` it removes an endpoint. */
+  replace(before: NetworkEndpoint | undefined, after: NetworkEndpoint | undefined): void {
+    if (before?.ip !== after?.ip || before?.host !== after?.host) this.#far = undefined;
+    if (before) {
+      this.#byHost.delete(before.host, before);
+      this.#byService.delete(before.serviceId, before);
+      this.#serving.delete(before.serviceId);
+      this.#lost.delete(before);
+    }
+    if (after) {
+      this.#byHost.add(after.host, after);
+      if (after.state === EndpointState.SERVING) this.#byService.add(after.serviceId, after);
+      this.#serving.delete(after.serviceId);
+      if (after.state === EndpointState.LOST) this.#lost.add(after);
+    }
+  }
+
+  get lost(): Iterable<NetworkEndpoint> {
+    return this.#lost;
+  }
+
+  on(host: string): Iterable<NetworkEndpoint> {
+    return this.#byHost.get(host) ?? [];
+  }
+
+  /** The sorted addresses of the service's serving tasks. Undefined: no task serves. */
+  serving(serviceId: string): readonly string[] | undefined {
+    const tasks = this.#byService.get(serviceId);
+    if (tasks && !this.#serving.has(serviceId)) this.#serving.set(serviceId, [...tasks].map(({ ip }) => ip).sort());
+    return this.#serving.get(serviceId);
+  }
+
+  /** The hosts beside `local` that have endpoints. */
+  peers(local: string): readonly string[] {
+    return [...this.#byHost.keys()].filter((host) => host !== local && host !== "");
+  }
+
+  /** The endpoints of those hosts: address → host. */
+  far(local: string): ReadonlyMap<string, string> {
+    if (this.#far?.local === local) return this.#far.hosts;
+    const hosts = new Map<string, string>();
+    for (const host of this.peers(local)) for (const { ip } of this.on(host)) hosts.set(ip, host);
+    this.#far = { local, hosts };
+    return hosts;
+  }
+}
+
+/** Keeps no empty group. */
+class Groups {
+  readonly #groups = new Map<string, Set<NetworkEndpoint>>();
+
+  keys(): Iterable<string> {
+    return this.#groups.keys();
+  }
+
+  get(key: string): ReadonlySet<NetworkEndpoint> | undefined {
+    return this.#groups.get(key);
+  }
+
+  add(key: string, endpoint: NetworkEndpoint): void {
+    this.#groups.set(key, (this.#groups.get(key) ?? new Set()).add(endpoint));
+  }
+
+  delete(key: string, endpoint: NetworkEndpoint): void {
+    const group = this.#groups.get(key);
+    if (group?.delete(endpoint) && group.size === 0) this.#groups.delete(key);
+  }
+}
