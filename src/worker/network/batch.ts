@@ -10,19 +10,15 @@ export interface Batch {
   readonly mayFail?: boolean;
   /** The call is skipped when this other call succeeds. */
   readonly unless?: Batch;
-  /** Neighbouring calls with this mark run at the same time. */
-  readonly isParallel?: boolean;
 }
 
-/** Groups the calls that may run at the same time. A stage starts when the stage before it has ended. */
-export function stagesOf(batches: readonly Batch[]): readonly (readonly Batch[])[] {
-  const stages: Batch[][] = [];
-  for (const batch of batches) {
-    const last = stages.at(-1);
-    if (batch.isParallel && last?.[0]?.isParallel) last.push(batch);
-    else stages.push([batch]);
-  }
-  return stages;
+/** A step starts when the step before it has ended. */
+export type Plan = readonly (Batch | { readonly branches: readonly Plan[] })[];
+
+/** One step in which these plans run at the same time. */
+export function parallel(...branches: readonly Plan[]): Plan {
+  const busy = branches.filter((branch) => branch.length > 0);
+  return busy.length > 1 ? [{ branches: busy }] : busy.flat();
 }
 
 /** Goes on after a line that fails, and reports the failure at the end. */
@@ -40,10 +36,6 @@ export function nft(input: string): Batch {
 export function sysctl(values: Readonly<Record<string, number>>): Batch {
   const writes = Object.entries(values).map(([path, value]) => `echo ${value} > /proc/sys/net/${path}\n`);
   return { command: ["sh", "-e"], input: writes.join("") };
-}
-
-export function parallel(batch: Batch): Batch {
-  return { ...batch, isParallel: true };
 }
 
 export function optional(batch: Batch): Batch {

@@ -2,16 +2,16 @@
 // values.
 
 import { macOf } from "./address.js";
-import { addUplink, balancerBatches, removeUplink } from "./balancer/commands.js";
-import { type Batch, lines, nft, parallel } from "./batch.js";
+import { balancerPlans } from "./balancer/commands.js";
+import { type Batch, lines, nft, type Plan, parallel } from "./batch.js";
 import { without } from "./collections.js";
-import { addGuard, fenceText, peersText, portsText, removeGuard } from "./firewall.js";
+import { acceptBatches, fenceText, guardText, peersText, portsText, removeGuard } from "./firewall.js";
 import { bridgeName, type Change, portName } from "./kernel.js";
 import { tunnelName } from "./tunnel/tables.js";
 
 type Of<K extends Change["kind"]> = Extract<Change, { readonly kind: K }>;
 
-export function batchesOf(changes: readonly Change[]): readonly Batch[] {
+export function planOf(changes: readonly Change[]): Plan {
   const ports: string[] = [];
   const bridge: string[] = [];
   const neighbours: string[] = [];
@@ -44,13 +44,11 @@ export function batchesOf(changes: readonly Change[]): readonly Batch[] {
         rules.push(...ruleBatches(change));
     }
   }
-  return [
-    ...rules,
-    ...lines("ip", ports),
-    ...lines("bridge", bridge).map(parallel),
-    ...lines("ip", neighbours).map(parallel),
-    ...balancerBatches(changes),
-  ];
+  const entries = parallel(lines("bridge", bridge), lines("ip", neighbours));
+  const accepts = changes.filter((each) => each.kind === "guard").flatMap(({ udpPort }) => acceptBatches(udpPort));
+  const { early, late } = balancerPlans(changes);
+  // The guard comes before a port takes frames.
+  return [...parallel([...rules, ...lines("ip", ports), ...parallel(entries, accepts)], early), ...late];
 }
 
 function portLines({ vni, port }: Of<"add port">): readonly string[] {
@@ -71,13 +69,9 @@ function neighbourLine({ vni, ip6, ip }: Of<"neighbour">): string {
 function ruleBatches(change: Change): readonly Batch[] {
   switch (change.kind) {
     case "guard":
-      return addGuard(change);
+      return [nft(guardText(change))];
     case "remove guard":
       return removeGuard;
-    case "add uplink":
-      return [...removeUplink, ...addUplink];
-    case "remove uplink":
-      return removeUplink;
     case "add peers":
       return [nft(peersText("add", change.hosts))];
     case "remove peers":

@@ -93,10 +93,9 @@ export function portsText(verb: "add" | "delete", ports: Iterable<string>): stri
  * A jump that exists keeps its place among the user's rules. A new jump comes last in FORWARD, so packets that the user
  * drops there or in DOCKER-USER stay dropped.
  */
-export function addGuard(guard: Omit<Guard, "isWhole">): readonly Batch[] {
-  const chains = [`:${inputChain} - [0:0]`, `:${forwardChain} - [0:0]`, ...acceptRules(guard.udpPort)];
+export function acceptBatches(udpPort: number): readonly Batch[] {
+  const chains = [`:${inputChain} - [0:0]`, `:${forwardChain} - [0:0]`, ...acceptRules(udpPort)];
   return [
-    nft(guardText(guard)),
     { command: ["iptables-restore", "-w", lockSeconds, "--noflush"], input: `*filter\n${chains.join("\n")}\nCOMMIT\n` },
     { ...iptables(`-I ${jumps.input}`), unless: iptables(`-C ${jumps.input}`) },
     { ...iptables(`-A ${jumps.forward}`), unless: iptables(`-C ${jumps.forward}`) },

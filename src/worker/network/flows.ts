@@ -33,6 +33,7 @@ export function losesUdpBackend(from: Fronts, to: Fronts): boolean {
 
 /** Filters for `conntrack -D` that match the balancer's flows to targets that are not backends of their front. */
 export function staleInBalancer(flows: readonly Flow[], fronts: Fronts): readonly string[] {
+  if (flows.length === 0) return [];
   const backends = new Map<string, readonly string[]>();
   for (const [front, all] of fronts) {
     const at = parseFront(front);

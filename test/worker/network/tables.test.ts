@@ -4,8 +4,8 @@ import { describe, expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
 import type { Guard, NetworkTable, Tables } from "../../../src/worker/index.js";
 import { macOf } from "../../../src/worker/network/address.js";
-import { stagesOf } from "../../../src/worker/network/batch.js";
-import { batchesOf } from "../../../src/worker/network/commands.js";
+import type { Plan } from "../../../src/worker/network/batch.js";
+import { planOf } from "../../../src/worker/network/commands.js";
 import { changesBetween } from "../../../src/worker/network/difference.js";
 import { acceptRules, guardChains } from "../../../src/worker/network/firewall.js";
 import { tablesOf } from "../../../src/worker/network/listings.js";
@@ -144,22 +144,26 @@ describe("changes", () => {
 });
 
 describe("command lines", () => {
-  test("a new network: rules, port, endpoints, a batch for each program", () => {
-    const batches = batchesOf(changesBetween(nothing, tables({ "10.0.1.12": "10.30.0.2" })));
-    const rules = batches.findIndex(({ command }) => command[0] === "nft");
-    expect(batches.slice(rules).map(({ command }) => command[0])).toEqual([
-      "nft",
-      "iptables-restore",
-      "iptables",
-      "iptables",
-      "ip",
-      "bridge",
-      "ip",
-      "nsenter",
-    ]);
-    expect(batches[rules]?.input).toContain("udp dport 4789 ip saddr != @peers drop");
-    expect(batches[rules]?.input).toContain("peers { 10.30.0.2 }");
-    expect(batches.slice(rules + 4, -1).map(({ input }) => input)).toEqual([
+  const programs = (plan: Plan): string =>
+    plan
+      .map((step) =>
+        "branches" in step
+          ? `(${step.branches.map(programs).join(" | ")})`
+          : step.command[step.command[0] === "nsenter" ? 2 : 0],
+      )
+      .join(" ");
+  const inputs = (plan: Plan): readonly string[] =>
+    plan.flatMap((step) => ("branches" in step ? step.branches.flatMap(inputs) : (step.input ?? [])));
+
+  test("a new network gets its guard, then its port, then its endpoints; a new balancer does not wait", () => {
+    const plan = planOf(changesBetween(nothing, tables({ "10.0.1.12": "10.30.0.2" })));
+    expect(programs(plan)).toBe(
+      "(nft ip ((bridge | ip) | iptables-restore iptables iptables) | ip ip (nft | ip sh sh ip))",
+    );
+    const [guard, ...rest] = inputs(plan);
+    expect(guard).toContain("udp dport 4789 ip saddr != @peers drop");
+    expect(guard).toContain("peers { 10.30.0.2 }");
+    expect(rest.slice(0, 3)).toEqual([
       [
         "link add skx4097 mtu 1450 type vxlan id 4097 dstport 4789 local 10.30.0.1 nolearning proxy",
         "link set skx4097 master skn4097 up",
@@ -171,16 +175,14 @@ describe("command lines", () => {
     ]);
   });
 
-  test("a working balancer waits for the way to its backends, and a new balancer does not", () => {
+  test("a working balancer waits for the way to its backends", () => {
     const to = { fronts: new Map([["tcp/80", ["10.0.1.12:80"]]]), lost: new Set<string>() };
     const endpoint = { kind: "set endpoint", vni: 4097, ip: "10.0.1.12", host: "10.30.0.2" } as const;
-    const programs = (from: typeof to | undefined) =>
-      stagesOf(batchesOf([endpoint, { kind: "balance", from, to }])).map((all) => all.map(({ command }) => command[0]));
-    expect(programs({ ...to, fronts: new Map() })).toEqual([["bridge", "ip"], ["nsenter"]]);
-    expect(programs(undefined)).toEqual([["bridge", "ip", "nsenter"]]);
+    const from = { ...to, fronts: new Map() };
+    expect(programs(planOf([endpoint, { kind: "balance", from, to }]))).toBe("(bridge | ip) nft");
   });
 
-  test("nothing to do is no command", () => expect(batchesOf([])).toEqual([]));
+  test("nothing to do is no command", () => expect(planOf([])).toEqual([]));
 });
 
 describe("what the kernel lists", () => {

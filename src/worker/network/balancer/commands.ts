@@ -1,7 +1,7 @@
 // The command lines that make the balancer's namespace and change its tables.
 
 import { macOf } from "../address.js";
-import { type Batch, inBalancer, lines, nft, optional, parallel, sysctl } from "../batch.js";
+import { type Batch, inBalancer, lines, nft, optional, type Plan, parallel, sysctl } from "../batch.js";
 import { bridgeName, type Change } from "../kernel.js";
 import { noTableText } from "../nft.js";
 import {
@@ -18,14 +18,11 @@ import { legName, legPortName } from "./tables.js";
 /** The uplink is never the narrowest link of a path, even with jumbo frames. */
 const uplinkMtu = 65_520;
 
-export const removeUplink: readonly Batch[] = [
-  optional({ command: ["ip", "link", "del", uplinkName] }),
-  optional({ command: ["ip", "netns", "del", balancerNamespace] }),
-];
+const removeUplink = lines("ip", [`link del ${uplinkName}`, `netns del ${balancerNamespace}`]).map(optional);
+const addNamespace: Batch = { command: ["ip", "netns", "add", balancerNamespace] };
 
 /** The default route comes last, so it shows that the uplink is complete. */
-export const addUplink: readonly Batch[] = [
-  { command: ["ip", "netns", "add", balancerNamespace] },
+const addUplink: Plan = [
   ...lines("ip", [
     `link add ${uplinkName} mtu ${uplinkMtu} type veth peer name ${balancerUplink} netns ${balancerNamespace}`,
     `addr add ${uplinkAddress}/${uplinkPrefix} dev ${uplinkName}`,
@@ -67,31 +64,33 @@ interface Steps {
   readonly newEntries?: string;
 }
 
-/** Skips the changes that are not the balancer's. */
-export function balancerBatches(changes: readonly Change[]): readonly Batch[] {
+/**
+ * Skips the changes that are not the balancer's. `early` may run beside the changes of the endpoints, and `late` follows
+ * them. So a working balancer gets a backend only after the route to the backend exists. A new balancer need not wait.
+ */
+export function balancerPlans(changes: readonly Change[]): { readonly early: Plan; readonly late: Plan } {
   const steps = changes.map(stepsOf).filter((each) => each !== undefined);
   const all = (step: keyof Steps): readonly string[] => steps.flatMap((each) => each[step] ?? []);
+  const has = (kind: Change["kind"]): boolean => changes.some((change) => change.kind === kind);
+  const fronts = changes
+    .filter((change) => change.kind === "balance")
+    .map(({ from, to }) => inBalancer(nft(balanceText(from, to))));
   // The rules of the legs get a transaction of their own. A leg that fails must not hold up the fronts.
   const legRules = all("rules").join("");
-  const isGone = changes.some(({ kind }) => kind === "remove uplink");
-  return [
-    ...changes.filter((change) => change.kind === "balance").map(balanceBatch),
+  const legs = [
     // A leg may have gone with its namespace. A bridge entry may have moved to the VXLAN port.
     ...lines("ip", all("oldLinks")).map(optional),
     ...lines("ip", all("newLinks")),
-    ...(legRules === "" || isGone ? [] : [inBalancer(nft(legRules))]),
+    ...(legRules === "" || has("remove uplink") ? [] : [inBalancer(nft(legRules))]),
     ...lines("bridge", all("oldEntries")).map(optional),
     ...lines("ip", all("inside")).map(inBalancer),
-    ...lines("bridge", all("newEntries")),
   ];
-}
-
-/**
- * A working balancer gets a backend only after the route to the backend exists. A balancer without rules need not wait.
- */
-function balanceBatch({ from, to }: Extract<Change, { readonly kind: "balance" }>): Batch {
-  const batch = inBalancer(nft(balanceText(from, to)));
-  return from ? batch : parallel(batch);
+  const entries = lines("bridge", all("newEntries"));
+  if (has("add uplink")) {
+    // The legs follow the rules, because a balancer without rules would route between networks.
+    return { early: [...removeUplink, addNamespace, ...parallel(fronts, addUplink), ...legs], late: entries };
+  }
+  return { early: has("remove uplink") ? removeUplink : [], late: [...fronts, ...legs, ...entries] };
 }
 
 function stepsOf(change: Change): Steps | undefined {

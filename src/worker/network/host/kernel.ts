@@ -4,8 +4,8 @@ import { SwarmError } from "../../../base/index.js";
 import type { OverlayAbility } from "../../../gen/skep/v1/objects.js";
 import { abilityOf, type HostNetwork, unable } from "../ability.js";
 import { balanceText, legText } from "../balancer/rules.js";
-import { type Batch, inBalancer, optional, stagesOf } from "../batch.js";
-import { batchesOf } from "../commands.js";
+import { type Batch, inBalancer, optional, type Plan } from "../batch.js";
+import { planOf } from "../commands.js";
 import { fenceText, guardText } from "../firewall.js";
 import type { Change, DataPath, Kernel, Tables } from "../kernel.js";
 import { type Listings, listCommands, tablesOf } from "../listings.js";
@@ -49,10 +49,7 @@ export class HostKernel implements Kernel {
 
   run(changes: readonly Change[]): Promise<void> {
     return this.#alone(async () => {
-      const failures: string[] = [];
-      for (const stage of stagesOf(this.#wireguard.around(batchesOf(changes), changes))) {
-        failures.push(...(await Promise.all(stage.map(failuresOf))).flat());
-      }
+      const failures = await carryOut(this.#wireguard.around(planOf(changes), changes));
       await endStaleFlows(changes);
       if (failures.length > 0) throw new SwarmError("Unknown", failures.join("; "));
     });
@@ -74,6 +71,16 @@ export class HostKernel implements Kernel {
     this.#last = next;
     return next;
   }
+}
+
+/** Goes on after a failure, and returns all failures. */
+async function carryOut(plan: Plan): Promise<readonly string[]> {
+  const failures: string[] = [];
+  for (const step of plan) {
+    const running = "branches" in step ? step.branches.map(carryOut) : [failuresOf(step)];
+    failures.push(...(await Promise.all(running)).flat());
+  }
+  return failures;
 }
 
 async function failuresOf(batch: Batch): Promise<readonly string[]> {

@@ -2,7 +2,7 @@
 
 import { messageOf } from "../../../base/index.js";
 import type { OverlayAbility } from "../../../gen/skep/v1/objects.js";
-import { type Batch, optional } from "../batch.js";
+import { optional, type Plan } from "../batch.js";
 import type { Change } from "../kernel.js";
 import {
   addDevice,
@@ -45,7 +45,7 @@ export class WireGuard {
   }
 
   /** Adds the tunnel's commands to the other commands. The tunnel comes before its ports, and goes after them. */
-  around(others: readonly Batch[], changes: readonly Change[]): readonly Batch[] {
+  around(others: Plan, changes: readonly Change[]): Plan {
     const change = changes.find((each) => each.kind === "tunnel");
     if (!change) return others;
     if (!change.tunnel) return [...others, ...removeTunnel(this.#isOurs)];
