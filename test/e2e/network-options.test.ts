@@ -11,19 +11,20 @@ import { setHeartbeat, startSwarm } from "./support/swarm.js";
 
 const overlay = "network create -d overlay";
 const service = "service create -d --no-resolve-image --stop-grace-period 0s";
-const [onManager, onWorker] = ["--constraint node.role==manager", "--constraint node.role==worker"];
+const [onManager, onWorker] = ["--constraint node.hostname==h1", "--constraint node.hostname==h2"];
 const hasWireGuard = ["wireguard-go", "wg", "tcpdump"].every((program) => which(program) !== undefined);
 
 onRealHosts("options of overlay networks", () => {
   let hosts: Hosts;
   let manager: Host;
   let worker: Host;
+  let third: Host;
 
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [web("1")] });
-    [manager, worker] = [hosts.host(1), hosts.host(2)];
+    hosts = await startHosts(3, { images: [web("1")] });
+    [manager, worker, third] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     for (const host of hosts.all) await harden(host);
-    if (hasWireGuard) await startWireGuard(manager);
+    if (hasWireGuard) await Promise.all([manager, third].map(startWireGuard));
     await startSwarm(hosts);
     await setHeartbeat(manager, "4s");
     const range = "--subnet 10.9.0.0/24 --gateway 10.9.0.254 --ip-range 10.9.0.64/26 --aux-address printer=10.9.0.65";
@@ -36,6 +37,7 @@ onRealHosts("options of overlay networks", () => {
     );
     await taskOn(manager, "site");
     await docker(worker, "run -d --name box --hostname boxhost --network app --network-alias pet web:1");
+    await docker(third, "run -d --name visitor --network app web:1");
   }, 180_000);
   afterEach(({ task }) => {
     if (task.result?.state === "fail") for (const host of hosts.all) console.error(host.name, host.daemon.log(8));
@@ -50,6 +52,10 @@ onRealHosts("options of overlay networks", () => {
       for (const name of ["site", "www", "tasks.site", "front", "site.app"]) {
         await soon(async () => expect(await page(worker, "box", name)).toBe("web 1 on front"));
       }
+    });
+
+    test("on a worker reaches a container of another worker", async () => {
+      await soon(async () => expect(await page(third, "visitor", "pet")).toBe("web 1 on boxhost"));
     });
 
     test("on a manager reaches another host's container with its first request", async () => {
@@ -127,13 +133,14 @@ onRealHosts("options of overlay networks", () => {
     expect(await shell(worker, "ip -d link show skx7000")).toContain("vxlan id 7000");
   });
 
-  test("containers of two hosts find and reach each other over IPv6", async () => {
+  test("containers of three hosts find and reach each other over IPv6", async () => {
     const site = await taskOn(manager, "site");
     const ip6 = await addressOf(manager, site, "app", "GlobalIPv6Address");
     expect(ip6).toMatch(/^fd00:9::4/);
     expect(await lookUp(worker, "box", "tasks.site", "aaaa")).toEqual([ip6]);
     expect(await lookUp(worker, "box", "site", "aaaa")).toEqual([]);
     expect(await page(worker, "box", `[${ip6}]`)).toBe("web 1 on front");
+    expect(await page(third, "visitor", `[${ip6}]`)).toBe("web 1 on front");
     expect(await page(manager, site, `[${(await fromSite("box", "aaaa"))[0]}]`)).toBe("web 1 on boxhost");
   });
 
@@ -141,7 +148,7 @@ onRealHosts("options of overlay networks", () => {
     const dns = "--dns-option ndots:2 --dns-search corp.test --dns 10.30.0.1";
     await docker(manager, `${service} ${onWorker} --name inner --network closed ${dns} web:1`);
     const named = "--endpoint-mode dnsrr --replicas 2 --hostname db{{.Task.Slot}}";
-    await docker(manager, `${service} ${onManager} --name db --network closed ${named} web:1`);
+    await docker(manager, `${service} --constraint node.hostname!=h2 --name db --network closed ${named} web:1`);
     const inner = await taskOn(worker, "inner");
     await soon(async () => expect(await lookUp(worker, inner, "db.closed")).toHaveLength(2));
     await soon(async () => expect(await page(worker, inner, "db2")).toBe("web 1 on db2"));
@@ -154,7 +161,7 @@ onRealHosts("options of overlay networks", () => {
   });
 
   test("a stack joins attachable, fixed, external and host networks", async () => {
-    const deploy = { placement: { constraints: ["node.role==worker"] } };
+    const deploy = { placement: { constraints: ["node.hostname==h2"] } };
     const base = { image: "web:1", stop_grace_period: "0s", deploy };
     const services = {
       api: { ...base, hostname: "shop", networks: { back: { aliases: ["orders"] }, proxy: null } },
@@ -251,6 +258,12 @@ onRealHosts("options of overlay networks", () => {
       await page(manager, "heir", "box");
       await soon(async () => expect(wire()).toContain("on boxhost"));
       expect(wire()).not.toContain("vault");
+    });
+
+    test("takes a third node, which reaches both other nodes", async () => {
+      await docker(third, "network connect safe visitor");
+      await soon(async () => expect(await page(third, "visitor", "vault")).toBe("web 1 on vault-host"));
+      await soon(async () => page(third, "visitor", await addressOf(manager, "heir", "safe")));
     });
 
     test("keeps its key over a restart, and reads its tables back unchanged", async () => {
