@@ -3,7 +3,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { eventually, type Host, startHosts } from "../../../test/e2e/support/index.js";
+import { eventually, type Host, type Hosts, startHosts } from "../../../test/e2e/support/index.js";
 import { setHeartbeat, startSwarm } from "../../../test/e2e/support/swarm.js";
 import { median } from "../cluster.js";
 import type { Figure } from "./figure.js";
@@ -11,7 +11,8 @@ import type { Figure } from "./figure.js";
 const webServer = 'require("node:http").createServer((_, answer) => answer.end("ok")).listen(80)';
 
 interface Path {
-  /** The words that put a client of h1 into its network. */
+  readonly from: Host;
+  /** The words that put a client of that host into its network. */
   readonly enter: readonly string[];
   readonly ip: string;
   /** Added to the servers' ports. */
@@ -26,6 +27,8 @@ const loads = [
 /** A path, the path to compare it with, and the lowest ratio for each load. */
 const ratios = [
   ["overlay", "host to host", [0.7, 0.7]],
+  ["bare VXLAN", "host to host", []],
+  ["Docker's overlay", "host to host", []],
   ["virtual address", "overlay", [0.9, 0.6]],
   ["mesh, task on the asked node", "plain published port", [0.75, 0.75]],
   ["mesh, task on another node", "plain published port", []],
@@ -33,6 +36,7 @@ const ratios = [
 
 export async function measureTraffic(rounds: number): Promise<readonly Figure[]> {
   await using hosts = await startHosts(3);
+  await using others = await startHosts(2);
   const [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
   await startSwarm(hosts);
   await setHeartbeat(h1, "4s");
@@ -43,22 +47,21 @@ export async function measureTraffic(rounds: number): Promise<readonly Figure[]>
   ]);
   const client = await create(h1, "client", h1, []);
   const server = await create(h1, "server", h2, ports);
-  for (const enter of [[], server.enter]) {
-    await h2.start([...enter, process.execPath, "-e", webServer], join(h2.folder, "web.log"));
-    await h2.start([...enter, "iperf3", "-s", "-p", "81"], join(h2.folder, "iperf.log"));
-  }
+  for (const enter of [[], server.enter]) await serve(h2, enter);
   const vip = /"(10\.0\.1\.\d+)\/24"/.exec(await skep(h1, "service inspect server"))?.[1] ?? "";
   const paths = new Map<string, Path>([
-    ["host to host", { enter: [], ip: h2.address, offset: 0 }],
-    ["overlay", { enter: client.enter, ip: server.ip, offset: 0 }],
-    ["virtual address", { enter: client.enter, ip: vip, offset: 0 }],
-    ["plain published port", { enter: [], ip: h2.address, offset: 9000 }],
-    ["mesh, task on the asked node", { enter: [], ip: h2.address, offset: 8000 }],
-    ["mesh, task on another node", { enter: [], ip: h3.address, offset: 8000 }],
+    ["host to host", { from: h1, enter: [], ip: h2.address, offset: 0 }],
+    ["overlay", { from: h1, enter: client.enter, ip: server.ip, offset: 0 }],
+    ["bare VXLAN", await bareVxlan(h1, h2)],
+    ["Docker's overlay", await dockersOverlay(others)],
+    ["virtual address", { from: h1, enter: client.enter, ip: vip, offset: 0 }],
+    ["plain published port", { from: h1, enter: [], ip: h2.address, offset: 9000 }],
+    ["mesh, task on the asked node", { from: h1, enter: [], ip: h2.address, offset: 8000 }],
+    ["mesh, task on another node", { from: h1, enter: [], ip: h3.address, offset: 8000 }],
   ]);
-  for (const [name, path] of paths) await eventually(() => requests(h1, path), { what: name, withinMs: 30_000 });
+  for (const [name, path] of paths) await eventually(() => requests(path), { what: name, withinMs: 30_000 });
   return [
-    ...(await compare(h1, paths, rounds)),
+    ...(await compare(paths, rounds)),
     { what: "DNS", value: await queries(h1, client.enter, rounds), unit: "queries/s", atLeast: 20_000 },
     {
       what: "a moved task answers after its start",
@@ -69,12 +72,41 @@ export async function measureTraffic(rounds: number): Promise<readonly Figure[]>
   ];
 }
 
-async function compare(from: Host, paths: ReadonlyMap<string, Path>, rounds: number): Promise<readonly Figure[]> {
+async function serve(host: Host, enter: readonly string[]): Promise<void> {
+  await host.start([...enter, process.execPath, "-e", webServer], join(host.folder, "web.log"));
+  await host.start([...enter, "iperf3", "-s", "-p", "81"], join(host.folder, "iperf.log"));
+}
+
+/** A tunnel without containers and bridges. No overlay network can be faster. */
+async function bareVxlan(from: Host, to: Host): Promise<Path> {
+  for (const host of [from, to]) {
+    const remote = (host === from ? to : from).address;
+    await host.exec(`ip link add bare up type vxlan id 9 dstport 4789 dev eth0 remote ${remote}`.split(" "));
+    await host.exec(`ip addr add 10.77.0.${host.number}/24 dev bare`.split(" "));
+  }
+  return { from, enter: [], ip: `10.77.0.${to.number}`, offset: 0 };
+}
+
+async function dockersOverlay(hosts: Hosts): Promise<Path> {
+  const [from, to] = [hosts.host(1), hosts.host(2)];
+  const docker = async (host: Host, line: string) =>
+    (await host.docker(line.split(" "), { to: "engine" })).stdout.trim();
+  await docker(from, `swarm init --advertise-addr ${from.address}`);
+  await docker(to, `swarm join --token ${await docker(from, "swarm join-token -q worker")} ${from.address}`);
+  await docker(from, "network create -d overlay net");
+  const flags = "--name peer --mode global --network net --endpoint-mode dnsrr";
+  await docker(from, `service create -d --no-resolve-image ${flags} busybox sleep 3600`);
+  const [client, server] = [await taskOn(from, "peer"), await taskOn(to, "peer")];
+  await serve(to, server.enter);
+  return { from, enter: client.enter, ip: server.ip, offset: 0 };
+}
+
+async function compare(paths: ReadonlyMap<string, Path>, rounds: number): Promise<readonly Figure[]> {
   const figures: Figure[] = [];
   for (const [at, { unit, measure }] of loads.entries()) {
     const values = new Map([...paths.keys()].map((name) => [name, [] as number[]]));
     for (let round = 0; round < rounds; round += 1) {
-      for (const [name, path] of paths) values.get(name)?.push(await measure(from, path));
+      for (const [name, path] of paths) values.get(name)?.push(await measure(path));
     }
     const of = (name: string): number => median(values.get(name) ?? []);
     for (const what of paths.keys()) figures.push({ what, value: of(what), unit });
@@ -85,12 +117,13 @@ async function compare(from: Host, paths: ReadonlyMap<string, Path>, rounds: num
   return figures;
 }
 
-async function gigabits(from: Host, { enter, ip, offset }: Path): Promise<number> {
-  const { stdout } = await from.exec([...enter, "iperf3", "-c", ip, "-p", String(offset + 81), "-t", "1", "-f", "m"]);
+/** Client and server each have a processor. Otherwise the result depends on where the scheduler puts them. */
+async function gigabits({ from, enter, ip, offset }: Path): Promise<number> {
+  const { stdout } = await from.exec([...enter, ...`iperf3 -c ${ip} -p ${offset + 81} -t 1 -f m -A 0,1`.split(" ")]);
   return Number(/([\d.]+) Mbits\/sec +receiver/.exec(stdout)?.[1]) / 1000;
 }
 
-async function requests(from: Host, { enter, ip, offset }: Path): Promise<number> {
+async function requests({ from, enter, ip, offset }: Path): Promise<number> {
   const { stdout } = await from.exec([...enter, "wrk", "-t1", "-c16", "-d1s", `http://${ip}:${offset + 80}/`]);
   if (stdout.includes("errors")) throw new Error(stdout);
   return Number(/Requests\/sec: +([\d.]+)/.exec(stdout)?.[1]);
