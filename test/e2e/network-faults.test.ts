@@ -34,9 +34,12 @@ const alterations = [
   "nft add element ip skep ports { tcp . 22 }",
   "nft add element ip skep peers { 10.30.0.99 }",
   `${lb} nft flush ruleset`,
-  ...["chain ip balancer tcp/8080", "map ip balancer addresses", "table netdev n$N"].map(
-    (it) => `${lb} nft flush ${it}`,
-  ),
+  ...[
+    "chain ip balancer tcp/8080",
+    "map ip balancer addresses",
+    "map ip balancer backends/tcp/8064",
+    "table netdev n$N",
+  ].map((it) => `${lb} nft flush ${it}`),
   `${lb} nft insert rule ip balancer c_forward drop`,
   `${lb} nft add element ip balancer lost { ${strayIp} }`,
   `${lb} ip addr flush dev n$N`,

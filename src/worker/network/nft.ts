@@ -51,6 +51,7 @@ export interface ListedRule {
   readonly comment?: string;
   readonly expr?: readonly {
     readonly match?: { readonly right?: unknown };
+    readonly mangle?: { readonly value?: { readonly numgen?: { readonly mod: number; readonly offset: number } } };
     readonly dnat?: { readonly addr?: unknown; readonly port?: number };
   }[];
 }

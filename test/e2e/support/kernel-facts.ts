@@ -7,8 +7,6 @@ const lists = `ip -o link; bridge fdb show; ip neigh show nud permanent; iptable
 nft list table ip skep; nft list table bridge skep
 nsenter --net=/run/netns/skep-lb sh -c 'ip -o -4 addr; ip route show table all; nft list ruleset'`;
 
-const ips = /\d+\.\d+\.\d+\.\d+(?: \. \d+)?/g;
-
 export interface KernelFacts {
   /** Links and rules that do not depend on the tasks. */
   readonly fixed: readonly string[];
@@ -34,15 +32,25 @@ export async function kernelFacts(host: Host): Promise<KernelFacts> {
     ...found(/^([\d.]+) dev skx\d+ lladdr (\S+)/gm, (ip, mac) => `arp ${ip} is ${mac}`),
     ...found(/^local (\S+) .* proto static/gm, (ip) => `taken ${ip} here`),
     ...found(/inet (\S+)\/32/g, (ip) => `vip ${ip}`),
-    ...found(/set (\w+) \{[^}]*elements = \{([^}]*)/g, (set, all) =>
+    ...found(/set (?!udp_seen)(\w+) \{[^}]*elements = \{([^}]*)/g, (set, all) =>
       all.split(",").map((each) => `${set} ${each.trim()}`),
     ),
     ...found(/(\S+) : goto (?:ip\/\d+\/)?([\w/.]+)/g, (key, front) => `jump ${key} to ${front}`),
-    ...found(/chain (?:ip\/\d+\/)?(\S+) \{\s+.*numgen(.*)/g, (front, turns) =>
-      frontFact(front, turns.match(ips) ?? []),
+    ...found(/chain (?:ip\/\d+\/)?(\S+) \{\s+(.*numgen.*\s+)?.*dnat to ([\d.:]+)\s+\}/g, (front, choice, last) =>
+      front.startsWith("c_") ? [] : frontFact(front, [...turnsOf(text, choice), last.replace(":", " . ")]),
     ),
   ];
   return { fixed: fixed.sort(), entries: entries.sort(), legs: found(/ n\d+ +inet (\S+)\/2\d/g, (ip) => ip) };
+}
+
+/** The backends that a rule finds in its map, one for each number that the rule draws. */
+function turnsOf(ruleset: string, rule = ""): readonly string[] {
+  const [, count, offset = 0, map] = /mod (\d+)(?: offset (\d+))? .*@(\S+)/.exec(rule) ?? [];
+  const elements = ruleset.split(`map ${map} {`)[1]?.split("}")[0] ?? "";
+  return [...elements.matchAll(/(0x\w+) : ([\d.]+(?: \. \d+)?)/g)].flatMap(([, key, backend = ""]) => {
+    const turn = Number(key) - Number(offset);
+    return turn >= 0 && turn < Number(count) ? backend : [];
+  });
 }
 
 interface Task {

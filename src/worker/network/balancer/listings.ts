@@ -5,6 +5,7 @@ import { grouped, without } from "../collections.js";
 import { type Device, type Forwarding, isUp, type Route } from "../iproute.js";
 import { bridgeName } from "../kernel.js";
 import { areRulesOf, elementsIn, type Listed, type ListedRule, rulesIn } from "../nft.js";
+import { turnsOf } from "./fronts.js";
 import { balancerChains, balancerTable } from "./rules.js";
 import { type Balancer, type BalancerRules, type Leg, legName } from "./tables.js";
 
@@ -54,23 +55,34 @@ function rulesOf(ruleset: readonly Listed[]): BalancerRules | undefined {
   const jumps = [...elementsIn<Jump>(ruleset, "addresses"), ...elementsIn<Jump>(ruleset, "ports")];
   const byChain = grouped(rules, ({ chain }) => chain);
   const names = jumps.map(([, verdict]) => verdict.goto?.target ?? "");
-  const fronts = new Map(names.map((front) => [front, backendsOf(byChain.get(front) ?? [])]));
+  const maps = backendMapsOf(ruleset);
+  const fronts = new Map(names.map((front) => [front, backendsOf(front, byChain.get(front) ?? [], maps)]));
   const fixed = rules.filter(({ chain }) => !fronts.has(chain));
-  if (fronts.has("") || !areRulesOf(balancerChains, fixed)) return undefined;
+  const backends = [...fronts.values()].flat();
+  const turns = [...maps.values()].reduce((sum, { size }) => sum + size, 0);
+  const isWhole = !backends.includes("") && backends.length === turns + fronts.size;
+  if (!isWhole || !areRulesOf(balancerChains, fixed)) return undefined;
   return { fronts, lost: new Set(elementsIn<string>(ruleset, "lost")) };
 }
 
-interface Turns {
-  readonly map?: {
-    readonly data?: {
-      readonly set?: readonly (readonly [turn: number, to: string | { readonly concat: readonly unknown[] }])[];
-    };
-  };
+type Turn = readonly [key: number, to: string | { readonly concat: readonly unknown[] }];
+type BackendMaps = ReadonlyMap<string, ReadonlyMap<number, Turn[1]>>;
+
+function backendMapsOf(ruleset: readonly Listed[]): BackendMaps {
+  const maps = ruleset.flatMap(({ map }) => (map?.name.startsWith("backends/") ? map : []));
+  return new Map(maps.map(({ name, elem = [] }) => [name, new Map(elem as readonly Turn[])]));
 }
 
-/** An altered chain has no backends. */
-function backendsOf([rule, ...others]: readonly ListedRule[]): readonly string[] {
-  if (others.length > 0) return [];
-  const turns = (rule?.expr?.at(-1)?.dnat?.addr as Turns | undefined)?.map?.data?.set ?? [];
-  return turns.map(([, to]) => (typeof to === "string" ? to : to.concat.join(":"))).sort();
+/** "" stands for a part that is missing or altered. */
+function backendsOf(front: string, rules: readonly ListedRule[], maps: BackendMaps): readonly string[] {
+  const { addr, port } = rules.at(-1)?.expr?.at(-1)?.dnat ?? {};
+  if (typeof addr !== "string") return [""];
+  const last = port === undefined ? addr : `${addr}:${port}`;
+  if (rules.length === 1) return [last];
+  const { map, offset } = turnsOf(front);
+  const turns = maps.get(map);
+  const count = rules[0]?.expr?.at(-2)?.mangle?.value?.numgen;
+  if (rules.length > 2 || !turns || count?.offset !== offset || count.mod > turns.size + 1) return [""];
+  const others = Array.from({ length: count.mod - 1 }, (_, turn) => turns.get(offset + turn) ?? "");
+  return [...others.map((to) => (typeof to === "string" ? to : to.concat.join(":"))), last];
 }
