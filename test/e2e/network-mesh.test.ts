@@ -163,6 +163,20 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     await h2.startEngine();
   });
 
+  test("a UDP client that is older than the balancer's rules leaves a task that ends", async () => {
+    await create("late --network front --constraint node.hostname==h2");
+    await using flow = await hold(await taskOn(h1, "web"), `udp://${await vipOf("late")}:90`);
+    await flow.until("late@h2");
+    const old = await taskOn(h2, "late");
+    await sh(h1, `${inBalancer} nft flush chain ip balancer c_input; nft flush chain ip skep c_apart`);
+    await until("the rules are new", async () =>
+      expect(await sh(h1, `${inBalancer} nft list chain ip balancer c_input`)).toContain("reject"),
+    );
+    await docker("service update -d --constraint-rm node.hostname==h2 --constraint-add node.hostname==h1 late");
+    await flow.until("late@h1");
+    expect(await sh(h1, `${inBalancer} conntrack -L -p udp -r ${old.ip}`)).toBe("");
+  });
+
   test("connections to a lost host are reset, and the host serves again after its reboot", async () => {
     await using byPort = await hold(h1, `tcp://${h2.address}:8082`);
     await using byVip = await hold(await taskOn(h1, "web"), `tcp://${await vipOf("one")}:80`);

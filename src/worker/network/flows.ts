@@ -24,16 +24,16 @@ export function parseFlows(listing: string): readonly Flow[] {
   return [...flows.values()];
 }
 
-/** Whether a front that carries UDP loses a backend. */
-export function losesUdpBackend(from: Fronts, to: Fronts): boolean {
-  return changedFronts(from, to).some(
-    (front) => !front.startsWith("tcp/") && without(from.get(front) ?? [], new Set(to.get(front))).length > 0,
-  );
+/** The addresses of the fronts that can carry UDP and lose a backend. */
+export function losingAddresses(from: Fronts, to: Fronts): readonly string[] {
+  return changedFronts(from, to)
+    .filter((front) => !front.startsWith("tcp/") && without(from.get(front) ?? [], new Set(to.get(front))).length > 0)
+    .map(parseFront)
+    .map((at) => ("ip" in at ? at.ip : balancerAddress));
 }
 
 /** Filters for `conntrack -D` that match the balancer's flows to targets that are not backends of their front. */
 export function staleInBalancer(flows: readonly Flow[], fronts: Fronts): readonly string[] {
-  if (flows.length === 0) return [];
   const backends = new Map<string, readonly string[]>();
   for (const [front, all] of fronts) {
     const at = parseFront(front);

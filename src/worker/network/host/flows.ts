@@ -1,23 +1,47 @@
 // Deletes the UDP flows that a change made stale. Without the program conntrack, the flows stay while their clients send.
 
 import { networkInterfaces } from "node:os";
-import { type Batch, inBalancer } from "../batch.js";
+import { balancerTable, udpSeen } from "../balancer/rules.js";
+import type { Fronts } from "../balancer/tables.js";
+import { type Batch, inBalancer, nft } from "../batch.js";
 import { without } from "../collections.js";
-import { type Flow, losesUdpBackend, parseFlows, staleInBalancer, staleOnHost } from "../flows.js";
+import { type Flow, losingAddresses, parseFlows, staleInBalancer, staleOnHost } from "../flows.js";
 import type { Change } from "../kernel.js";
+import { elementsText } from "../nft.js";
 import { execute } from "./programs.js";
 
-export async function endStaleFlows(changes: readonly Change[]): Promise<void> {
+const seenSet = `ip ${balancerTable} ${udpSeen.name}`;
+
+/** `made` resolves when the kernel has the changes. */
+export async function endStaleFlows(changes: readonly Change[], made: Promise<unknown>): Promise<void> {
   // A new uplink comes with a new balancer, which has no flows.
   const isNew = changes.some(({ kind }) => kind === "add uplink");
+  const balance = isNew ? undefined : changes.find((change) => change.kind === "balance");
+  if (balance) await endInBalancer(balance.from?.fronts, balance.to.fronts, made);
+  await made;
   for (const change of changes) {
     if (change.kind === "guard") await endOnHost(new Set(), change.ports);
     if (change.kind === "publish") await endOnHost(change.from, change.to);
-    if (change.kind !== "balance" || isNew) continue;
-    if (!change.from || losesUdpBackend(change.from.fronts, change.to.fronts)) {
-      await endFlows((flows) => staleInBalancer(flows, change.to.fronts), inBalancer);
-    }
   }
+}
+
+/** Lists the flows only when it must, because the kernel then walks all connections of the host. */
+async function endInBalancer(from: Fronts | undefined, to: Fronts, made: Promise<unknown>): Promise<void> {
+  if (from && !(await mayHaveFlows(losingAddresses(from, to), made))) return;
+  await made;
+  const flows = await endFlows((all) => staleInBalancer(all, to), inBalancer);
+  if (from || flows.length === 0) return;
+  // New rules have not seen the flows that began before them.
+  const seen = [...new Set(flows.map(({ ip }) => ip))].slice(0, udpSeen.size);
+  await execute(inBalancer(nft(elementsText("add", seenSet, seen))));
+}
+
+async function mayHaveFlows(addresses: readonly string[], made: Promise<unknown>): Promise<boolean> {
+  if (addresses.length === 0) return false;
+  const { code, stdout } = await execute(inBalancer(nft(`list set ${seenSet}\n`)), made);
+  if (code !== 0) return true;
+  const seen = new Set(stdout.match(/\d+\.\d+\.\d+\.\d+/g));
+  return seen.size >= udpSeen.size || addresses.some((ip) => seen.has(ip));
 }
 
 async function endOnHost(from: ReadonlySet<string>, to: ReadonlySet<string>): Promise<void> {
@@ -26,12 +50,15 @@ async function endOnHost(from: ReadonlySet<string>, to: ReadonlySet<string>): Pr
   await endFlows((flows) => staleOnHost(flows, to, own));
 }
 
+/** Returns all flows that it found. */
 async function endFlows(
   stale: (flows: readonly Flow[]) => readonly string[],
   place = (batch: Batch) => batch,
-): Promise<void> {
+): Promise<readonly Flow[]> {
   const { stdout } = await execute(place({ command: ["conntrack", "-L", "-p", "udp"] }));
-  for (const filter of stale(parseFlows(stdout))) {
+  const flows = parseFlows(stdout);
+  for (const filter of stale(flows)) {
     await execute(place({ command: ["conntrack", "-D", "-p", "udp", ...filter.split(" ")] }));
   }
+  return flows;
 }

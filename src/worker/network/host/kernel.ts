@@ -49,8 +49,8 @@ export class HostKernel implements Kernel {
 
   run(changes: readonly Change[]): Promise<void> {
     return this.#alone(async () => {
-      const failures = await carryOut(this.#wireguard.around(planOf(changes), changes));
-      await endStaleFlows(changes);
+      const made = carryOut(this.#wireguard.around(planOf(changes), changes));
+      const [failures] = await Promise.all([made, endStaleFlows(changes, made)]);
       if (failures.length > 0) throw new SwarmError("Unknown", failures.join("; "));
     });
   }
@@ -103,7 +103,7 @@ const trials: readonly (() => Promise<void>)[] = [
       input: [
         guardText({ udpPort: defaultUdpPort, peers: new Set(), ports: new Set() }),
         fenceText({ subnet: "10.0.0.0/24", balancers: new Set() }),
-        balanceText(undefined, { fronts: new Map([["tcp/80", ["10.0.0.2:80"]]]), lost: new Set() }),
+        balanceText(undefined, { fronts: new Map([["tcp/80", ["10.0.0.2:80", "10.0.0.3:80"]]]), lost: new Set() }),
         legText("lo"),
       ].join(""),
     });

@@ -29,8 +29,14 @@ export async function output(batch: Batch): Promise<string> {
   throw new SwarmError("Unknown", `${batch.command.join(" ")}: ${firstLine(stderr)}`);
 }
 
-/** Never rejects: a program that is missing or does not end counts as failed. */
-export function execute({ command: [program, ...arguments_], input = "" }: Batch): Promise<Result> {
+/**
+ * Never rejects: a program that is missing or does not end counts as failed. With `after`, the program starts at once,
+ * and gets its input when `after` has settled.
+ */
+export function execute(
+  { command: [program, ...arguments_], input = "" }: Batch,
+  after?: Promise<unknown>,
+): Promise<Result> {
   return new Promise((resolve) => {
     const options = { timeout: commandMs, killSignal: "SIGKILL", maxBuffer: outputBytesMax } as const;
     const child = execFile(program, arguments_, options, (error, stdout, stderr) => {
@@ -44,7 +50,9 @@ export function execute({ command: [program, ...arguments_], input = "" }: Batch
     });
     // A program that ends early does not read its input.
     child.stdin?.on("error", () => undefined);
-    child.stdin?.end(input);
+    const feed = (): unknown => child.stdin?.end(input);
+    if (after) void after.then(feed, feed);
+    else feed();
   });
 }
 
