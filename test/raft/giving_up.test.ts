@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from "vitest";
 import { InvariantError } from "../../src/base/index.js";
-import { NotLeaderError, UnknownOutcomeError } from "../../src/raft/index.js";
+import { UnknownOutcomeError } from "../../src/raft/index.js";
 import { Lines, line } from "../support/raft_member.js";
 import { aSwarm, type Swarm } from "../support/raft_swarm.js";
 
