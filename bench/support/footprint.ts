@@ -27,7 +27,7 @@ export class FootprintProbe {
     this.#folder = folder;
     this.#out = join(folder, "memory.json");
     const probe = resolve("bench/support/memory-probe.mjs");
-    this.flags = ["--expose-gc", "--import", `file://${probe}?out=${encodeURIComponent(this.#out)}`];
+    this.flags = ["--import", `file://${probe}?out=${encodeURIComponent(this.#out)}`];
   }
 
   async take(pid: number): Promise<Footprint> {
