@@ -5,7 +5,7 @@
 //
 // The mode "eager" caches all functions. The mode "warm" caches the functions that the bundle's export `warmUp` runs.
 const fs = require("node:fs");
-const { dirname, resolve } = require("node:path");
+const paths = require("node:path");
 const { Script } = require("node:vm");
 
 const compileMs = 30_000;
@@ -72,7 +72,7 @@ function codeIn(cache, key) {
 
 function mayStore({ path, trustedUsers }) {
   try {
-    fs.accessSync(dirname(path), fs.constants.W_OK);
+    fs.accessSync(paths.dirname(path), fs.constants.W_OK);
     return trustedUsers.includes(process.geteuid());
   } catch {
     return false;
@@ -110,8 +110,12 @@ function compile({ source, path }, mode) {
 }
 
 function evaluate(script, path) {
-  const folder = dirname(path);
+  const folder = paths.dirname(path);
   const loaded = { exports: {} };
-  script.runInThisContext()(loaded, (name) => require(name.startsWith(".") ? resolve(folder, name) : name), folder);
+  script.runInThisContext()(
+    loaded,
+    (name) => require(name.startsWith(".") ? paths.resolve(folder, name) : name),
+    folder,
+  );
   return loaded.exports;
 }

@@ -3,11 +3,11 @@
 // The `--` above stops Node 20 from reading our `--env-file` as its own flag.
 // This folder is CommonJS, because Node's loader for ES modules slows every start.
 const { existsSync } = require("node:fs");
-const { join } = require("node:path");
+const path = require("node:path");
 const { loadBundle, refreshCache } = require("./code-cache.js");
 
-const cli = join(__dirname, "../dist/cli.js");
-const daemon = join(__dirname, "../dist/daemon.js");
+const cli = path.join(__dirname, "../dist/cli.js");
+const daemon = path.join(__dirname, "../dist/daemon.js");
 const argv = process.argv.slice(2);
 
 if (!existsSync(cli)) {
