@@ -43,19 +43,35 @@ export async function createRoot(validity: {
 export async function issue(root: SigningRoot, csr: string, profile: CertificateProfile): Promise<IssuedCertificate> {
   const x509 = await library();
   const publicKey = await checkedKey(x509, csr);
-  const issuer = new x509.X509Certificate(root.certificate);
+  const { issuer, signing } = await parsedRoot(x509, root);
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: newSerial(),
     issuer: issuer.subjectName,
     subject: [{ O: [profile.organization] }, { OU: [profile.organizationalUnit] }, { CN: [profile.commonName] }],
     notBefore: new Date(profile.notBeforeMs),
     notAfter: new Date(profile.notAfterMs),
-    ...(await signingWith(root.key)),
+    ...signing,
     publicKey,
     extensions: await nodeExtensions(x509, { issuer, publicKey, profile }),
   });
   const text = pem(certificate);
   return { certificate: text, fingerprint: fingerprintOfPem(text), notAfterMs: profile.notAfterMs };
+}
+
+interface ParsedRoot extends SigningRoot {
+  readonly issuer: X509.X509Certificate;
+  readonly signing: Awaited<ReturnType<typeof signingWith>>;
+}
+
+/** Parsing the root takes half of a certificate's time. The reference is weak, so that the key is not kept. */
+let lastRoot: WeakRef<ParsedRoot> | undefined;
+
+async function parsedRoot(x509: typeof X509, { certificate, key }: SigningRoot): Promise<ParsedRoot> {
+  const known = lastRoot?.deref();
+  if (known?.certificate === certificate && known.key === key) return known;
+  const parsed = { certificate, key, issuer: new x509.X509Certificate(certificate), signing: await signingWith(key) };
+  lastRoot = new WeakRef(parsed);
+  return parsed;
 }
 
 async function nodeExtensions(
