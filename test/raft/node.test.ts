@@ -175,6 +175,16 @@ describe("snapshots", () => {
     expect(a.machine.snapshots).toBe(1);
   });
 
+  test("of a growing state are made each time it has doubled", async () => {
+    const a = aMember({ snapshotLogBytes: 1000 });
+    const term = await a.lead();
+    for (let count = 0; count < 40; count++) {
+      await proposeAll(a, term, ["x".repeat(1000)]);
+      await a.clock.settle();
+    }
+    expect(a.machine.snapshots).toBe(5);
+  });
+
   test("hold the state of the moment they were begun, while entries go on being applied", async () => {
     const large = (texts: readonly string[]): string[] => texts.map((text) => text.padEnd(8192));
     // Each line is a chunk, so the snapshot takes several writes.

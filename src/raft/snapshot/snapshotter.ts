@@ -36,6 +36,8 @@ export class Snapshotter {
   /** The index of the last try. After a failure the next try waits for as many new entries. */
   #triedIndex = 0;
   #appliedBytes = 0;
+  /** The size of the last snapshot that this process made. */
+  #snapshotBytes = 0;
   #writing: Promise<void> | undefined;
 
   constructor(options: SnapshotterOptions, modules: SnapshotterModules) {
@@ -63,7 +65,8 @@ export class Snapshotter {
 
   /** Begins a snapshot of the current state, if one is due and none is under way. */
   consider(): void {
-    const { snapshotLogBytes } = this.#options;
+    // A large state waits for as much log. Otherwise the cost of snapshots would grow with the square of the state.
+    const snapshotLogBytes = Math.max(this.#options.snapshotLogBytes, this.#snapshotBytes);
     const snapshotEntries = this.#options.snapshots()?.entries || this.#options.snapshotEntries;
     const core = this.#core;
     if (!core || this.#writing || this.#isStopped) return;
@@ -93,7 +96,7 @@ export class Snapshotter {
     const index = meta.position?.index ?? 0;
     try {
       await this.#keepOld();
-      await snapshots.write(meta, chunks, this.#abort.signal);
+      await snapshots.write(meta, this.#measured(chunks), this.#abort.signal);
       this.#snapshotIndex = index;
       core.snapshotted(meta);
       const through = this.#forgettable(core, index);
@@ -105,6 +108,15 @@ export class Snapshotter {
       // The old snapshot and the whole log still exist: only disk space is lost.
       if (!this.#abort.signal.aborted) log.error("raft snapshot failed", { index, error: messageOf(error) });
     }
+  }
+
+  *#measured(chunks: Iterable<Uint8Array>): Iterable<Uint8Array> {
+    let bytes = 0;
+    for (const chunk of chunks) {
+      bytes += chunk.length;
+      yield chunk;
+    }
+    this.#snapshotBytes = bytes;
   }
 
   /** A failure here is not serious: an old snapshot is optional, but the new one is needed. */
