@@ -138,10 +138,11 @@ describe("R-1002 the first message", () => {
 
 describe("R-1003 three periods after its last beat a node is DOWN", () => {
   test.each([
-    ["of 1 s, unset", undefined, 3_000],
-    ["of Docker's 5 s, if somebody set that", 5_000, 15_000],
-  ])("%s", async (_, periodMs, graceMs) => {
-    await lead(["n", "m"]);
+    ["of 1 s, unset", undefined, 3_000, 0],
+    ["of Docker's 5 s, if somebody set that", 5_000, 15_000, 0],
+    ["of 2 s, unset, with 1,500 more nodes", undefined, 6_000, 1_500],
+  ])("%s", async (_, periodMs, graceMs, more) => {
+    await lead(["n", "m", ...Array.from({ length: more }, (_, at) => `other${at}`)]);
     if (periodMs !== undefined) await setPeriod(periodMs);
     const agent = await open("n");
     await open("m");

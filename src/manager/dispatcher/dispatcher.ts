@@ -156,7 +156,7 @@ export class Dispatcher {
     const nodes = store.table("node");
     for (const node of nodes.all()) {
       // A node that opened or lost a session meanwhile is known already.
-      this.#liveness.expect(node, { ms: clock.monotonic(), wallMs: clock.now() }, heartbeatPeriodMs(store.cluster));
+      this.#liveness.expect(node, { ms: clock.monotonic(), wallMs: clock.now() }, heartbeatPeriodMs(store));
       this.#countDown(node.id, node);
       this.#toStore.add(node.id);
       yield;

@@ -24,9 +24,11 @@ const newLeaderMs = 2_000;
 const foundMs = 3_000;
 /**
  * When most nodes fall silent at once, none counts as lost before this time. A node that is expected by a new leader
- * does not get more than this either.
+ * does not get more than this either, except in a large swarm.
  */
 const massMs = 15_000;
+/** A new leader may need this long for each node: its handshake, its tasks and their statuses. */
+const returnMs = 40;
 /** With fewer nodes than this, silence of most of them is not treated as one event. */
 const massNodesMin = 4;
 
@@ -127,7 +129,8 @@ export class Liveness {
   #dueMs(presence: Exclude<Presence, { readonly kind: "lost" }>): number {
     const { kind, dueMs } = presence;
     if (kind !== "expected") return dueMs;
-    return Math.max(dueMs, Math.min(this.#foundMs + foundMs, presence.lastBeatMs + massMs));
+    const longestMs = Math.max(massMs, this.#nodes.size * returnMs);
+    return Math.max(dueMs, Math.min(this.#foundMs + foundMs, presence.lastBeatMs + longestMs));
   }
 
   /**

@@ -17,12 +17,12 @@ const turnMs = 5;
 /** The number of messages that may be sent in a burst after a quiet time, before sessions take turns. */
 export const speechesMax = 1_000;
 /**
- * The messages per second after a burst. The rate grows with the number of sessions, so that each sends every other
- * second. Messages are half of a leader's work for a task, whatever they contain. Twice as many cost the leader 16 µs
+ * The messages per second after a burst. The rate grows with the number of sessions, so that each sends every five
+ * seconds. Messages are half of a leader's work for a task, whatever they contain. Twice as many cost the leader 16 µs
  * more per task, and the agents as much.
  */
 export const speechesPerSecond = 500;
-const speechEverySeconds = 2;
+const speechEverySeconds = 5;
 
 /** A session that waits to send. */
 export interface Speaker {

@@ -3,21 +3,23 @@
 
 import { millis, type WallTime, wallTime } from "../../base/index.js";
 import type { ManagerPeer, SessionState } from "../../gen/skep/v1/dispatcher.js";
-import type { Cluster } from "../../gen/skep/v1/objects.js";
 import { deepEqual, heartbeatMaxMs, heartbeatMinMs, trustedRoots } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 
 /** The heartbeat period while no user has set one (R-1003). */
 const defaultPeriodMs = 1_000;
+/** The default period is multiplied in larger swarms. Otherwise heartbeats alone would fill the leader's processor. */
+const nodesPerPeriod = 1_000;
 /** The mean time between two renewals after a new root. So the leader has time for heartbeats in a large swarm. */
 const renewalGapMs = 50;
 
 /**
  * The time between two heartbeats. An earlier release stored any period: one that is out of bounds counts as the bound.
  */
-export function heartbeatPeriodMs(cluster: Cluster | undefined): number {
-  const askedMs = millis(cluster?.spec?.dispatcher?.heartbeatPeriod);
-  return askedMs > 0 ? Math.min(heartbeatMaxMs, Math.max(heartbeatMinMs, askedMs)) : defaultPeriodMs;
+export function heartbeatPeriodMs(view: View): number {
+  const askedMs = millis(view.cluster?.spec?.dispatcher?.heartbeatPeriod);
+  if (askedMs > 0) return Math.min(heartbeatMaxMs, Math.max(heartbeatMinMs, askedMs));
+  return defaultPeriodMs * Math.max(1, Math.round(view.table("node").size / nodesPerPeriod));
 }
 
 type Shared = Omit<SessionState, "node">;
@@ -56,7 +58,7 @@ export class SessionStates {
 
 function sharedState(view: View, managers: readonly ManagerPeer[]): Shared {
   const { cluster } = view;
-  const heartbeatPeriod: WallTime = wallTime(heartbeatPeriodMs(cluster));
+  const heartbeatPeriod: WallTime = wallTime(heartbeatPeriodMs(view));
   return {
     managers,
     rootCa: cluster?.rootCa ? trustedRoots(cluster.rootCa) : "",

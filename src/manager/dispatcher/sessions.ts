@@ -188,7 +188,7 @@ export class Sessions {
   #admit(nodeId: string, open: AgentOpen): Session {
     const { store, clock, random, states, logs, liveness, feeds, detach } = this.#modules;
     this.#byNode.get(nodeId)?.refuse(superseded);
-    liveness.open(nodeId, clock.monotonic(), heartbeatPeriodMs(store.cluster), open.engine);
+    liveness.open(nodeId, clock.monotonic(), heartbeatPeriodMs(store), open.engine);
     const session = new Session(newId(random), nodeId, open, {
       view: store,
       clusterId: store.cluster?.id ?? "",
@@ -211,7 +211,7 @@ export class Sessions {
     try {
       const isNode = await rows.write(session.nodeId, { description: open.description, addr });
       if (!isNode) this.endRemoved(session.nodeId);
-      if (!session.isOver) liveness.beat(session.nodeId, clock.monotonic(), heartbeatPeriodMs(store.cluster));
+      if (!session.isOver) liveness.beat(session.nodeId, clock.monotonic(), heartbeatPeriodMs(store));
     } catch (error) {
       if (error instanceof NotLeader) session.refuse(notLeading);
       else throw error;
@@ -271,7 +271,7 @@ export class Sessions {
 
   #beat(session: Session, number: number): void {
     const { liveness, clock, store } = this.#modules;
-    const periodMs = Math.max(session.beat(number), heartbeatPeriodMs(store.cluster));
+    const periodMs = Math.max(session.beat(number), heartbeatPeriodMs(store));
     const silentMs = liveness.beat(session.nodeId, clock.monotonic(), periodMs);
     if (silentMs !== undefined && silentMs >= 2 * periodMs) this.#late.add();
   }

@@ -247,3 +247,17 @@ describe("a goodbye", () => {
     });
   });
 });
+
+test.each([
+  [100, 15_000],
+  [1_000, 40_000],
+])("while %i nodes return one by one, a new leader waits at most %i ms for the last node", (count, longestMs) => {
+  const liveness = new Liveness();
+  for (let at = 0; at < count; at++) liveness.expect(aNode({ id: `n${at}` }), { ms: 0, wallMs: 0 }, periodMs);
+  const lostMs = every(1_000, 1_000, 60_000).find((nowMs, at) => {
+    liveness.open(`n${at}`, nowMs, 60_000, undefined);
+    liveness.judge(nowMs);
+    return liveness.isLost(`n${count - 1}`);
+  });
+  expect(lostMs).toBe(longestMs);
+});

@@ -57,10 +57,10 @@ test("after many the others wait for so many a second", async () => {
   expect(spoken.length).toBe(5_000);
 });
 
-test("with more sessions than that each still speaks every other second", async () => {
+test("with more sessions than that each still speaks every five seconds", async () => {
   const { clock, spoken, ask } = aPace(4_000);
   ask(0, 5_000);
-  await clock.advance(2_010);
+  await clock.advance(5_010);
   expect(spoken.length).toBeGreaterThan(4_500);
 });
 
