@@ -175,11 +175,12 @@ class Reconciliation implements ReconcileResult {
     if (context === undefined) return true;
     if (isGlobal(context.spec)) this.#rowsRead += this.#tx.table("node").size;
     const { size } = this.#tx.table("task");
-    if (size >= tasksMax) {
+    const cache = this.#cache(context);
+    if (size >= tasksMax && !hasAllReplicas(context, cache)) {
       this.#awaitRoom.add(id);
       this.serviceRequeues.set(id, roomMs);
     }
-    return this.#apply(scaled(context, this.#cache(context), size < tasksMax));
+    return this.#apply(scaled(context, cache, size < tasksMax));
   }
 
   /**
@@ -267,6 +268,10 @@ function scaled(context: ServiceContext, cache: SlotCache, hasRoom: boolean): It
     default:
       return mode satisfies never;
   }
+}
+
+function hasAllReplicas({ spec: { mode } }: ServiceContext, cache: SlotCache): boolean {
+  return mode?.$case === "replicated" && cache.slots().live.length >= mode.value.replicas;
 }
 
 /** A task with a long record of restarts counts as more than one action. */

@@ -1,7 +1,7 @@
 // The caches of large services. They follow committed changes, and the writes of the entry under way.
 
 import type { Node, Task } from "../../gen/skep/v1/objects.js";
-import { deepEqual } from "../../model/index.js";
+import { deepEqual, tasksMax } from "../../model/index.js";
 import type { Reader, RowChange, Store, View } from "../../store/index.js";
 import type { ServiceContext } from "./service-context.js";
 import { SlotCache } from "./slot-cache.js";
@@ -9,8 +9,11 @@ import { type SlotRef, slotOf } from "./slot-ref.js";
 
 /** A service with fewer tasks than this has no cache: reading its tasks again is as fast. */
 const keptMin = 200;
-/** The maximum number of tasks in all caches. The cache unused for longest goes first. */
-const keptTasksMax = 500_000;
+/**
+ * The maximum number of tasks in all caches. The cache unused for longest goes first. Services take turns, so a lower
+ * bound would drop each cache of a large swarm just before its next use.
+ */
+const keptTasksMax = tasksMax;
 
 export interface SlotCachesOptions {
   /** For tests: with 0 every service has a cache. */

@@ -65,6 +65,8 @@ export function byPlace(a: SlotId, b: SlotId): number {
 function replicaOf(context: ServiceContext, members: readonly Task[]): readonly Task[] {
   const tasks = members.filter((task) => !isOfOlderRun(context, task));
   const wanted = tasks.filter(isWanted);
+  // Caches keep the result, and a filtered array reserves room for 17 tasks.
+  if (wanted.length === members.length) return members;
   if (wanted.length > 0) return wanted;
   if (isRollingBack(context.service)) return [];
   // Tasks that are to be removed do not count. Otherwise scaling up again would find the slot finished.
