@@ -350,7 +350,10 @@ export class RaftMember implements RaftNode {
     for (const member of core.newlySilent) void this.#outgoing.probeSilent(member);
     const mustAsk = doubt.isOpen ? doubt.isUnanswered : core.isUnconfirmed;
     if (mustAsk && core.role === "leader") this.#askWhetherItLeads();
-    this.#askTurn();
+    // Heartbeats must not queue behind other work: a busy process may run only one queued function in each long turn.
+    const { atOnce } = this.#modules;
+    if (atOnce) atOnce(() => this.#turn());
+    else this.#askTurn();
   }
 
   /** Called before anything comes in or is sent, because new inputs may be as old as a stall. */

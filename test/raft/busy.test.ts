@@ -28,8 +28,8 @@ async function expectSameLeader(swarm: Swarm): Promise<void> {
 }
 
 test.each([
-  ["the leader stalls", [1], 2_500],
-  ["both followers stall", [2, 3], 2_500],
+  ["the leader stalls", [1], 3_500],
+  ["both followers stall", [2, 3], 3_500],
   ["all members stall", [1, 2, 3], 60_000],
 ])("the leader stays when %s", async (_case, ids, ms) => {
   const swarm = await threeMembers();
@@ -51,6 +51,15 @@ test.each([1, 2, 3])("the leader stays when each member runs a tenth of the time
   await expectSameLeader(swarm);
 });
 
+test("a leader's heartbeats do not wait for its other queued work", async () => {
+  let backlogMs = 0;
+  const swarm = aSwarm({ backlogMs: (id) => (id === 1 ? backlogMs : 0) });
+  await swarm.start(3);
+  backlogMs = 10_000;
+  await swarm.clock.advance(8_000);
+  expect([swarm.get(1).leadingTerm(), swarm.get(2).term]).toEqual([term, term]);
+});
+
 test("the leader stays when every disk takes 2 s for a sync", async () => {
   const swarm = await threeMembers();
   for (const disk of swarm.disks.values()) disk.delayMs.sync = 2_000;
@@ -58,28 +67,28 @@ test("the leader stays when every disk takes 2 s for a sync", async () => {
   await expectSameLeader(swarm);
 });
 
-test("a leader steps down after 3 s when every disk hangs", async () => {
+test("a leader steps down after 4 s when every disk hangs", async () => {
   const swarm = await threeMembers();
   for (const disk of swarm.disks.values()) disk.delayMs.sync = 60_000;
   const write = swarm
     .get(1)
     .propose(line("x"), term)
     .catch(() => "unknown");
-  expect(await swarm.clock.finish(write, 3_100, "the outcome")).toBe("unknown");
+  expect(await swarm.clock.finish(write, 4_100, "the outcome")).toBe("unknown");
 });
 
-test("a leader that hangs is replaced within 4 s", async () => {
+test("a leader that hangs is replaced within 5 s", async () => {
   const swarm = await threeMembers();
-  await stall(swarm, [1], 4_050);
+  await stall(swarm, [1], 5_050);
   expect([2, 3].map((id) => swarm.get(id).leadingTerm())).toContain(term + 1);
 });
 
-test("a leader whose followers hang answers no reads after 1 s, and steps down after 3 s", async () => {
+test("a leader whose followers hang answers no reads after 1 s, and steps down after 4 s", async () => {
   const swarm = await threeMembers();
   for (const id of [2, 3]) swarm.lives.get(id)?.pause();
   await swarm.clock.advance(1_010);
   expect([swarm.get(1).status.role, swarm.get(1).leadingTerm()]).toEqual(["leader", undefined]);
-  await swarm.clock.advance(2_000);
+  await swarm.clock.advance(3_000);
   expect(swarm.get(1).status.role).toBe("follower");
 });
 

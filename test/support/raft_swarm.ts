@@ -14,6 +14,8 @@ export interface SwarmSetting extends Partial<RaftOptions> {
   readonly gate?: () => Promise<void>;
   /** How many milliseconds a message takes; 1 when absent. */
   readonly delayMs?: () => number;
+  /** How long a member waits for its next turn. If it is set, members can also run a function at once. */
+  readonly backlogMs?: (id: number) => number;
   /** The state machine of a member. */
   readonly machine?: (id: number) => Lines;
 }
@@ -24,7 +26,13 @@ export interface MemberChange extends Partial<RaftOptions> {
 
 export type Swarm = ReturnType<typeof aSwarm>;
 
-export function aSwarm({ gate = () => Promise.resolve(), delayMs = () => 1, machine, ...setting }: SwarmSetting = {}) {
+export function aSwarm({
+  gate = () => Promise.resolve(),
+  delayMs = () => 1,
+  machine,
+  backlogMs,
+  ...setting
+}: SwarmSetting = {}) {
   const clock = new VirtualClock();
   const members = new Map<number, RaftMember>();
   const machines = new Map<number, Lines>();
@@ -94,7 +102,8 @@ export function aSwarm({ gate = () => Promise.resolve(), delayMs = () => 1, mach
         log: silentLog,
         metrics: silentMetrics,
         stateMachine: lines,
-        nextTurn: (fn) => void life.after(0, fn),
+        nextTurn: (fn) => void life.after(backlogMs?.(id) ?? 0, fn),
+        ...(backlogMs && { atOnce: queueMicrotask }),
         transport: transport(),
       },
     );

@@ -2,7 +2,7 @@
 // connections. Such a member gets more time than a member that is cut off.
 
 /** The additional election timeouts that a busy member gets. A process that hangs looks busy, so the wait is bounded. */
-export const graceTimeouts = 2;
+export const graceTimeouts = 3;
 const restTicksMax = 3;
 
 export class Silence {

@@ -1192,7 +1192,7 @@ describe("resigning because the disk hangs", () => {
     settle(core);
     core.propose(Buffer.from("x"));
     core.ready();
-    for (let tick = 0; tick < 30; tick++) {
+    for (let tick = 0; tick < 40; tick++) {
       for (const from of [2, 3, 5]) core.step(appendAnswer(from, 1, 0));
       core.tick();
     }
