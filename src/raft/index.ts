@@ -22,6 +22,7 @@
  */
 export type { ConfRefusal } from "./core/conf.js";
 export { LogLostError } from "./core/errors.js";
+export { graceTimeouts } from "./core/silence.js";
 export type { ProbeOutcome, ProgressStatus } from "./core/types.js";
 export { LogDamagedError, NewerFormatError, WrongKeyError } from "./log/errors.js";
 export { RaftMember } from "./node.js";

@@ -19,7 +19,7 @@ import type { SimProgram } from "./program.js";
 
 /** The time for one write to the disk and its sync: a good SSD. */
 export const diskMs = 0.5;
-const electionMs = 1_000;
+export const electionMs = 1_000;
 /** After an error of its disk a manager starts again after this time. */
 const brokenMs = 1_500;
 

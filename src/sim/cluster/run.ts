@@ -265,8 +265,8 @@ class Run {
     this.#faults += 1;
     this.#hadSlowLeader ||= what === "slow leader alone";
     this.cluster.trace.say("simulation", begun.what);
-    const { end } = begun;
-    if (end) this.#ends.push({ atMs: this.cluster.clock.monotonic() + lastsMs, what: begun.what, end });
+    const { end, extraMs = 0 } = begun;
+    if (end) this.#ends.push({ atMs: this.cluster.clock.monotonic() + lastsMs + extraMs, what: begun.what, end });
   }
 
   /** Repairs what several faults have left behind together. */

@@ -1,5 +1,6 @@
 // Carries out the faults of a plan. Each ends by itself or with `heal`.
 
+import { graceTimeouts } from "../../raft/index.js";
 import { SeededRandom } from "../random.js";
 import type { VirtualClock } from "../time.js";
 import type { RaftCluster } from "./cluster.js";
@@ -87,7 +88,8 @@ export class Faults {
     },
     pause: ({ victim, random }) => {
       victim.pause();
-      this.#after(this.#spell(random), () => victim.resume());
+      // A paused leader looks busy, so it is replaced later than after other faults.
+      this.#after(this.#spell(random) + graceTimeouts * this.#electionMs, () => victim.resume());
     },
     partition: ({ victim, ids, random }) => {
       const side = random.chance(0.5) ? [victim.id] : ids.filter(() => random.chance(0.5));

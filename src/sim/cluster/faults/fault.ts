@@ -6,11 +6,11 @@ import type { SimHost } from "../host.js";
 
 export type End = () => void;
 
-/** Begins a fault; undefined where it makes no sense now. */
+/** Begins a fault; undefined where it makes no sense now. It lasts `extraMs` longer than planned. */
 export type Fault = (
   cluster: SimCluster,
   random: SeededRandom,
-) => { readonly what: string; readonly end?: End } | undefined;
+) => { readonly what: string; readonly end?: End; readonly extraMs?: number } | undefined;
 
 export type Faults = Readonly<Record<string, readonly [weight: number, fault: Fault]>>;
 

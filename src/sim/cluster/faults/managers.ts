@@ -1,9 +1,10 @@
 // Faults of managers. Half of them strike the leader, because that has the largest effect.
 
+import { graceTimeouts } from "../../../raft/index.js";
 import type { SeededRandom } from "../../random.js";
 import type { SimCluster } from "../cluster.js";
 import type { SimHost } from "../host.js";
-import { diskMs, type SimManager } from "../manager.js";
+import { diskMs, electionMs, type SimManager } from "../manager.js";
 import type { Fault, Faults } from "./fault.js";
 
 export const managerFaults: Faults = {
@@ -70,7 +71,8 @@ function managerPauses(cluster: SimCluster, random: SeededRandom): ReturnType<Fa
       cluster.disturb();
       host.resumeDaemon();
     };
-    return { what: `manager ${host.name} stands still`, end };
+    // A paused leader looks busy, so it is replaced later than after other faults.
+    return { what: `manager ${host.name} stands still`, end, extraMs: graceTimeouts * electionMs };
   });
 }
 

@@ -3,6 +3,8 @@
 
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { graceTimeouts } from "../../../../src/raft/index.js";
 import type { SeededRandom } from "../../../../src/sim/index.js";
 import type { ManagerHost, Managers } from "../managers.js";
 import { writeMuch } from "../registers.js";
@@ -48,8 +50,12 @@ async function stopped(hosts: readonly ManagerHost[]): Promise<Fault> {
   return { what: `SIGTERM ${names(hosts)}`, heal: () => each(hosts, (host) => host.start()) };
 }
 
+const ELECTION_MS = 1_000;
+
 async function paused(hosts: readonly ManagerHost[]): Promise<Fault> {
   for (const { skep } of hosts) skep.signal("SIGSTOP");
+  // A paused leader looks busy, so it is replaced later than after other faults.
+  await sleep(graceTimeouts * ELECTION_MS);
   return {
     what: `SIGSTOP ${names(hosts)}`,
     heal: async () => {
