@@ -1,5 +1,5 @@
 // Compares Docker's own swarm mode and Skep on the same hosts, in alternating rounds. The results are ratios.
-//   npm run bench -- swarm [--rounds 3] [--managers 1] [--workers 4] [--sides docker,skep] [--replicas 1,10,50,100]
+//   npm run bench -- swarm [--rounds 4] [--managers 1] [--workers 4] [--sides docker,skep] [--replicas 1,10,50,100]
 //     [--only create,scale,job,loss,lists] [--floor] [--heartbeat-ms 700] [--json FILE]
 // `--floor` also starts and removes the same containers with plain engine calls.
 // Exits 1 when a bar is missed. Meant for a quiet machine: both sides suffer from noise, but not at the same moment.
@@ -14,7 +14,7 @@ import { docker, type Side, skep } from "./support/side.js";
 
 const { values: flags } = parseArgs({
   options: {
-    rounds: { type: "string", default: "3" },
+    rounds: { type: "string", default: "4" },
     managers: { type: "string", default: "1" },
     workers: { type: "string", default: "4" },
     sides: { type: "string", default: "docker,skep" },
@@ -92,7 +92,8 @@ if (!found.ok) fail(`no real hosts: ${found.why}`);
 const measured: Measured = new Map();
 await using hosts = await startHosts(managers + Number(flags.workers));
 for (let round = 1; round <= Number(flags.rounds); round += 1) {
-  for (const side of sides) await measure(side, hosts, round);
+  // The sides take turns in going first, because a machine gets slower after many containers.
+  for (const side of round % 2 === 0 ? sides : sides.toReversed()) await measure(side, hosts, round);
   if (flags.floor) await measureFloor(hosts, teller("floor", round));
 }
 const names = sides.map(({ name }) => name);
