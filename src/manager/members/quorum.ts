@@ -14,7 +14,7 @@ export interface QuorumModules {
   readonly heard: Heard;
   readonly clock: Clock;
   readonly metrics: Metrics;
-  status(): RaftStatus;
+  readonly status: () => RaftStatus;
 }
 
 /**
