@@ -52,7 +52,8 @@ describe("the package that npm pack makes", () => {
   test("has the licence notice of each package that is bundled", () => {
     const maps = ["cli.js", "daemon.js", "x509.cjs"].map((name) => readFileSync(`dist/${name}.map`, "utf8"));
     const sources = maps.flatMap((text) => (JSON.parse(text) as { readonly sources: readonly string[] }).sources);
-    const files = sources.flatMap((path) => [...path.matchAll(/^.*node_modules\/((?:@[^/]+\/)?[^/]+)\//g)]);
+    // One package's own source map points to a hidden folder, which is no package.
+    const files = sources.flatMap((path) => [...path.matchAll(/^.*node_modules\/((?:@[^/]+\/)?\w[^/]*)\//g)]);
     const names = new Set(files.map(([, name = ""]) => name));
     expect(names.size).toBeGreaterThan(40);
     const notices = readFileSync(installation.file("dist/THIRD-PARTY-NOTICES.txt"), "utf8");
