@@ -40,8 +40,8 @@ interface AnyField {
   readonly isOurs?: boolean;
   readonly table?: AnyTable;
   readonly embeds?: boolean;
-  read(from: Reader, name: string): unknown;
-  write(value: never): unknown;
+  readonly read: (from: Reader, name: string) => unknown;
+  readonly write: (value: never) => unknown;
 }
 type Fields = Readonly<Record<string, AnyField>>;
 

@@ -62,7 +62,8 @@ function textLog(lowest: LogLevel, write: (line: string) => void, shared: LogFie
 }
 
 function fieldText(value: unknown): string {
-  const text = typeof value === "object" ? jsonOf(value) : String(value);
+  if (typeof value === "number" || typeof value === "bigint") return String(value);
+  const text = typeof value === "string" ? value : jsonOf(value);
   return /[\s"=]/.test(text) || text === "" ? JSON.stringify(text) : text;
 }
 
