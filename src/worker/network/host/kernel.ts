@@ -29,10 +29,13 @@ export class HostKernel implements Kernel {
   probe(dataPath: DataPath): Promise<OverlayAbility> {
     return this.#alone(async () => {
       try {
-        for (const trial of trials) await trial();
+        // The node's session waits for the trials, so they run at the same time.
+        const outcomes = await Promise.allSettled(trials.map((trial) => trial()));
+        for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
         this.#isClaimed ||= await claimNetworks();
         if (!this.#isClaimed) return unable("another daemon on this host looks after its overlay networks");
-        return { ...abilityOf(dataPath, await hostNetwork(dataPath)), ...(await this.#wireguard.probe()) };
+        const [network, encryption] = await Promise.all([hostNetwork(dataPath), this.#wireguard.probe()]);
+        return { ...abilityOf(dataPath, network), ...encryption };
       } catch (error) {
         return unable(error instanceof Error ? error.message : String(error));
       }
