@@ -57,10 +57,11 @@ const addUplink: Plan = [
 /** The lines of one change for each program, in the order in which the programs run. */
 interface Steps {
   readonly oldLinks?: string;
-  readonly newLinks?: readonly string[];
-  readonly rules?: string;
+  readonly newLinks?: string;
   readonly oldEntries?: string;
   readonly inside?: string | readonly string[];
+  readonly rules?: string;
+  readonly plugs?: string;
   readonly newEntries?: string;
 }
 
@@ -81,16 +82,18 @@ export function balancerPlans(changes: readonly Change[]): { readonly early: Pla
     // A leg may have gone with its namespace. A bridge entry may have moved to the VXLAN port.
     ...lines("ip", all("oldLinks")).map(optional),
     ...lines("ip", all("newLinks")),
-    ...(legRules === "" || has("remove uplink") ? [] : [inBalancer(nft(legRules))]),
     ...lines("bridge", all("oldEntries")).map(optional),
     ...lines("ip", all("inside")).map(inBalancer),
   ];
+  // A leg joins its bridge last, because a balancer without rules would route between networks.
+  const plugs = [
+    ...(legRules === "" || has("remove uplink") ? [] : [inBalancer(nft(legRules))]),
+...lines("ip", all("plugs"))];
   const entries = lines("bridge", all("newEntries"));
   if (has("add uplink")) {
-    // The legs follow the rules, because a balancer without rules would route between networks.
-    return { early: [...removeUplink, addNamespace, ...parallel(fronts, addUplink), ...legs], late: entries };
+    return { early: [...removeUplink, addNamespace, ...parallel(fronts, [...addUplink, ...legs]), ...plugs], late: entries };
   }
-  return { early: has("remove uplink") ? removeUplink : [], late: [...fronts, ...legs, ...entries] };
+  return { early: has("remove uplink") ? removeUplink : [], late: [...fronts, ...legs, ...plugs, ...entries] };
 }
 
 function stepsOf(change: Change): Steps | undefined {
@@ -101,10 +104,8 @@ function stepsOf(change: Change): Steps | undefined {
       const { address, mtu } = change.link;
       const mac = macOf(address.replace(/\/.*/, ""));
       return {
-        newLinks: [
-          `link add ${port} mtu ${mtu} type veth peer name ${leg} address ${mac} netns ${balancerNamespace}`,
-          `link set ${port} master ${bridgeName(change.vni)} up`,
-        ],
+        newLinks: `link add ${port} mtu ${mtu} type veth peer name ${leg} address ${mac} netns ${balancerNamespace}`,
+        plugs: `link set ${port} master ${bridgeName(change.vni)} up`,
         rules: legText(leg),
         inside: [`link set dev ${leg} mtu ${mtu} up`, `addr add ${address} dev ${leg}`],
       };
