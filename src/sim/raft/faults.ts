@@ -88,8 +88,9 @@ export class Faults {
     },
     pause: ({ victim, random }) => {
       victim.pause();
-      // A paused leader looks busy, so it is replaced later than after other faults.
-      this.#after(this.#spell(random) + graceTimeouts * this.#electionMs, () => victim.resume());
+      // A paused leader looks busy, and gets more time. Half of the pauses also use up that time.
+      const extraMs = random.chance(0.5) ? graceTimeouts * this.#electionMs : 0;
+      this.#after(this.#spell(random) + extraMs, () => victim.resume());
     },
     partition: ({ victim, ids, random }) => {
       const side = random.chance(0.5) ? [victim.id] : ids.filter(() => random.chance(0.5));

@@ -71,8 +71,12 @@ function managerPauses(cluster: SimCluster, random: SeededRandom): ReturnType<Fa
       cluster.disturb();
       host.resumeDaemon();
     };
-    // A paused leader looks busy, so it is replaced later than after other faults.
-    return { what: `manager ${host.name} stands still`, end, extraMs: graceTimeouts * electionMs };
+    // A paused leader looks busy, and gets more time. Half of the pauses also use up that time.
+    return {
+      what: `manager ${host.name} stands still`,
+      end,
+      extraMs: random.chance(0.5) ? graceTimeouts * electionMs : 0,
+    };
   });
 }
 

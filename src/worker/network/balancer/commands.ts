@@ -88,10 +88,14 @@ export function balancerPlans(changes: readonly Change[]): { readonly early: Pla
   // A leg joins its bridge last, because a balancer without rules would route between networks.
   const plugs = [
     ...(legRules === "" || has("remove uplink") ? [] : [inBalancer(nft(legRules))]),
-...lines("ip", all("plugs"))];
+    ...lines("ip", all("plugs")),
+  ];
   const entries = lines("bridge", all("newEntries"));
   if (has("add uplink")) {
-    return { early: [...removeUplink, addNamespace, ...parallel(fronts, [...addUplink, ...legs]), ...plugs], late: entries };
+    return {
+      early: [...removeUplink, addNamespace, ...parallel(fronts, [...addUplink, ...legs]), ...plugs],
+      late: entries,
+    };
   }
   return { early: has("remove uplink") ? removeUplink : [], late: [...fronts, ...legs, ...plugs, ...entries] };
 }

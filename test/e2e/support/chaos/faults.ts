@@ -52,10 +52,10 @@ async function stopped(hosts: readonly ManagerHost[]): Promise<Fault> {
 
 const ELECTION_MS = 1_000;
 
-async function paused(hosts: readonly ManagerHost[]): Promise<Fault> {
+async function paused(hosts: readonly ManagerHost[], random: SeededRandom): Promise<Fault> {
   for (const { skep } of hosts) skep.signal("SIGSTOP");
-  // A paused leader looks busy, so it is replaced later than after other faults.
-  await sleep(graceTimeouts * ELECTION_MS);
+  // A paused leader looks busy, and gets more time. Half of the pauses also use up that time.
+  if (random.chance(0.5)) await sleep(graceTimeouts * ELECTION_MS);
   return {
     what: `SIGSTOP ${names(hosts)}`,
     heal: async () => {
