@@ -12,6 +12,11 @@ export const speakersMax = 10;
  */
 export const answersMax = 10;
 const answerTurnsMax = 20;
+/**
+ * A heartbeat that has waited this long is answered in the next turn. Handshakes make turns slow, and an agent without
+ * an answer would add another handshake.
+ */
+const answerMs = 250;
 /** Time between two turns while sessions wait. */
 const turnMs = 5;
 /** The number of messages that may be sent in a burst after a quiet time, before sessions take turns. */
@@ -36,7 +41,8 @@ export class Pace {
   readonly #clock: Clock;
   readonly #sessions: () => number;
   readonly #row = new Set<Speaker>();
-  readonly #answering = new Set<Speaker>();
+  /** Since when each session has been waiting to answer. */
+  readonly #answering = new Map<Speaker, number>();
   #answeredNow = 0;
   #speeches = speechesMax;
   #refilledMs: number;
@@ -59,8 +65,8 @@ export class Pace {
 
   /** After a heartbeat: calls `mayAnswer` now or a few turns later. */
   answer(speaker: Speaker): void {
-    if (this.#answering.size > 0 || this.#answeredNow >= answersMax) this.#answering.add(speaker);
-    else this.#letAnswer(speaker);
+    if (this.#answering.size === 0 && this.#answeredNow < answersMax) this.#letAnswer(speaker);
+    else if (!this.#answering.has(speaker)) this.#answering.set(speaker, this.#clock.monotonic());
     this.#expectTurn();
   }
 
@@ -87,8 +93,9 @@ export class Pace {
 
   #grantAnswers(): void {
     const max = Math.max(answersMax, Math.ceil(this.#answering.size / answerTurnsMax));
-    for (const speaker of this.#answering) {
-      if (this.#answeredNow >= max) return;
+    const nowMs = this.#clock.monotonic();
+    for (const [speaker, sinceMs] of this.#answering) {
+      if (this.#answeredNow >= max && nowMs - sinceMs < answerMs) return;
       this.#answering.delete(speaker);
       this.#letAnswer(speaker);
     }

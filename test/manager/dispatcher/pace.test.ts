@@ -91,6 +91,19 @@ test("many beats at once are answered in a few turns, in the order they came", a
   expect(answered).toEqual(Array.from({ length: 5_000 }, (_, at) => at));
 });
 
+test("when turns are slow, all beats are answered long before the agents give up", async () => {
+  const { clock, answered, speakers } = aPace();
+  const slow = {
+    now: () => clock.now(),
+    monotonic: () => clock.monotonic(),
+    after: (_: number, fn: () => void) => clock.after(200, fn),
+  };
+  const pace = new Pace(slow, () => speakers.length);
+  for (const speaker of speakers) pace.answer(speaker);
+  await clock.advance(400);
+  expect(answered).toHaveLength(speakers.length);
+});
+
 test("who has left answers nothing", async () => {
   const { clock, pace, answered, speakers } = aPace();
   for (const speaker of speakers.slice(0, answersMax + 1)) pace.answer(speaker);
