@@ -36,8 +36,17 @@ const leads = () => nodes.all.find(({ node }) => node.control() !== undefined);
 async function offFor100Days(all: readonly TestNode[]): Promise<void> {
   nodes.certificatesAgeMs = 100 * dayMs;
   const ca = leads()?.node.member?.manager?.leading?.ca;
-  const issuers = { local: () => ca, managers: () => [] };
-  // All renew at once, because managers without valid certificates lose their leader.
+  if (!ca) throw new Error("no manager leads");
+  // The nodes get their certificates only when all are issued, because managers without valid ones lose their leader.
+  const waiting: (() => void)[] = [];
+  const issueLocal = async (nodeId: string, csr: string) => {
+    const issued = await ca.issueLocal(nodeId, csr);
+    await new Promise<void>((resolve) => {
+      if (waiting.push(resolve) === all.length) for (const release of waiting) release();
+    });
+    return issued;
+  };
+  const issuers = { local: () => ({ issueLocal }), managers: () => [] };
   await Promise.all(all.map(async (node) => identityOf(node)?.renew(issuers, AbortSignal.timeout(10_000))));
   expect(all.map((node) => identityOf(node)?.isInForce)).toEqual(all.map(() => false));
   await Promise.all(all.map((node) => node.stop()));
