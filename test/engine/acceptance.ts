@@ -298,8 +298,9 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       const bindings = { "80/tcp": [{ HostPort: "18081" }] };
       const holder = await started("holder", publishing(bindings));
       const waiting = await create("waiting", publishing(bindings));
+      // Engine 28 names either of the two addresses.
       await expect(engine.start(waiting, signal)).rejects.toThrow(
-        "Bind for 0.0.0.0:18081 failed: port is already allocated",
+        /Bind for (0\.0\.0\.0|::):18081 failed: port is already allocated/,
       );
       await engine.remove(holder, signal);
       await engine.start(waiting, signal);
