@@ -165,6 +165,7 @@ onRealHosts("virtual addresses and the routing mesh", () => {
 
   test("a UDP client that is older than the balancer's rules leaves a task that ends", async () => {
     await create("late --network front --constraint node.hostname==h2");
+    await until("the service has its address", async () => expect(await vipOf("late")).not.toBe(""));
     await using flow = await hold(await taskOn(h1, "web"), `udp://${await vipOf("late")}:90`);
     await flow.until("late@h2");
     const old = await taskOn(h2, "late");
