@@ -176,7 +176,7 @@ function placement(): void {
     await docker([...create, ...check, "--constraint", "node.hostname==h2", "--stop-grace-period", "1s", "web:1"]);
     await untilRuns("well", 1);
     const tasks = ["service", "ps", "well", "--no-trunc", "--format", "{{.CurrentState}} {{.Error}}"];
-    expect((await docker(tasks)).stdout).toMatch(/^Starting /);
+    await expect.poll(async () => (await docker(tasks)).stdout, { timeout: waitMs }).toMatch(/^Starting /);
     await untilListed("well", "replicated 0/1");
     const { h2: ill = "" } = await idsByHost("well");
     await tell(hosts.host(2), "well");
