@@ -158,9 +158,14 @@ export class TaskRun {
    * container must not run.
    */
   started(sighting: Sighting): void {
-    if (this.#status.state <= TaskState.RUNNING) return;
-    this.#container.seenRunning(sighting);
-    this.#wake.ring();
+    const { state } = this.#status;
+    if (state > TaskState.RUNNING) {
+      this.#container.seenRunning(sighting);
+      this.#wake.ring();
+    } else if (state < TaskState.STARTING || !this.#isConfirmed) {
+      // A look follows each start by this process. This start may be a user's, or the last call of a killed daemon.
+      this.#lookAgain();
+    }
   }
 
   /** The engine's stream of events broke. The engine may be stopping, which ends its containers. */

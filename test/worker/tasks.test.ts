@@ -560,3 +560,16 @@ describe("images", () => {
     await bench.until(RUNNING, "t1");
   });
 });
+
+test("a container that another caller started is stopped before its task reports SHUTDOWN", async () => {
+  const bench = await Bench.start({ embedded: { stopMs: 5_000 } });
+  const { signal } = new AbortController();
+  const task = anAssignment({ id: "t", desiredState: TaskState.READY });
+  await bench.assign(task);
+  await bench.until(TaskState.READY, "t");
+  const [container] = await bench.engine.list({}, signal);
+  await Promise.all([bench.engine.start(container?.id ?? "", signal), bench.clock.advance(200)]);
+  await bench.assign({ ...task, desiredState: TaskState.SHUTDOWN });
+  await bench.until(TaskState.SHUTDOWN, "t");
+  expect(await bench.engine.list({}, signal)).toMatchObject([{ state: "exited" }]);
+});
