@@ -23,3 +23,4 @@
  */
 export { Dispatcher, type DispatcherModules, type DispatcherOptions } from "./dispatcher.js";
 export type { LogRequests } from "./log-requests.js";
+export { NetworkFeeds } from "./networks/feeds.js";

@@ -2,6 +2,7 @@
 
 import type { Address, Network } from "../../../gen/skep/v1/objects.js";
 import { TaskState } from "../../../gen/skep/v1/objects.js";
+import { NetworkFeeds } from "../../../manager/dispatcher/index.js";
 import { networkDigest, networkRowHash } from "../../../model/index.js";
 import type { RowChange, View } from "../../../store/index.js";
 import type { SimContainer } from "../containers.js";
@@ -104,7 +105,9 @@ export async function unequalDigests(host: SimHost, view: View): Promise<string 
     const rows = held.find((each) => each.id === id)?.rows ?? [];
     const digest = rows.reduce((sum, row) => networkDigest(sum, networkRowHash(row)), 0);
     const told = host.toldDigests.get(id);
-    if (digest !== told) return `${host.name} comes to ${digest} for network ${id}, its leader to ${told}`;
+    // A power cut can take a host back to rows that are right again. Then the leader has nothing to send.
+    if (digest === told || digest === new NetworkFeeds(view).of(id)?.digest) continue;
+    return `${host.name} comes to ${digest} for network ${id}, its leader to ${told}`;
   }
   return undefined;
 }
