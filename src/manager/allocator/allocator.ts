@@ -22,6 +22,7 @@ import {
   type Store,
   specOf,
   type Transaction,
+  type View,
   type Writer,
 } from "../../store/index.js";
 import { Ipam } from "./ipam.js";
@@ -64,6 +65,8 @@ export class Allocator implements ControlLoop {
   readonly #portErrors = new Map<string, string>();
   /** The id of the ingress network while every node takes part in it. */
   #meshId: string | undefined;
+  /** Whether a node was reconciled with another mesh. One entry can remove the last port and add the next. */
+  #sawOtherMesh = false;
   /** The last nodes of tasks that are gone, kept until the tasks' addresses have ended. */
   readonly #nodeOf = new Map<string, string>();
   /** Ended addresses with the monotonic time at which they are free, in that order. */
@@ -152,6 +155,7 @@ export class Allocator implements ControlLoop {
     };
     for (const [at, item] of items.entries()) {
       if (ipam.changes >= changesMax) return { given: ipam.given, waits, left: items.slice(at) };
+      this.#sawOtherMesh ||= item.kind === "node" && meshIdOf(tx) !== this.#meshId;
       for (const networkId of reconcile(context, item)) waits.push({ networkId, item });
     }
     return { given: ipam.given, waits, left: [] };
@@ -223,9 +227,9 @@ export class Allocator implements ControlLoop {
   /** All nodes join the ingress network with the swarm's first ingress port, and leave it with the last. */
   #noteMesh(): void {
     const { store } = this.#modules;
-    const ingress = isMeshUsed(store) ? ingressOf(store) : undefined;
-    const meshId = ingress?.allocation && ingress.id;
-    if (meshId === this.#meshId) return;
+    const meshId = meshIdOf(store);
+    if (meshId === this.#meshId && !this.#sawOtherMesh) return;
+    this.#sawOtherMesh = false;
     this.#meshId = meshId;
     for (const { id } of store.table("node").all()) this.#queue.add("node", id);
   }
@@ -322,4 +326,9 @@ export class Allocator implements ControlLoop {
 
 function isNew(task: Task): boolean {
   return stateOf(task) === TaskState.NEW;
+}
+
+function meshIdOf(view: View): string | undefined {
+  const ingress = isMeshUsed(view) ? ingressOf(view) : undefined;
+  return ingress?.allocation && ingress.id;
 }
