@@ -6,6 +6,7 @@ import type { TaskStatus } from "../gen/skep/v1/objects.js";
 export type LocalChange =
   | { readonly kind: "assignment"; readonly assignment: TaskAssignment }
   | { readonly kind: "status"; readonly taskId: string; readonly status: TaskStatus }
+  | { readonly kind: "interrupted" | "resumed"; readonly taskId: string }
   | { readonly kind: "forget"; readonly taskId: string }
   | { readonly kind: "boot"; readonly bootId: string }
   | {
@@ -21,6 +22,8 @@ export interface LocalTask {
   readonly assignment: TaskAssignment;
   /** Absent when the task was assigned and nothing was done yet. */
   readonly status: TaskStatus | undefined;
+  /** Set while the task's container must be started again, because it did not end by itself. */
+  readonly isInterrupted?: boolean;
 }
 
 /** An overlay network as a leader last described it. */
@@ -51,6 +54,7 @@ export interface LocalState {
 export class MemoryState implements LocalState {
   readonly #assignments = new Map<string, TaskAssignment>();
   readonly #statuses = new Map<string, TaskStatus>();
+  readonly #interrupted = new Set<string>();
   readonly #networks = new Map<string, { readonly head: NetworkHead; readonly rows: Map<string, Uint8Array> }>();
   #bootId: string | undefined;
 
@@ -58,6 +62,7 @@ export class MemoryState implements LocalState {
     const tasks = [...this.#assignments.values()].map((assignment) => ({
       assignment,
       status: this.#statuses.get(assignment.id),
+      ...(this.#interrupted.has(assignment.id) && { isInterrupted: true }),
     }));
     const networks = [...this.#networks].map(([id, { head, rows }]) => ({ id, head, rows: [...rows.values()] }));
     return Promise.resolve({ bootId: this.#bootId, tasks, networks });
@@ -76,7 +81,14 @@ export class MemoryState implements LocalState {
       case "status":
         this.#statuses.set(change.taskId, change.status);
         return;
+      case "interrupted":
+        this.#interrupted.add(change.taskId);
+        return;
+      case "resumed":
+        this.#interrupted.delete(change.taskId);
+        return;
       case "forget":
+        this.#interrupted.delete(change.taskId);
         this.#assignments.delete(change.taskId);
         this.#statuses.delete(change.taskId);
         return;

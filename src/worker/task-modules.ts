@@ -31,6 +31,8 @@ export interface TaskModules {
   readonly node: () => NodeFacts;
   /** A task's new status, to be stored and then told to the leader. */
   readonly report: (taskId: string, status: TaskStatus) => void;
+  /** Stores whether a task's container must be started again, in case this daemon ends first. */
+  readonly remember: (taskId: string, kind: "interrupted" | "resumed") => void;
   /** Called when the engine gave no answer. */
   readonly engineSilent: () => void;
 }

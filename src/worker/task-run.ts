@@ -12,7 +12,7 @@ import { drain } from "./drain/drain.js";
 import { macOf } from "./network/address.js";
 import type { Given } from "./payloads/files.js";
 import type { TaskPayloads } from "./payloads/task-payloads.js";
-import { failure, hasEnded, messages, nextStep, type Observed, type Report, type Step } from "./step.js";
+import { doesRun, failure, hasEnded, messages, nextStep, type Observed, type Report, type Step } from "./step.js";
 import { type Sighting, TaskContainer } from "./task-container.js";
 import type { TaskModules } from "./task-modules.js";
 import { statusOf, withProgress } from "./task-status.js";
@@ -37,8 +37,8 @@ export interface TaskRunOptions {
   /** The task's age among the tasks of this node: the oldest goes first. */
   readonly order: number;
   readonly isConfirmed: boolean;
-  /** Whether the machine restarted since the container ran. */
-  readonly isRebooted: boolean;
+  /** Whether a reboot or an earlier daemon left the container to be started again. */
+  readonly isInterrupted: boolean;
   /** Undefined: the task has no secret and no config. */
   readonly payloads: TaskPayloads | undefined;
 }
@@ -59,7 +59,7 @@ export class TaskRun {
   #status: TaskStatus;
   #isConfirmed: boolean;
   /** Whether the machine or the engine restarted while the container ran. Then it is started again. */
-  #isInterrupted: boolean;
+  #isInterrupted = false;
   /**
    * Whether the engine may have been away since the container last ran. Then the worker must find out what ended the
    * container.
@@ -85,13 +85,13 @@ export class TaskRun {
     this.#order = order;
     this.#payloads = options.payloads;
     this.#isConfirmed = options.isConfirmed;
-    this.#isInterrupted = options.isRebooted;
     // Nobody watched the engine before this process began.
     this.#mayBeOutage = status.state >= TaskState.STARTING;
     this.#modules = modules;
     const name = taskName(assignment, modules.nodeId);
     const id = status.container?.containerId || undefined;
     this.#container = new TaskContainer({ taskId: assignment.id, name, id, order }, modules);
+    this.#setInterrupted(options.isInterrupted);
   }
 
   get assignment(): TaskAssignment {
@@ -271,16 +271,23 @@ export class TaskRun {
   async #look(signal: AbortSignal): Promise<void> {
     await this.#container.look(signal);
     const { observed } = this.#container;
+    if (doesRun(observed)) this.#setInterrupted(false);
     if (!this.#mayBeOutage || "kind" in observed) return;
     if (hasEnded(observed) && this.#isToRun) {
       const outage = await this.#modules.engine.outageOf(observed.id, signal);
       // If the engine cannot tell, and it was away, its own end is the likelier cause.
-      this.#isInterrupted = (outage ?? (this.#sawOutage ? "stopped" : "none")) !== "none";
+      this.#setInterrupted((outage ?? (this.#sawOutage ? "stopped" : "none")) !== "none");
       if (outage === "crashed" && this.#countDeath()) return;
       if (this.#isInterrupted) this.#modules.log.info("task ended with its engine", { task: this.#name });
     }
     this.#mayBeOutage = false;
     this.#sawOutage = false;
+  }
+
+  #setInterrupted(isInterrupted: boolean): void {
+    if (isInterrupted === this.#isInterrupted) return;
+    this.#isInterrupted = isInterrupted;
+    if (!this.#isRemoved) this.#modules.remember(this.id, isInterrupted ? "interrupted" : "resumed");
   }
 
   /** True when the engine died a second time: then the task fails. */
@@ -339,7 +346,7 @@ export class TaskRun {
     await this.#modules.joining(this.#assignment, this.#waits.signal);
     if (this.#payloads) await this.#payloads.beforeStart(this.#waits.signal);
     await this.#container.start(this.#waits.signal, this.#calls.signal);
-    this.#isInterrupted = false;
+    this.#setInterrupted(false);
     this.#startedMs = this.#modules.clock.monotonic();
     await this.#look(signal);
     refuseLostPlace(this.#container.observed);
@@ -357,7 +364,7 @@ export class TaskRun {
 
   async #interrupt(signal: AbortSignal): Promise<void> {
     this.#modules.log.info("task starts again with the new API socket", { task: this.#name });
-    this.#isInterrupted = true;
+    this.#setInterrupted(true);
     await this.#container.stop(graceSecondsOf(this.#assignment), signal);
     await this.#container.look(signal);
   }

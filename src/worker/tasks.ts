@@ -97,7 +97,7 @@ export class Tasks {
    * Tasks from the node's memory that wait for a leader, or for `rebootWaitMs`, before their containers are started
    * again.
    */
-  #rebooted: TaskRun[] = [];
+  #interrupted: TaskRun[] = [];
 
   constructor(options: TasksOptions, modules: TasksModules) {
     this.#options = options;
@@ -147,13 +147,14 @@ export class Tasks {
   recall({ bootId, tasks }: LocalContent): void {
     const isRebooted = Boolean(bootId) && this.#options.bootId !== "" && bootId !== this.#options.bootId;
     for (const task of tasks) this.#recall(task, isRebooted);
-    if (!isRebooted) this.#rememberBoot();
+    // The same batch marks the tasks that the reboot interrupted.
+    if (this.#options.bootId !== "") this.journal.write({ kind: "boot", bootId: this.#options.bootId });
   }
 
   /** Looks after the tasks until the signal is aborted. Aborting stops nothing, so containers keep running. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      await Promise.all([this.#broken, this.#containers.run(signal), this.#startAgainAfterReboot(signal)]);
+      await Promise.all([this.#broken, this.#containers.run(signal), this.#resumeWithoutLeader(signal)]);
     } finally {
       this.#abortFanOut.end(signal.reason);
       this.journal.end();
@@ -219,6 +220,7 @@ export class Tasks {
         return { nodeId, clusterId, hostname: name ?? hostname, architecture, os };
       },
       report: (taskId, status) => this.#report(taskId, status),
+      remember: (taskId, kind) => this.journal.write({ kind, taskId }),
       engineSilent: () => engineWatch.suspect(),
     };
   }
@@ -231,10 +233,12 @@ export class Tasks {
     });
   }
 
-  #recall({ assignment, status = assignment.status ?? noStatus }: LocalTask, isMachineRebooted: boolean): void {
-    const isRebooted = isMachineRebooted && status.state >= TaskState.STARTING && status.state <= TaskState.RUNNING;
-    const run = this.#make(assignment, status, { isConfirmed: false, isRebooted });
-    if (isRebooted) this.#rebooted.push(run);
+  #recall(task: LocalTask, isRebooted: boolean): void {
+    const { assignment, status = assignment.status ?? noStatus } = task;
+    const wasStarted = status.state >= TaskState.STARTING && status.state <= TaskState.RUNNING;
+    const isInterrupted = wasStarted && (isRebooted || task.isInterrupted === true);
+    const run = this.#make(assignment, status, { isConfirmed: false, isInterrupted });
+    if (isInterrupted) this.#interrupted.push(run);
     else this.#drive(run);
     this.#modules.reporter.report(run.id, status);
   }
@@ -250,7 +254,7 @@ export class Tasks {
       return;
     }
     const status = assignment.status ?? noStatus;
-    const made = this.#make(assignment, status, { isConfirmed: true, isRebooted: false });
+    const made = this.#make(assignment, status, { isConfirmed: true, isInterrupted: false });
     made.offer(delivered);
     this.#drive(made);
   }
@@ -258,7 +262,7 @@ export class Tasks {
   #make(
     assignment: TaskAssignment,
     status: TaskStatus,
-    flags: { readonly isConfirmed: boolean; readonly isRebooted: boolean },
+    flags: { readonly isConfirmed: boolean; readonly isInterrupted: boolean },
   ): TaskRun {
     this.#order += 1;
     const payloads = this.payloads.of(assignment);
@@ -295,23 +299,18 @@ export class Tasks {
     this.#hasFirstSet = true;
     for (const run of this.#runs.values()) run.confirm();
     void this.payloads.removeStrays();
-    this.#startRebooted();
+    this.#resume();
     this.#containers.refresh();
   }
 
-  async #startAgainAfterReboot(signal: AbortSignal): Promise<void> {
-    if (this.#rebooted.length === 0) return this.#rememberBoot();
+  async #resumeWithoutLeader(signal: AbortSignal): Promise<void> {
+    if (this.#interrupted.length === 0) return;
     await sleep(this.#modules.clock, rebootWaitMs, signal);
-    this.#startRebooted();
+    this.#resume();
   }
 
-  #startRebooted(): void {
-    for (const run of this.#rebooted.splice(0)) this.#drive(run);
-    this.#rememberBoot();
-  }
-
-  #rememberBoot(): void {
-    if (this.#options.bootId !== "") this.journal.write({ kind: "boot", bootId: this.#options.bootId });
+  #resume(): void {
+    for (const run of this.#interrupted.splice(0)) this.#drive(run);
   }
 
   /** Events of this daemon's own creates and starts bring nothing new. */

@@ -362,6 +362,28 @@ describe("whose container", () => {
     }
   });
 
+  test.each([false, true])("the next daemon finishes a restart after a reboot, once (it runs: %s)", async (runs) => {
+    const first = await Bench.start();
+    const slow = task("t1", "start=1s");
+    await first.assign(slow);
+    await first.until(RUNNING, "t1");
+    await first.end();
+    const { clock, engine, state } = first;
+    // With live restore, the engine cannot tell that a reboot ended the container.
+    engine.killProcess("web.1.t1");
+    const second = await Bench.start({ clock, engine, state, tasks: { bootId: "boot2" } });
+    await second.assign(slow);
+    await clock.advance(500);
+    await second.end();
+    if (runs) await clock.finish(engine.start("web.1.t1", new AbortController().signal), 2_000);
+    const third = await Bench.start({ clock, engine, state, tasks: { bootId: "boot2" } });
+    await third.assign(slow);
+    await clock.advance(2_000);
+    expect([third.containers("running"), third.statuses.get("t1")?.state]).toEqual([["web.1.t1"], RUNNING]);
+    engine.killProcess("web.1.t1");
+    await third.until(FAILED, "t1");
+  });
+
   test("a node that was removed stops and removes all of its containers", async () => {
     const bench = await Bench.start();
     await bench.assign(task("t1"), task("t2", "hang=stop"));

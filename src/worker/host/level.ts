@@ -1,5 +1,5 @@
-// The node's memory on disk, in LevelDB. Its keys are `format`, `boot`, `assignment/<task id>` and `status/<task id>`.
-// `network/<network id>` holds a network's head, and each of its rows has a key below that.
+// The node's memory on disk, in LevelDB. Its keys are `format`, `boot`, `assignment/<task id>`, `status/<task id>` and
+// `interrupted/<task id>`. `network/<network id>` holds a network's head, and each of its rows has a key below that.
 
 import { Level } from "level";
 import { SwarmError } from "../../base/index.js";
@@ -37,11 +37,13 @@ export class LevelState implements LocalState {
   async load(): Promise<LocalContent> {
     const assignments: TaskAssignment[] = [];
     const statuses = new Map<string, TaskStatus>();
+    const interrupted = new Set<string>();
     const networks: { id: string; head: NetworkHead; rows: Uint8Array[] }[] = [];
     for await (const [key, value] of this.#db.iterator()) {
       const [kind, id = "", row] = key.split("/");
       if (kind === "assignment") assignments.push(TaskAssignment.decode(value));
       if (kind === "status") statuses.set(id, TaskStatus.decode(value));
+      if (kind === "interrupted") interrupted.add(id);
       // Keys are sorted, so a network comes before its rows.
       if (kind === "network" && row === undefined) networks.push({ id, head: NetworkHead.decode(value), rows: [] });
       if (kind === "network" && row !== undefined) networks.at(-1)?.rows.push(value);
@@ -49,7 +51,11 @@ export class LevelState implements LocalState {
     const boot = await this.#db.get("boot");
     return {
       bootId: boot && decodeText(boot),
-      tasks: assignments.map((assignment) => ({ assignment, status: statuses.get(assignment.id) })),
+      tasks: assignments.map((assignment) => ({
+        assignment,
+        status: statuses.get(assignment.id),
+        ...(interrupted.has(assignment.id) && { isInterrupted: true }),
+      })),
       networks,
     };
   }
@@ -101,11 +107,12 @@ function operationsOf(change: LocalChange): Operation[] {
       return [put(`assignment/${change.assignment.id}`, TaskAssignment.encode(change.assignment).finish())];
     case "status":
       return [put(`status/${change.taskId}`, TaskStatus.encode(change.status).finish())];
+    case "interrupted":
+      return [put(`interrupted/${change.taskId}`, new Uint8Array())];
+    case "resumed":
+      return [{ type: "del", key: `interrupted/${change.taskId}` }];
     case "forget":
-      return [
-        { type: "del", key: `assignment/${change.taskId}` },
-        { type: "del", key: `status/${change.taskId}` },
-      ];
+      return ["assignment", "status", "interrupted"].map((kind) => ({ type: "del", key: `${kind}/${change.taskId}` }));
     case "boot":
       return [put("boot", encodeText(change.bootId))];
     case "network": {

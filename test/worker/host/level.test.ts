@@ -59,6 +59,19 @@ test("gives back after a restart what was written, and nothing of what was forgo
   await again.close();
 });
 
+test("remembers an interruption until the task is resumed or forgotten", async () => {
+  const state = await LevelState.open(folder);
+  const ids = ["t1", "t2", "t3"];
+  await state.write([
+    ...ids.map((taskId) => ({ kind: "interrupted", taskId }) as const),
+    { kind: "resumed", taskId: "t2" },
+    { kind: "forget", taskId: "t3" },
+    ...ids.map((id) => ({ kind: "assignment", assignment: anAssignment({ id }) }) as const),
+  ]);
+  expect((await state.load()).tasks.map((task) => task.isInterrupted)).toEqual([true, undefined, undefined]);
+  await state.close();
+});
+
 test("refuses what a newer version wrote", async () => {
   const db = new Level(folder);
   await db.put("format", "99");
