@@ -140,7 +140,8 @@ async function answerHere(
   const { request, version, id, query, shared } = call;
   const leaderCall = { request, version, id, query, shared, control };
   const tell = noteChange(leaderCall);
-  const answer = await handler.handle(leaderCall);
+  const handle = (): Answer | Promise<Answer> => handler.handle(leaderCall);
+  const answer = await (readsOnly(request) ? handle() : control.change(handle));
   tell(answer);
   return answer;
 }

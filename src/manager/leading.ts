@@ -36,6 +36,7 @@ export interface LeadingModules {
   readonly askCredentialHelper?: AskCredentialHelper;
   readonly self: KnownManager;
   readonly consensus: Consensus;
+  readonly readIndex: () => Promise<unknown>;
   readonly directory: Directory;
   readonly heard: Heard;
   readonly managerStatuses: ManagerStatuses;

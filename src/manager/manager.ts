@@ -330,6 +330,7 @@ export class Manager {
         self: this.#self,
         managerStatuses: this.#managerStatuses,
         consensus: this.#raft,
+        readIndex: () => this.readIndex(),
         directory: this.#directory,
         heard: this.#heard,
       },

@@ -250,6 +250,14 @@ describe("without a leader", () => {
   });
 });
 
+test("a leader that no majority confirms leaves the refusal of a write to the next leader", async () => {
+  const [deposed] = swarm.nodes;
+  if (deposed) deposed.readIndex = () => Promise.reject(new SwarmError("Unavailable", "this member does not lead"));
+  swarm.clock.after(40, () => swarm.elect(2));
+  expect(await swarm.ask(0, "DELETE", "/services/web")).toMatchObject({ status: 404 });
+  expect(swarm.asked.map(({ to }) => to)).toEqual([2]);
+});
+
 describe("a read that has to be current", () => {
   const current = { headers: { "skep-consistency": "linearizable" } } satisfies Partial<ApiRequest>;
 

@@ -96,7 +96,9 @@ export class Managers {
       unlockKey: () => "",
     };
     const managerStatuses = { all: () => new Map() };
-    return new Control({ signal: new AbortController().signal }, { store, writer, clock, random, ca, managerStatuses });
+    const { signal } = new AbortController();
+    const readIndex = async () => this.nodes[this.leader ?? 0]?.readIndex(signal);
+    return new Control({ signal }, { store, writer, clock, random, ca, managerStatuses, readIndex });
   }
 
   /** Sends a request to manager `at`. The clock runs until there is an answer. */

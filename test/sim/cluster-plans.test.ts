@@ -31,3 +31,31 @@ test("all nodes join the mesh when one entry removes the last published port and
   });
   expect(failure).toBeUndefined();
 });
+
+test("a leader that was replaced without noticing refuses no write because of its old rows", async () => {
+  const { failure } = await runPlan({
+    seed: 17273,
+    managers: 5,
+    hosts: 0,
+    linkDelayMs: 1,
+    isEncoded: false,
+    hasSlowEngines: true,
+    mix: { loss: 0, repeat: 0, delayMsMax: 0, isUnordered: false, lies: 0 },
+    isForced: false,
+    snapshotEntries: 10000,
+    tickMs: 200,
+    stableMs: 1500,
+    steps: [
+      { afterMs: 3307, kind: "user", what: "create", detail: 1910762026, lastsMs: 1267 },
+      { afterMs: 3528, kind: "user", what: "create", detail: 2298075780, lastsMs: 3147 },
+      { afterMs: 7921, kind: "user", what: "scale", detail: 3046086852, lastsMs: 262 },
+      { afterMs: 4714, kind: "user", what: "scale", detail: 1363057399, lastsMs: 1176 },
+      { afterMs: 1016, kind: "user", what: "update", detail: 1726944006, lastsMs: 1651 },
+      { afterMs: 6058, kind: "user", what: "update", detail: 3263943380, lastsMs: 1753 },
+      { afterMs: 8211, kind: "user", what: "update", detail: 89941535, lastsMs: 2267 },
+      { afterMs: 3272, kind: "fault", what: "slow leader alone", detail: 3355044193, lastsMs: 10261 },
+      { afterMs: 2892, kind: "user", what: "create", detail: 1786251275, lastsMs: 10513 },
+    ],
+  });
+  expect(failure).toBeUndefined();
+});

@@ -11,7 +11,7 @@ import { Nodes } from "./nodes.js";
 import { Payloads } from "./payloads/payloads.js";
 import { Rotations } from "./payloads/rotations.js";
 import { Services } from "./services.js";
-import { Writes } from "./write.js";
+import { confirmingRefusals, Writes } from "./write.js";
 
 export interface ControlOptions {
   /** Aborts when this leadership ends. */
@@ -25,6 +25,8 @@ export interface ControlModules extends Pick<LoginsModules, "askCredentialHelper
   readonly random: Random;
   readonly ca: CertificateAuthority;
   readonly managerStatuses: ManagerStatuses;
+  /** Resolves once a majority has confirmed that the store is up to date. Absent: there is no other manager. */
+  readonly readIndex?: () => Promise<unknown>;
 }
 
 export class Control {
@@ -41,6 +43,7 @@ export class Control {
   readonly signal: AbortSignal;
   readonly #store: Store;
   readonly #random: Random;
+  readonly #readIndex: ControlModules["readIndex"];
 
   constructor(options: ControlOptions, modules: ControlModules) {
     const { store, random, managerStatuses } = modules;
@@ -57,6 +60,7 @@ export class Control {
     this.cluster = new ClusterControl({}, { store, writes, ca: modules.ca });
     this.#store = store;
     this.#random = random;
+    this.#readIndex = modules.readIndex;
   }
 
   /** The applied state. Synchronous: read everything for one answer without an await in between. */
@@ -70,6 +74,14 @@ export class Control {
       { tables: ["service", "node", "network", "secret", "config"] },
       AbortSignal.any([signal, this.signal]),
     );
+  }
+
+  /** Runs a user's request that changes the swarm. It is never refused because this leader has old rows. */
+  change<T>(request: () => Promise<T> | T): Promise<T> {
+    return confirmingRefusals(request, async () => {
+      const [round] = await Promise.allSettled([this.#readIndex?.()]);
+      return round.status === "fulfilled" && !this.signal.aborted;
+    });
   }
 
   /** An id for a request that came without one. */

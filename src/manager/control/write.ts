@@ -45,6 +45,26 @@ export class Writes {
 }
 
 /**
+ * Passes a refusal on only when `isCurrent` confirms this leader. A leader that was replaced without noticing would
+ * refuse because of old rows. A write that succeeds needs no such round, because a majority has stored it.
+ */
+export async function confirmingRefusals<T>(
+  write: () => Promise<T> | T,
+  isCurrent: () => Promise<boolean>,
+): Promise<T> {
+  try {
+    return await write();
+  } catch (error) {
+    throw isRefusal(error) && !(await isCurrent()) ? inDockersWords(new NotLeader()) : error;
+  }
+}
+
+function isRefusal(error: unknown): boolean {
+  if (!(error instanceof SwarmError) || lostLeadership(error) !== undefined) return false;
+  return error.kind !== "DeadlineExceeded" && error.kind !== "Unavailable";
+}
+
+/**
  * Whether a write failed because leadership ended, and what became of it: nothing, or nobody knows yet. In both cases
  * the next leader may be asked with the same request id (C3). Undefined: it failed for another reason.
  */

@@ -1,7 +1,7 @@
 // Carries out a plan: a swarm, its user and its faults, with checks all the time. Then the faults end. Now everything
 // must become what the user wants, and stay so.
 
-import { messageOf, SwarmError } from "../../base/index.js";
+import { messageOf } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { hasKilledEngines } from "../../model/index.js";
 import { SeededRandom } from "../random.js";
@@ -108,7 +108,6 @@ class Run {
   readonly #outstanding = new Set<Promise<void>>();
   #refused: unknown;
   #faults = 0;
-  #hadSlowLeader = false;
   #requests = 0;
   #forced = 0;
   #endedMs = 0;
@@ -242,28 +241,15 @@ class Run {
     this.#outstanding.add(request);
     request
       .catch((error: unknown) => {
-        if (this.#isOfAnotherTime(error)) return;
         this.#refused ??= new Error(`the user's "${name}" was refused: ${messageOf(error)}`, { cause: error });
       })
       .finally(() => this.#outstanding.delete(request));
-  }
-
-  /**
-   * With a slow clock, a leader that reaches nobody still leads for an election timeout. It then misses the changes of
-   * the next leader.
-   */
-  #isOfAnotherTime(error: unknown): boolean {
-    if (!this.#hadSlowLeader || !(error instanceof SwarmError) || error.kind !== "NotFound") return false;
-    const managers = this.cluster.managers.all;
-    const newest = Math.max(...managers.map(({ manager }) => manager?.term ?? 0));
-    return managers.some(({ manager, leading }) => leading !== undefined && (manager?.term ?? 0) < newest);
   }
 
   #fail({ what, lastsMs }: Step, random: SeededRandom): void {
     const begun = faultNamed(what)?.(this.cluster, random);
     if (!begun) return;
     this.#faults += 1;
-    this.#hadSlowLeader ||= what === "slow leader alone";
     this.cluster.trace.say("simulation", begun.what);
     const { end, extraMs = 0 } = begun;
     if (end) this.#ends.push({ atMs: this.cluster.clock.monotonic() + lastsMs + extraMs, what: begun.what, end });

@@ -180,7 +180,7 @@ export class User {
   #ask<T>(request: (control: Control, requestId: string) => Promise<T>): Promise<T> {
     this.#requests += 1;
     const requestId = `request-${this.#name}${this.#requests}`;
-    return this.#askLeader(({ control }) => request(control, requestId));
+    return this.#askLeader(({ control }) => control.change(() => request(control, requestId)));
   }
 
   async #askLeader<T>(request: (leader: Leading) => Promise<T>): Promise<T> {
