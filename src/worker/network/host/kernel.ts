@@ -3,22 +3,16 @@
 import { SwarmError } from "../../../base/index.js";
 import type { OverlayAbility } from "../../../gen/skep/v1/objects.js";
 import { abilityOf, type HostNetwork, unable } from "../ability.js";
-import { balanceText, legText } from "../balancer/rules.js";
 import { type Batch, inBalancer, optional, type Plan } from "../batch.js";
 import { planOf } from "../commands.js";
-import { fenceText, guardText } from "../firewall.js";
 import type { Change, DataPath, Kernel, Tables } from "../kernel.js";
 import { type Listings, listCommands, tablesOf } from "../listings.js";
-import { defaultUdpPort } from "../tables.js";
 import { claimNetworks } from "./claim.js";
 import { watchFirewall } from "./firewall-watch.js";
 import { endStaleFlows } from "./flows.js";
 import { execute, firstLine, output } from "./programs.js";
+import { removeTrialDevice, runTrials } from "./trials.js";
 import { WireGuard } from "./wireguard.js";
-
-/** A device that `probe` makes and removes again. It uses the last VXLAN network id, which no network gets. */
-const probeLink = "skprobe";
-const probeVni = 16_777_215;
 
 export class HostKernel implements Kernel {
   /** Calls run one after the other, because two calls that change the same table would disturb each other. */
@@ -27,11 +21,9 @@ export class HostKernel implements Kernel {
   readonly #wireguard = new WireGuard();
 
   probe(dataPath: DataPath): Promise<OverlayAbility> {
-    return this.#alone(async () => {
+    const ability = this.#alone(async () => {
       try {
-        // The node's session waits for the trials, so they run at the same time.
-        const outcomes = await Promise.allSettled(trials.map((trial) => trial()));
-        for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+        await runTrials();
         this.#isClaimed ||= await claimNetworks();
         if (!this.#isClaimed) return unable("another daemon on this host looks after its overlay networks");
         const [network, encryption] = await Promise.all([hostNetwork(dataPath), this.#wireguard.probe()]);
@@ -40,6 +32,8 @@ export class HostKernel implements Kernel {
         return unable(error instanceof Error ? error.message : String(error));
       }
     });
+    void this.#alone(removeTrialDevice);
+    return ability;
   }
 
   read(): Promise<Tables> {
@@ -90,41 +84,6 @@ async function failuresOf(batch: Batch): Promise<readonly string[]> {
   if (batch.unless && (await execute(batch.unless)).code === 0) return [];
   const { code, stderr } = await execute(batch);
   return code === 0 || batch.mayFail ? [] : [`${batch.command[0]}: ${firstLine(stderr)}`];
-}
-
-/** Each trial throws one sentence that says what is missing. */
-const trials: readonly (() => Promise<void>)[] = [
-  () => runs(["ip", "-V"], "the program ip (iproute2)"),
-  () => runs(["bridge", "-V"], "the program bridge (iproute2)"),
-  () => runs(["iptables", "-w", "5", "-S", "INPUT"], "the program iptables"),
-  () => runs(["nsenter", "--net=/proc/self/ns/net", "true"], "the program nsenter (util-linux)"),
-  async () => {
-    await runs(["nft", "--version"], "the program nft (nftables) 1.0 or newer");
-    // The kernel checks these rules without applying them.
-    const tried = await execute({
-      command: ["nft", "-c", "-f", "-"],
-      input: [
-        guardText({ udpPort: defaultUdpPort, peers: new Set(), ports: new Set() }),
-        fenceText({ subnet: "10.0.0.0/24", balancers: new Set() }),
-        balanceText(undefined, { fronts: new Map([["tcp/80", ["10.0.0.2:80", "10.0.0.3:80"]]]), lost: new Set() }),
-        legText("lo"),
-      ].join(""),
-    });
-    if (tried.code !== 0)
-      throw new Error(`nft refuses the rules that overlay networks need: ${firstLine(tried.stderr)}`);
-  },
-  async () => {
-    const kind = `type vxlan id ${probeVni} dstport ${defaultUdpPort} nolearning proxy`;
-    await execute({ command: ["ip", "link", "del", probeLink] });
-    const added = await execute({ command: ["ip", "link", "add", probeLink, ...kind.split(" ")] });
-    if (added.code !== 0) throw new Error(`the kernel makes no VXLAN device: ${firstLine(added.stderr)}`);
-    await execute({ command: ["ip", "link", "del", probeLink] });
-  },
-];
-
-async function runs(command: Batch["command"], what: string): Promise<void> {
-  const { code, stderr } = await execute({ command });
-  if (code !== 0) throw new Error(`${what} does not work here: ${firstLine(stderr)}`);
 }
 
 async function hostNetwork({ towards }: DataPath): Promise<HostNetwork> {

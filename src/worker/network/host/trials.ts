@@ -1,0 +1,55 @@
+// Tries the programs and the parts of the kernel that overlay networks need.
+
+import { balanceText, legText } from "../balancer/rules.js";
+import type { Batch } from "../batch.js";
+import { fenceText, guardText } from "../firewall.js";
+import { defaultUdpPort } from "../tables.js";
+import { execute, firstLine } from "./programs.js";
+
+/** The device that a trial makes. It uses the last VXLAN network id, which no network gets. */
+const probeLink = "skprobe";
+const probeVni = 16_777_215;
+
+/** Rejects with one sentence that says what is missing. The node's session waits, so the trials run at the same time. */
+export async function runTrials(): Promise<void> {
+  const outcomes = await Promise.allSettled(trials.map((trial) => trial()));
+  for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+}
+
+/** Call it after `runTrials`. The kernel needs longer for this than for all trials. Never rejects. */
+export async function removeTrialDevice(): Promise<void> {
+  await execute({ command: ["ip", "link", "del", probeLink] });
+}
+
+const trials: readonly (() => Promise<void>)[] = [
+  () => runs(["ip", "-V"], "the program ip (iproute2)"),
+  () => runs(["bridge", "-V"], "the program bridge (iproute2)"),
+  () => runs(["iptables", "-w", "5", "-S", "INPUT"], "the program iptables"),
+  () => runs(["nsenter", "--net=/proc/self/ns/net", "true"], "the program nsenter (util-linux)"),
+  async () => {
+    await runs(["nft", "--version"], "the program nft (nftables) 1.0 or newer");
+    // The kernel checks these rules without applying them.
+    const tried = await execute({
+      command: ["nft", "-c", "-f", "-"],
+      input: [
+        guardText({ udpPort: defaultUdpPort, peers: new Set(), ports: new Set() }),
+        fenceText({ subnet: "10.0.0.0/24", balancers: new Set() }),
+        balanceText(undefined, { fronts: new Map([["tcp/80", ["10.0.0.2:80", "10.0.0.3:80"]]]), lost: new Set() }),
+        legText("lo"),
+      ].join(""),
+    });
+    if (tried.code !== 0)
+      throw new Error(`nft refuses the rules that overlay networks need: ${firstLine(tried.stderr)}`);
+  },
+  async () => {
+    const kind = `type vxlan id ${probeVni} dstport ${defaultUdpPort} nolearning proxy`;
+    await removeTrialDevice();
+    const added = await execute({ command: ["ip", "link", "add", probeLink, ...kind.split(" ")] });
+    if (added.code !== 0) throw new Error(`the kernel makes no VXLAN device: ${firstLine(added.stderr)}`);
+  },
+];
+
+async function runs(command: Batch["command"], what: string): Promise<void> {
+  const { code, stderr } = await execute({ command });
+  if (code !== 0) throw new Error(`${what} does not work here: ${firstLine(stderr)}`);
+}
