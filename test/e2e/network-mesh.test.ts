@@ -178,6 +178,23 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     expect(await sh(h1, `${inBalancer} conntrack -L -p udp -r ${old.ip}`)).toBe("");
   });
 
+  test("a new daemon ends the stale UDP flows that a killed daemon left, and notes the other flows", async () => {
+    const vip = await vipOf("late");
+    await using flow = await hold(await taskOn(h2, "web"), `udp://${vip}:90`);
+    await flow.until("late@h1");
+    await h2.killDaemon("SIGKILL");
+    const stale = `-p udp -s 10.0.1.200 --sport 9 -d ${vip} --dport 90`;
+    const reply = "-r 10.0.1.201 --reply-port-src 90 -q 10.0.1.200 --reply-port-dst 9";
+    await sh(h2, `${inBalancer} conntrack -I ${stale} ${reply} -t 600`);
+    await sh(h2, `${inBalancer} nft flush set ip balancer udp_seen`);
+    await h2.startDaemon();
+    await until("the flows are in order", async () => {
+      expect(await sh(h2, `${inBalancer} conntrack -L ${stale}`)).toBe("");
+      expect(await sh(h2, `${inBalancer} nft list set ip balancer udp_seen`)).toContain(vip);
+    });
+    expect(flow.answers()).toEqual(["late@h1"]);
+  });
+
   test("connections to a lost host are reset, and the host serves again after its reboot", async () => {
     await using byPort = await hold(h1, `tcp://${h2.address}:8082`);
     await using byVip = await hold(await taskOn(h1, "web"), `tcp://${await vipOf("one")}:80`);

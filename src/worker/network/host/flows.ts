@@ -6,7 +6,7 @@ import type { Fronts } from "../balancer/tables.js";
 import { type Batch, inBalancer, nft } from "../batch.js";
 import { without } from "../collections.js";
 import { type Flow, losingAddresses, parseFlows, staleInBalancer, staleOnHost } from "../flows.js";
-import type { Change } from "../kernel.js";
+import type { Change, Tables } from "../kernel.js";
 import { elementsText } from "../nft.js";
 import { execute } from "./programs.js";
 
@@ -23,6 +23,12 @@ export async function endStaleFlows(changes: readonly Change[], made: Promise<un
     if (change.kind === "guard") await endOnHost(new Set(), change.ports);
     if (change.kind === "publish") await endOnHost(change.from, change.to);
   }
+}
+
+/** Compares all flows with the kernel's tables, because an earlier daemon may have died in the middle of a change. */
+export async function endLeftoverFlows({ balancer: { rules }, guard }: Tables): Promise<void> {
+  if (rules) await endInBalancer(undefined, rules.fronts, Promise.resolve());
+  if (guard) await endOnHost(new Set(), guard.ports);
 }
 
 /** Lists the flows only when it must, because the kernel then walks all connections of the host. */

@@ -9,7 +9,7 @@ import type { Change, DataPath, Kernel, Tables } from "../kernel.js";
 import { type Listings, listCommands, tablesOf } from "../listings.js";
 import { claimNetworks } from "./claim.js";
 import { watchFirewall } from "./firewall-watch.js";
-import { endStaleFlows } from "./flows.js";
+import { endLeftoverFlows, endStaleFlows } from "./flows.js";
 import { execute, firstLine, output } from "./programs.js";
 import { removeTrialDevice, runTrials } from "./trials.js";
 import { WireGuard } from "./wireguard.js";
@@ -18,6 +18,7 @@ export class HostKernel implements Kernel {
   /** Calls run one after the other, because two calls that change the same table would disturb each other. */
   #last: Promise<unknown> = Promise.resolve();
   #isClaimed = false;
+  #wasRead = false;
   readonly #wireguard = new WireGuard();
 
   probe(dataPath: DataPath): Promise<OverlayAbility> {
@@ -40,7 +41,10 @@ export class HostKernel implements Kernel {
     return this.#alone(async () => {
       const lists = Object.entries(listCommands).map(async ([name, batch]) => [name, await output(batch)]);
       const listings = Object.fromEntries(await Promise.all(lists)) as Listings;
-      return { ...tablesOf(listings), tunnel: await this.#wireguard.read(listings) };
+      const tables = tablesOf(listings);
+      if (!this.#wasRead) await endLeftoverFlows(tables);
+      this.#wasRead = true;
+      return { ...tables, tunnel: await this.#wireguard.read(listings) };
     });
   }
 
