@@ -325,6 +325,15 @@ describe("what is no gRPC over TLS", () => {
 });
 
 describe("the server's certificate", () => {
+  test("is shown again to a client that tries to resume its TLS session", async () => {
+    const first = await secure({ ALPNProtocols: ["h2"] });
+    const [session] = await once(first.resume(), "session");
+    const second = await secure({ ALPNProtocols: ["h2"], session });
+    const isReused = second.isSessionReused();
+    for (const socket of [first, second]) socket.destroy();
+    expect(isReused).toBe(false);
+  });
+
   test("is swapped while it serves: a session lives on, a new one sees the new certificate", async () => {
     const session = await open(worker);
     const fresh = await swarm.node(swarm.manager.nodeId, { role: NodeRole.MANAGER });

@@ -4,6 +4,7 @@
 // missing one. And peers without a certificate must be bounded before gRPC sees them (R4). Certificates can be replaced
 // while the server runs.
 
+import { constants } from "node:crypto";
 import net from "node:net";
 import tls from "node:tls";
 import type { Clock, Log } from "../../base/index.js";
@@ -257,8 +258,16 @@ function nodeOf({ subject, valid_to }: tls.PeerCertificate): PeerNode | undefine
   return { nodeId, clusterId, role, notAfterMs: Date.parse(valid_to) };
 }
 
+/** No node resumes a TLS session, so session tickets would only make each handshake slower. */
 function secureContext({ root, certificate, key }: Credentials): tls.SecureContextOptions {
-  return { ca: root, cert: certificate, key, ciphers, minVersion: "TLSv1.2" };
+  return {
+    ca: root,
+    cert: certificate,
+    key,
+    ciphers,
+    minVersion: "TLSv1.2",
+    secureOptions: constants.SSL_OP_NO_TICKET,
+  };
 }
 
 function listenError(error: NodeJS.ErrnoException, host: string, port: number): Error {
