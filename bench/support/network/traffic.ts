@@ -19,9 +19,10 @@ interface Path {
   readonly offset: number;
 }
 
+/** The speed of a shared machine changes within seconds. Many short turns give each path the same conditions. */
 const loads = [
-  { unit: "Gbit/s", measure: gigabits },
-  { unit: "requests/s", measure: requests },
+  { unit: "Gbit/s", measure: gigabits, turnsPerRound: 8 },
+  { unit: "requests/s", measure: requests, turnsPerRound: 2 },
 ] as const;
 
 /** A path, the path to compare it with, and the lowest ratio for each load. */
@@ -103,9 +104,9 @@ async function dockersOverlay(hosts: Hosts): Promise<Path> {
 
 async function compare(paths: ReadonlyMap<string, Path>, rounds: number): Promise<readonly Figure[]> {
   const figures: Figure[] = [];
-  for (const [at, { unit, measure }] of loads.entries()) {
+  for (const [at, { unit, measure, turnsPerRound }] of loads.entries()) {
     const values = new Map([...paths.keys()].map((name) => [name, [] as number[]]));
-    for (let round = 0; round < rounds; round += 1) {
+    for (let turn = 0; turn < rounds * turnsPerRound; turn += 1) {
       for (const [name, path] of paths) values.get(name)?.push(await measure(path));
     }
     const of = (name: string): number => median(values.get(name) ?? []);
@@ -119,7 +120,7 @@ async function compare(paths: ReadonlyMap<string, Path>, rounds: number): Promis
 
 /** Client and server each have a processor. Otherwise the result depends on where the scheduler puts them. */
 async function gigabits({ from, enter, ip, offset }: Path): Promise<number> {
-  const { stdout } = await from.exec([...enter, ...`iperf3 -c ${ip} -p ${offset + 81} -t 1 -f m -A 0,1`.split(" ")]);
+  const { stdout } = await from.exec([...enter, ...`iperf3 -c ${ip} -p ${offset + 81} -n 256M -f m -A 0,1`.split(" ")]);
   return Number(/([\d.]+) Mbits\/sec +receiver/.exec(stdout)?.[1]) / 1000;
 }
 
