@@ -33,7 +33,7 @@ export type Pieces = readonly Uint8Array[];
 
 interface Kept {
   readonly pieces: Pieces;
-  readonly basis: readonly object[];
+  readonly basis: readonly unknown[];
 }
 
 export class Rows {
@@ -66,8 +66,9 @@ export class Rows {
       () => networkWithoutNode(view, task),
     );
     const encode = (): Pieces => taskPieces({ ...task, waits, attached: attachedOf(view, task) });
-    const [head = closing, tail = closing] =
-      waits === undefined ? this.#keep(task, encode, placeRows(view, task.id, task.networkIds)) : encode();
+    const places = placeRows(view, task.id, task.networkIds);
+    const basis = waits === undefined ? places : [...places, ...Object.values<unknown>({ ...waits })];
+    const [head = closing, tail = closing] = this.#keep(task, encode, basis);
     const revision = revisionIn(view, task.serviceId, task.revision);
     return [head, revision ? this.#taskSpec(revision) : noSpec, tail];
   }
@@ -107,8 +108,8 @@ export class Rows {
     return bytes;
   }
 
-  /** `basis`: other rows that the JSON depends on. */
-  #keep(row: object, encode: () => Pieces, basis: readonly object[] = []): Pieces {
+  /** `basis`: other rows and values that the JSON depends on. */
+  #keep(row: object, encode: () => Pieces, basis: readonly unknown[] = []): Pieces {
     const known = this.#kept.get(row);
     if (known !== undefined && isSame(known.basis, basis)) return known.pieces;
     const pieces = encode();
@@ -124,7 +125,7 @@ export class Rows {
   }
 }
 
-function isSame(one: readonly object[], other: readonly object[]): boolean {
+function isSame(one: readonly unknown[], other: readonly unknown[]): boolean {
   return one.length === other.length && one.every((each, at) => each === other[at]);
 }
 
