@@ -7,7 +7,7 @@ export function systemInterfaces(): readonly NetworkInterface[] {
   return Object.entries(networkInterfaces()).flatMap(([name, all]) => {
     const outside = (all ?? []).filter((address) => !address.internal);
     const addresses = outside
-      .sort((one, other) => one.family.localeCompare(other.family))
+      .sort((one, other) => Number(one.family === "IPv6") - Number(other.family === "IPv6"))
       .map(({ address }) => address);
     return addresses.length === 0 ? [] : [{ name, addresses }];
   });
