@@ -177,3 +177,7 @@ it("a function of the caller's is called with checked arguments and its error is
     'template: expansion:1:2: executing "expansion" at <env "bad">: error calling env: no such variable',
   );
 });
+
+it.each(["Größe", "ab名", "名", "a𠮷", "_a1"])("reads the whole field name %s", (name) => {
+  expect(parseTemplate(`{{.${name}}}`, {}).execute({ [name]: "found" })).toBe("found");
+});
