@@ -5,6 +5,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { type Host, startHosts } from "../test/e2e/support/index.js";
+import { bareHeartbeat } from "./support/bare-heartbeat.js";
 import { BenchCluster } from "./support/cluster.js";
 import { installedProgram } from "./support/installed.js";
 import { type Figure, figureRow, isMissed } from "./support/network/figure.js";
@@ -23,8 +24,10 @@ const roles = [
 
 await using hosts = await startHosts(4);
 for (const host of hosts.all) host.daemon.program = installedProgram;
+const bare = bareHeartbeat(settleMs, spanMs);
 await delay(settleMs);
-const figures = await measure("engine alone", ({ engine }) => engine.pid);
+const [figures, floor] = await Promise.all([measure("engine alone", ({ engine }) => engine.pid), bare]);
+figures.push(floor);
 await inSwarm(skep, () => [
   measure("engine beside Skep", ({ engine }) => engine.pid),
   measure("Skep", ({ daemon }) => daemon.pid, { hasTargets: true }),
