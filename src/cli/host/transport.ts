@@ -1,6 +1,5 @@
 // HTTP to a daemon over a unix socket or TCP, with Node's own client.
-import type { IncomingMessage, RequestOptions } from "node:http";
-import * as http from "node:http";
+import { Agent, type IncomingMessage, request as plainRequest, type RequestOptions } from "node:http";
 import { pipeline, Readable } from "node:stream";
 import { decodePem } from "../../base/index.js";
 import { CliError } from "../errors.js";
@@ -10,13 +9,14 @@ import { openFile } from "./files.js";
 
 /** One connection is kept for the command's calls. */
 export function httpTransport(): HttpTransport {
-  const agent = new http.Agent({ keepAlive: true, maxSockets: 8 });
+  const agent = new Agent({ keepAlive: true, maxSockets: 8 });
   return async (address, request) => {
     const options = { ...(await connectionOf(address)), ...requestOptions(request) };
-    if (address.kind === "tcp" && address.tls !== undefined) return send(await import("node:https"), options, request);
+    if (address.kind === "tcp" && address.tls !== undefined)
+      return send((await import("node:https")).request, options, request);
     // Without a server name, Node compiles a large pattern for IPv6 addresses to derive that name.
     const plain = { ...options, agent, servername: "" };
-    return send(http, plain, request);
+    return send(plainRequest, plain, request);
   };
 }
 
@@ -56,7 +56,7 @@ function requestOptions({ method, path, headers, signal, body, silenceMaxMs = 0 
 }
 
 function send(
-  { request: open }: Pick<typeof http, "request">,
+  open: typeof plainRequest,
   options: RequestOptions,
   { body, upload, silenceMaxMs = 0 }: HttpRequest,
 ): Promise<HttpResponse> {

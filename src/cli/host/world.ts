@@ -13,8 +13,8 @@ export function realWorld(loadDaemon: World["loadDaemon"]): World {
   return {
     env: process.env,
     stdin: realInput(),
-    stdout: realOutput(process.stdout),
-    stderr: realOutput(process.stderr),
+    stdout: realOutput("stdout"),
+    stderr: realOutput("stderr"),
     terminal: realTerminal,
     transport: httpTransport(),
     askCredentialHelper: credentialHelpers(systemClock),
@@ -28,20 +28,28 @@ export function realWorld(loadDaemon: World["loadDaemon"]): World {
   };
 }
 
-/** The reader of our output may end first (`| head`). That is not an error. */
-function realOutput(stream: NodeJS.WriteStream): Output {
-  stream.on("error", (error: NodeJS.ErrnoException) => {
-    if (error.code !== "EPIPE") throw error;
-    process.exit();
-  });
+/** Node opens the stream at its first use, and most commands never need stderr. */
+function realOutput(name: "stdout" | "stderr"): Output {
+  let opened: NodeJS.WriteStream | undefined;
+  const stream = (): NodeJS.WriteStream => (opened ??= process[name].on("error", onOutputError));
   return {
-    isTerminal: stream.isTTY === true,
-    columns: stream.columns ?? defaultColumns,
-    drained: () => new Promise((resolve) => (stream.writableNeedDrain ? stream.once("drain", resolve) : resolve())),
+    get isTerminal() {
+      return stream().isTTY === true;
+    },
+    get columns() {
+      return stream().columns ?? defaultColumns;
+    },
+    drained: () => new Promise((resolve) => (stream().writableNeedDrain ? stream().once("drain", resolve) : resolve())),
     write: (text) => {
-      stream.write(text);
+      stream().write(text);
     },
   };
+}
+
+/** The reader of our output may end first (`| head`). That is not an error. */
+function onOutputError(error: NodeJS.ErrnoException): void {
+  if (error.code !== "EPIPE") throw error;
+  process.exit();
 }
 
 function realInput(): Input {
