@@ -11,7 +11,7 @@ WORKDIR /src
 COPY . .
 # .dockerignore keeps the packages of this machine out; a context that brings its own needs no registry.
 RUN [ -d node_modules ] || npm ci --ignore-scripts
-RUN node scripts/build.mjs && rm dist/*.map dist/inputs.json
+RUN node scripts/build.mjs && rm -r dist/maps dist/inputs.json
 
 FROM ${BASE}
 RUN command -v dockerd || { \

@@ -1,121 +1,102 @@
-// Loads a bundle of scripts/build.mjs with V8's code cache. Node 20 has no such cache for its modules.
+// Loads a bundle of scripts/bundle.mjs chunk by chunk, with V8's code cache. Node 20 has no such cache for its modules.
 //
 // The cache is a file beside the bundle, so it is as trustworthy as the bundle. The first start that may write there
 // makes it. Without a usable cache, a start is only slower.
-//
-// The mode "eager" caches all functions. The mode "warm" caches the functions that the bundle's export `warmUp` runs.
 const fs = require("node:fs");
 const paths = require("node:path");
 const { Script } = require("node:vm");
+const { openArchive } = require("./archive.js");
 
-const compileMs = 30_000;
-const cacheBytesMax = 64 * 1024 * 1024;
-/** A bundle starts with a comment that has a digest of its content. */
-const digestBytes = 67;
+module.exports = { loadBundle, refreshCache, openBundle, setFlags };
 
-module.exports = { loadBundle, refreshCache };
-if (require.main === module) void printCode(process.argv[2], process.argv[3]);
-
-/** Returns the bundle's exports. */
+/**
+ * Returns the bundle's exports. The mode "eager" compiles all functions of a chunk even without a cache, and keeps them.
+ * Otherwise a new leader would compile the leader's code while clients wait, which doubles the time of a failover.
+ */
 function loadBundle(path, mode) {
-  const bundle = readBundle(path);
-  const cachedData = readCache(bundle) ?? makeCache(bundle, mode);
-  const cached = cachedData && new Script(bundle.source, { filename: path, cachedData });
-  return evaluate(cached && !cached.cachedDataRejected ? cached : compile(bundle, mode), path);
+  const bundle = openBundle(path);
+  const cache = openCache(bundle) ?? newCache(bundle, mode);
+  const chunks = new Map();
+  let depth = 0;
+  return load("./index.js");
+
+  function load(name) {
+    if (!name.startsWith("./")) return require(name);
+    if (chunks.has(name)) return chunks.get(name);
+    // V8 accepts cached code only with default flags.
+    if (mode === "eager" && depth++ === 0) setFlags("--flush-bytecode");
+    try {
+      const run = compile(name).runInThisContext();
+      chunks.set(name, {});
+      run(chunks.get(name), load, paths.dirname(path));
+      return chunks.get(name);
+    } catch (error) {
+      chunks.delete(name);
+      throw error;
+    } finally {
+      if (mode === "eager" && --depth === 0) setFlags("--no-flush-bytecode");
+    }
+  }
+
+  function compile(name) {
+    const { source, filename } = bundle.chunk(name);
+    const cachedData = cache?.read(name);
+    const script = new Script(source, { filename, cachedData });
+    const isCached = cachedData !== undefined && !script.cachedDataRejected;
+    return isCached || mode !== "eager" ? script : compiler().compileEagerly({ source, filename });
+  }
 }
 
-function refreshCache(path, mode) {
-  const bundle = readBundle(path);
-  if (readCache(bundle) === undefined) makeCache(bundle, mode);
+function refreshCache(path) {
+  const bundle = openBundle(path);
+  if (openCache(bundle) === undefined) compiler().makeCache(bundle);
+}
+
+/** Prefers the stored file, because the process would keep the other copy in memory. */
+function newCache(bundle, mode) {
+  const inMemory = compiler().makeCache(bundle, mode);
+  return openCache(bundle) ?? inMemory;
+}
+
+function setFlags(flags) {
+  require("node:v8").setFlagsFromString(flags);
+}
+
+function compiler() {
+  return require("./compile.js");
 }
 
 /** V8 checks its own version and flags, but only the length of the source. The key covers the rest. */
-function readBundle(path) {
-  const source = fs.readFileSync(path, "latin1");
-  const { uid, mtimeMs } = fs.statSync(path);
+function openBundle(path) {
+  const descriptor = fs.openSync(path, "r");
+  const stat = fs.fstatSync(descriptor);
+  const archive = openArchive(descriptor, stat);
+  if (archive === undefined) throw new Error(`${path} is damaged: install Skep again`);
   const node = [process.version, process.arch, fs.statSync(process.execPath).size];
-  const key = Buffer.from([...node, source.slice(0, digestBytes), Math.floor(mtimeMs / 1000)].join(" "));
-  const cachePath = `${path}.node${Number.parseInt(process.versions.node, 10)}.cache`;
-  return { path, source, key, cachePath, trustedUsers: [0, uid] };
+  return {
+    path,
+    names: archive.names,
+    key: [...node, archive.key, Math.floor(stat.mtimeMs / 1000)].join(" "),
+    cachePath: `${path}.node${Number.parseInt(process.versions.node, 10)}.cache`,
+    trustedUsers: [0, stat.uid],
+    chunk(name) {
+      const source = archive.read(name)?.toString("latin1");
+      if (source === undefined) throw new Error(`${path} was overwritten while Skep ran: restart Skep`);
+      return { source, filename: path + name.slice(1) };
+    },
+  };
 }
 
-function readCache({ cachePath, key, trustedUsers }) {
+function openCache({ cachePath, key, trustedUsers }) {
   try {
-    const { uid, mode } = fs.lstatSync(cachePath);
-    if (!trustedUsers.includes(uid) || (mode & 0o022) !== 0) return undefined;
-    return codeIn(fs.readFileSync(cachePath), key);
+    const descriptor = fs.openSync(cachePath, fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK);
+    const stat = fs.fstatSync(descriptor);
+    const isTrusted = stat.isFile() && trustedUsers.includes(stat.uid) && (stat.mode & 0o022) === 0;
+    const cache = isTrusted ? openArchive(descriptor, stat) : undefined;
+    if (cache?.key === key) return cache;
+    fs.closeSync(descriptor);
   } catch {
-    return undefined;
+    // A missing cache is the same as an unusable cache.
   }
-}
-
-/** A child process compiles, because an eager compilation leaves 40 MB that the allocator never returns. */
-function makeCache(bundle, mode) {
-  const isStored = mayStore(bundle);
-  if (!isStored && mode !== "eager") return undefined;
-  const { spawnSync } = require("node:child_process");
-  const { status, stdout } = spawnSync(process.execPath, [__filename, bundle.path, mode], {
-    env: { ...process.env, NODE_OPTIONS: "" },
-    timeout: compileMs,
-    maxBuffer: cacheBytesMax,
-  });
-  // An upgrade may have replaced the bundle or Node meanwhile.
-  const code = status === 0 ? codeIn(stdout, bundle.key) : undefined;
-  if (code !== undefined && isStored) store(bundle.cachePath, stdout);
-  return code;
-}
-
-/** The key is at the end, so a truncated cache has no key. */
-function codeIn(cache, key) {
-  return key.equals(cache.subarray(-key.length)) ? cache.subarray(0, -key.length) : undefined;
-}
-
-function mayStore({ path, trustedUsers }) {
-  try {
-    fs.accessSync(paths.dirname(path), fs.constants.W_OK);
-    return trustedUsers.includes(process.geteuid());
-  } catch {
-    return false;
-  }
-}
-
-function store(path, cache) {
-  const part = `${path}.${Math.random().toString(36).slice(2)}.part`;
-  const umask = process.umask(0o022);
-  try {
-    fs.writeFileSync(part, cache, { flag: "wx", mode: 0o644, flush: true });
-    fs.renameSync(part, path);
-  } catch {
-    fs.rmSync(part, { force: true });
-  } finally {
-    process.umask(umask);
-  }
-}
-
-async function printCode(path, mode) {
-  const bundle = readBundle(path);
-  const script = compile(bundle, mode);
-  if (mode === "warm") await evaluate(script, path).warmUp();
-  process.stdout.write(Buffer.concat([script.createCachedData(), bundle.key]));
-}
-
-function compile({ source, path }, mode) {
-  if (mode !== "eager") return new Script(source, { filename: path });
-  const { setFlagsFromString } = require("node:v8");
-  // V8 would otherwise reuse the lazy compilation that follows a rejected cache.
-  setFlagsFromString("--no-lazy --no-compilation-cache");
-  const script = new Script(source, { filename: path });
-  setFlagsFromString("--lazy --compilation-cache");
-  return script;
-}
-
-function evaluate(script, path) {
-  const folder = paths.dirname(path);
-  const loaded = { exports: {} };
-  script.runInThisContext()(
-    loaded,
-    (name) => require(name.startsWith(".") ? paths.resolve(folder, name) : name),
-    folder,
-  );
-  return loaded.exports;
+  return undefined;
 }

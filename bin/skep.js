@@ -4,7 +4,7 @@
 // This folder is CommonJS, because Node's loader for ES modules slows every start.
 const { existsSync } = require("node:fs");
 const path = require("node:path");
-const { loadBundle, refreshCache } = require("./code-cache.js");
+const { loadBundle, refreshCache, setFlags } = require("./code-cache.js");
 
 const cli = path.join(__dirname, "../dist/cli.js");
 const daemon = path.join(__dirname, "../dist/daemon.js");
@@ -18,22 +18,14 @@ if (!existsSync(cli)) {
 // V8 accepts cached code, including Node's own, only with default flags. The heap keeps the sizes that it started with.
 if (process.execArgv.length > 0) setFlags("--max-semi-space-size=0 --max-old-space-size=0");
 
-void (argv[0] === "daemon" ? runDaemon() : loadBundle(cli, "warm").main(argv, loadDaemon));
+void (argv[0] === "daemon" ? runDaemon() : loadBundle(cli, "lazy").main(argv, loadDaemon));
 
 async function runDaemon() {
   // The CLI's users may not be allowed to write its cache.
-  refreshCache(cli, "warm");
+  refreshCache(cli);
   process.exitCode = await (await loadDaemon()).runDaemon(argv.slice(1));
 }
 
-// Loads all of the daemon's code and keeps it. Otherwise a new leader would compile the leader's code while clients
-// wait, which doubles the time of a failover.
 async function loadDaemon() {
-  const loaded = loadBundle(daemon, "eager");
-  setFlags("--no-flush-bytecode");
-  return loaded;
-}
-
-function setFlags(flags) {
-  require("node:v8").setFlagsFromString(flags);
+  return loadBundle(daemon, "eager");
 }

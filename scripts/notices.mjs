@@ -11,7 +11,7 @@ export function packageOf(path) {
 }
 
 /**
- * `inputs`: the files that esbuild included. `native`: packages whose compiled code is copied. That code contains the
+ * `inputs`: the files that the build read. `native`: packages whose compiled code is copied. That code contains the
  * packages in their `deps` folders, and those needed to compile it.
  */
 export function noticesOf(root, inputs, native) {

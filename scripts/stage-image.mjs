@@ -11,8 +11,9 @@ const sent = readFileSync(".dockerignore", "utf8").match(/(?<=^!).+/gm) ?? [];
 for (const path of ["Dockerfile", ...sent]) cpSync(path, join(target, path), { recursive: true });
 
 const bundled = JSON.parse(readFileSync("dist/inputs.json", "utf8")).map(packageOf);
-const builders = readdirSync("node_modules/@esbuild").map((name) => `node_modules/@esbuild/${name}`);
-const packages = new Set([...bundled, ...builders, "node_modules/esbuild", "node_modules/napi-macros"]);
+const inScope = (scope) => readdirSync(`node_modules/${scope}`).map((name) => `${scope}/${name}`);
+const builders = ["esbuild", ...inScope("@esbuild"), "rolldown", ...inScope("@rolldown"), "napi-macros"];
+const packages = new Set([...bundled, ...builders.map((name) => `node_modules/${name}`)]);
 const found = [...packages].filter((path) => path !== undefined && existsSync(join(path, "package.json")));
 for (const path of found) {
   // A package inside another package is on the list itself.

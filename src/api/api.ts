@@ -51,6 +51,7 @@ export class Api {
       probe,
       search,
       handedOn,
+      insight: async () => (typeof modules.insight === "function" ? modules.insight() : modules.insight),
       rows: new Rows(),
       eventsOf: (control) => this.#eventsOf(control),
     };

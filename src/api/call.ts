@@ -7,12 +7,13 @@ import type { EngineProbe } from "./engine-probe.js";
 import type { SwarmEvents } from "./events/log.js";
 import type { ApiRequest, ApiResponse } from "./http.js";
 import type { LeaderWatch } from "./leader-watch.js";
-import type { ApiModules, ApiOptions } from "./modules.js";
+import type { ApiModules, ApiOptions, Insight } from "./modules.js";
 import type { Rows } from "./rows.js";
 
 export interface Shared {
   readonly options: ApiOptions;
   readonly modules: ApiModules;
+  readonly insight: () => Promise<Insight>;
   readonly rows: Rows;
   readonly probe: EngineProbe;
   /** For calls that look for a leader, and `handedOn` for those that wait for a leader's answer. */

@@ -34,7 +34,8 @@ export interface ApiModules {
   /** The address or interface to advertise when an init or a join names none. */
   readonly defaultAdvertiseAddr?: string | undefined;
   readonly status: () => Promise<SystemStatus>;
-  readonly insight: Insight;
+  /** A function loads the code when a request first needs it. */
+  readonly insight: Insight | (() => Promise<Insight>);
   /** A new id per request. */
   readonly newId: () => string;
 }

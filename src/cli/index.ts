@@ -8,5 +8,4 @@
  */
 export { main } from "./main.js";
 export { runCli } from "./run.js";
-export { warmUp } from "./warm-up.js";
 export type { Address, HttpRequest, HttpResponse, HttpTransport, Input, Output, World } from "./world.js";

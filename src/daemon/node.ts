@@ -17,7 +17,6 @@ import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { Execs, NetworkAttacher, NodeVolumes, Quorum } from "../model/index.js";
 import { hostOf } from "./address.js";
-import { backupOf } from "./backup.js";
 import { NodeLockedError } from "./keys/index.js";
 import { LeaderPath } from "./leader-path.js";
 import type { Member } from "./member.js";
@@ -190,6 +189,7 @@ export class LocalNode implements SwarmNode {
     const manager = member?.manager;
     if (member === undefined || manager === undefined) throw new SwarmError("Unavailable", managerStarting);
     const { clock, log, version } = this.#modules;
+    const { backupOf } = await import("./on-demand/manager.js");
     return backupOf({ nodeId: member.membership.nodeId, skepVersion: version, key }, { manager, clock, log });
   }
 

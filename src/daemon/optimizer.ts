@@ -1,4 +1,5 @@
 // Keeps V8's optimizing compilers off until the daemon needs them. They take 6 MB, and most workers are never busy.
+// V8 rejects the code cache while they are off, so turn them on before an `import()`.
 
 import { setFlagsFromString } from "node:v8";
 import type { Clock } from "../base/index.js";

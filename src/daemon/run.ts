@@ -4,9 +4,16 @@
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
 import type { Server } from "node:http";
-import { credentialHelpers, openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
+import {
+  credentialHelpers,
+  openDisk,
+  openMetrics,
+  openTextLog,
+  systemClock,
+  systemRandom,
+} from "../base/host/index.js";
 import { type Log, messageOf } from "../base/index.js";
-import { type DockerEngine, type EmbeddedEngine, openEngine, parseEngineAddress } from "../engine/index.js";
+import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
 import { createPki } from "../manager/ca/host/index.js";
 import { openHostNetwork } from "../worker/host/index.js";
 import { findApiSocket } from "./api-socket.js";
@@ -52,7 +59,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
   } catch (error) {
     return refuse(error);
   }
-  const log = openLog({ level: options.logLevel, format: options.logFormat });
+  const log = await logOf(options);
   // Every session and stream listens to the signal that ends the daemon.
   setMaxListeners(0);
   process.on("uncaughtException", (error) => endWithBug(log, error));
@@ -70,6 +77,19 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
     log.error("the daemon did not start", { error: messageOf(error) });
     return exitCodes.refused;
   }
+}
+
+async function logOf({ logLevel: level, logFormat: format }: DaemonOptions): Promise<Log> {
+  if (format === "text") return openTextLog(level);
+  const { openLog } = await import("./on-demand/json-log.js");
+  return openLog({ level, format });
+}
+
+async function engineAt(address: EngineAddress): Promise<DockerEngine | EmbeddedEngine> {
+  const modules = { clock: systemClock, random: systemRandom };
+  if (address.kind !== "embedded") return new DockerEngine({ address }, modules);
+  const { openEngine } = await import("./on-demand/embedded-engine.js");
+  return openEngine(address, modules);
 }
 
 /**
@@ -128,7 +148,7 @@ class Daemon {
     const opened: (() => Promise<void> | void)[] = [() => state.close()];
     try {
       await makePrivate(options.dataDir, log);
-      const engine = openEngine(address, { clock, random: systemRandom });
+      const engine = await engineAt(address);
       opened.unshift(() => engine.close());
       const startOptimizer = deferOptimizer(clock, nodeRuntime);
       opened.unshift(startOptimizer);

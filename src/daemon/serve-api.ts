@@ -5,8 +5,7 @@ import { dirname } from "node:path";
 import { type ListenAddress as ApiAddress, type ApiServer, createApiServer } from "../api/host/index.js";
 import { type MetricsRegistry, systemRandom } from "../base/host/index.js";
 import { type Clock, decodePem, type Log, messageOf, newId, SwarmError } from "../base/index.js";
-import { type DockerEngine, type EmbeddedEngine, type EngineAddress, handleEmbedded } from "../engine/index.js";
-import { createInsight } from "../manager/insight/index.js";
+import type { DockerEngine, EmbeddedEngine, EngineAddress } from "../engine/index.js";
 import { nextTurn } from "../raft/host/index.js";
 import { type DaemonOptions, defaults, type ListenAddress } from "./flags.js";
 import type { LocalNode } from "./node.js";
@@ -46,9 +45,9 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
       metrics,
       opened: placed,
       defaultAdvertiseAddr: options.defaultAdvertiseAddr,
-      engine: apiEngine(options.engine, address, engine),
+      engine: await apiEngine(options.engine, address, engine),
       newId: () => newId(systemRandom),
-      insight: createInsight(() => new Promise(nextTurn)),
+      insight: async () => (await import("./on-demand/manager.js")).createInsight(() => new Promise(nextTurn)),
       status: () =>
         systemStatus({
           name: options.name,
@@ -65,18 +64,20 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
   return server;
 }
 
-function apiEngine(text: string, address: EngineAddress, engine: DockerEngine | EmbeddedEngine) {
+async function apiEngine(text: string, address: EngineAddress, engine: DockerEngine | EmbeddedEngine) {
   switch (address.kind) {
     case "unix":
       return { kind: "socket", path: address.path } as const;
     case "tcp":
       return { kind: "tcp", host: address.host, port: address.port } as const;
-    case "embedded":
+    case "embedded": {
+      const { handleEmbedded } = await import("./on-demand/embedded-engine.js");
       return {
         kind: "handler",
         address: text,
         handle: (request: Parameters<typeof handleEmbedded>[1]) => handleEmbedded(engine as EmbeddedEngine, request),
       } as const;
+    }
     default:
       return address satisfies never;
   }

@@ -13,9 +13,7 @@ import {
   SwarmError,
 } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
-import { createCluster, type Pki, parseUnlockKey, recreateCluster } from "../manager/ca/index.js";
-import { readBackup, restoredSnapshot } from "../manager/index.js";
-import { seedMember } from "../raft/index.js";
+import { type Pki, parseUnlockKey } from "../manager/ca/index.js";
 import type { ForwardHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
 import type { ApiSocket, HostNetwork, PayloadFolder } from "../worker/index.js";
@@ -64,7 +62,7 @@ export interface MemberStarterModules {
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
-  /** Called before the manager part starts. */
+  /** Called before the manager's code loads. */
   readonly onManagerStart?: () => void;
   /** Answers an API request that another manager received. */
   readonly answer: ForwardHandler;
@@ -88,6 +86,7 @@ export class MemberStarter {
    */
   async init(options: InitOptions, signal: AbortSignal): Promise<Member> {
     const { random, clock, pki } = this.#modules;
+    const { createCluster } = await this.#managerCode();
     const expiry = options.spec.ca?.nodeCertExpiry;
     const cluster = await createCluster(
       {
@@ -135,6 +134,7 @@ export class MemberStarter {
    */
   async restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<Member> {
     const { disk, log, random } = this.#modules;
+    const { readBackup, recreateCluster, restoredSnapshot, seedMember } = await this.#managerCode();
     const { unlockKey, listenAddr, advertiseAddr, dataPathAddr } = options;
     const sealerOf = (key: Uint8Array) => sealerFor("backup", key);
     const sealer = unlockKey === undefined ? undefined : sealerOf(parseUnlockKey(unlockKey));
@@ -247,6 +247,11 @@ export class MemberStarter {
     const identity = await loadIdentity({ ...this.#modules, keyAtRest: ring });
     if (identity) return { ring, identity };
     throw new SwarmError("FailedPrecondition", "the node's certificate is gone: leave the swarm and join again");
+  }
+
+  #managerCode() {
+    this.#modules.onManagerStart?.();
+    return import("./on-demand/manager.js");
   }
 
   #newRing(): KeyRing {

@@ -3,7 +3,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Installation, InstalledDaemon, installMs } from "./support/installed.js";
 import { run } from "./support/process.js";
@@ -30,14 +30,15 @@ describe("the package that npm pack makes", () => {
       ...[
         "LICENSE",
         "README.md",
+        "bin/archive.js",
         "bin/code-cache.js",
+        "bin/compile.js",
         "bin/package.json",
         "bin/skep",
         "bin/skep.js",
         "dist/THIRD-PARTY-NOTICES.txt",
         "dist/cli.js",
         "dist/daemon.js",
-        "dist/x509.cjs",
       ],
       ...["package.json", ...readdirSync("packaging").map((name) => `packaging/${name}`)],
     ]);
@@ -50,7 +51,7 @@ describe("the package that npm pack makes", () => {
   });
 
   test("has the licence notice of each package that is bundled", () => {
-    const maps = ["cli.js", "daemon.js", "x509.cjs"].map((name) => readFileSync(`dist/${name}.map`, "utf8"));
+    const maps = filesBelow(resolve("dist/maps")).map((name) => readFileSync(`dist/maps/${name}`, "utf8"));
     const sources = maps.flatMap((text) => (JSON.parse(text) as { readonly sources: readonly string[] }).sources);
     // One package's own source map points to a hidden folder, which is no package.
     const files = sources.flatMap((path) => [...path.matchAll(/^.*node_modules\/((?:@[^/]+\/)?\w[^/]*)\//g)]);

@@ -24,13 +24,15 @@ export const insightRoutes: readonly RouteSpec[] = [
   atLeader("GET", "/skep/v1/nodes/{id}/drain-plan", planDrain),
 ];
 
-function explain({ control, id, shared }: LeaderCall): ApiResponse {
-  const { insight, clock } = shared.modules;
+async function explain({ control, id, shared }: LeaderCall): Promise<ApiResponse> {
+  const { clock } = shared.modules;
+  const insight = await shared.insight();
   return jsonText(toJson(insight.explain(control.view, id, clock.now())));
 }
 
 async function plan(call: LeaderCall): Promise<ApiResponse> {
-  const { insight, clock } = call.shared.modules;
+  const { clock } = call.shared.modules;
+  const insight = await call.shared.insight();
   const nowMs = clock.now();
   const planned = await insight.plan(call.control, wishOf(call, nowMs), nowMs);
   const answer: Plan = { ...planned.plan, Changes: changes(planned.before, planned.after) };
@@ -38,7 +40,8 @@ async function plan(call: LeaderCall): Promise<ApiResponse> {
 }
 
 async function planDrain({ control, id, shared }: LeaderCall): Promise<ApiResponse> {
-  const { insight, clock } = shared.modules;
+  const { clock } = shared.modules;
+  const insight = await shared.insight();
   return jsonText(JSON.stringify(await insight.planDrain(control.view, id, clock.now())));
 }
 

@@ -21,8 +21,8 @@ const turnMs = 4;
 
 /** Ends when this manager no longer leads. A manager without a leader sends one batch. */
 async function* batches({ control, request, shared }: LeaderCall): AsyncGenerator<Uint8Array, void, void> {
-  const { clock, insight, node } = shared.modules;
-  const overview = insight.overview(control);
+  const { clock, node } = shared.modules;
+  const overview = (await shared.insight()).overview(control);
   let sentAtMs = Number.NEGATIVE_INFINITY;
   do {
     let turnAtMs = clock.monotonic();

@@ -16,7 +16,7 @@ import { addressTowards, joinAddress, splitAddress } from "../address.js";
 import type { KeyRing } from "../keys/index.js";
 import { withoutManager } from "../record.js";
 import type { State } from "../state.js";
-import { type Beginning, Managing, type ManagingModules } from "./managing.js";
+import type { Beginning, Managing, ManagingModules } from "./managing.js";
 
 /** The bound for finding this node's address towards a manager. */
 const addressMs = 5_000;
@@ -38,7 +38,7 @@ export interface ManagerPartModules extends Omit<ManagingModules, "keys"> {
   readonly managers: () => readonly string[];
   /** Contains a manager's keys while the node is one. */
   readonly ring: KeyRing;
-  /** Called before the manager part starts. */
+  /** Called before the manager's code loads. */
   readonly onManagerStart?: () => void;
   /** Called after a bug: the daemon cannot continue. */
   readonly onFatal: (error: Error) => void;
@@ -190,6 +190,7 @@ export class ManagerPart {
     this.#failure = undefined;
     this.#retryAtMs = undefined;
     if (record.current.raftId === undefined) await this.#enrol(beginning, signal);
+    const { Managing } = await import("../on-demand/manager.js");
     const keys = ring.managerKeys;
     const events = {
       onFatal: (error: Error) => this.#onFatal(error),

@@ -1,0 +1,9 @@
+// The code that only a manager needs. Load the files of this folder with `import()`, so that other daemons save their
+// memory and time.
+
+export { createCluster, recreateCluster } from "../../manager/ca/index.js";
+export { readBackup, restoredSnapshot } from "../../manager/index.js";
+export { createInsight } from "../../manager/insight/index.js";
+export { seedMember } from "../../raft/index.js";
+export { backupOf } from "../backup.js";
+export { Managing } from "../managing/managing.js";
