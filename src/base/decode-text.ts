@@ -26,6 +26,15 @@ export function decodePem(bytes: Uint8Array): string {
   return checked(new TextDecoder(encodingOf(bytes)).decode(bytes));
 }
 
+export type PemKind = "certificate" | "private key";
+
+/** Refuses a file without such a block. With an empty CA file, Node would trust all public roots instead. */
+export function decodePemWith(kind: PemKind, bytes: Uint8Array): string {
+  const text = decodePem(bytes);
+  if (!text.includes(` ${kind.toUpperCase()}-----`)) throw new TextError(`it has no PEM ${kind}`);
+  return text;
+}
+
 /**
  * Uses the byte-order mark. Without one, it assumes that the first two characters are ASCII, as RFC 4627 does for JSON.
  */

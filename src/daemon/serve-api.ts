@@ -1,10 +1,9 @@
 // Serves the API of this node on its sockets, and connects it to the node, its engine and its status.
 
-import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { type ListenAddress as ApiAddress, type ApiServer, createApiServer } from "../api/host/index.js";
 import { type MetricsRegistry, systemRandom } from "../base/host/index.js";
-import { type Clock, decodePem, type Log, messageOf, newId, SwarmError } from "../base/index.js";
+import { type Clock, type Log, newId } from "../base/index.js";
 import type { DockerEngine, EmbeddedEngine, EngineAddress } from "../engine/index.js";
 import { nextTurn } from "../raft/host/index.js";
 import { type DaemonOptions, defaults, type ListenAddress } from "./flags.js";
@@ -12,6 +11,7 @@ import type { LocalNode } from "./node.js";
 import { makeSocketFolder } from "./private.js";
 import { clearSocketPath } from "./sockets.js";
 import { systemStatus } from "./status.js";
+import { readTlsFiles } from "./tls-files.js";
 
 export interface ApiParts {
   readonly address: EngineAddress;
@@ -88,13 +88,5 @@ function withTlsTexts(address: ListenAddress): ApiAddress {
   if (address.kind === "unix" || address.kind === "fd") return address;
   const { kind, host, port, tls } = address;
   if (tls === undefined) return { kind, host, port };
-  return { kind, host, port, tls: { ca: pem(tls.ca), cert: pem(tls.cert), key: pem(tls.key) } };
-}
-
-function pem(path: string): string {
-  try {
-    return decodePem(readFileSync(path));
-  } catch (error) {
-    throw new SwarmError("InvalidArgument", `cannot read ${path}: ${messageOf(error)}`, { cause: error });
-  }
+  return { kind, host, port, tls: readTlsFiles(tls) };
 }

@@ -75,8 +75,8 @@ describe("HTTP over a unix socket", () => {
     expect(await send(address, { ...call, path: "/slow" })).toMatchObject({ status: 201 });
   });
 
-  it("names the TLS file it cannot read", async () => {
-    const tls = { verify: true, ca: "/nonexistent/ca.pem" };
+  it.each(["/nonexistent/ca.pem", "/dev/null"])("refuses %s as the CA file", async (ca) => {
+    const tls = { verify: true, ca };
     await expect(
       httpTransport()({ kind: "tcp", host: "localhost", port: 1, tls }, { method: "GET", path: "/", headers: {} }),
     ).rejects.toThrow(/could not read the TLS ca file: .*\(--tlscacert selects another file\)/);

@@ -1,7 +1,7 @@
 // HTTP to a daemon over a unix socket or TCP, with Node's own client.
 import { Agent, type IncomingMessage, request as plainRequest, type RequestOptions } from "node:http";
 import { pipeline, Readable } from "node:stream";
-import { decodePem } from "../../base/index.js";
+import { decodePem, decodePemWith } from "../../base/index.js";
 import { CliError } from "../errors.js";
 import { fileFault, readTextFile } from "../text-file.js";
 import type { Address, HttpRequest, HttpResponse, HttpTransport, TlsFiles } from "../world.js";
@@ -37,7 +37,9 @@ async function tlsOptions({ verify, ca, cert, key }: TlsFiles): Promise<Record<s
 }
 
 function readPem(name: string, path: string): Promise<string> {
-  return readTextFile(path, { openFile }, decodePem).catch((error: unknown) => {
+  const decode = (bytes: Uint8Array): string =>
+    name === "ca" ? decodePemWith("certificate", bytes) : decodePem(bytes);
+  return readTextFile(path, { openFile }, decode).catch((error: unknown) => {
     const other = `--tls${name === "ca" ? "cacert" : name} selects another file`;
     throw new CliError(`could not read the TLS ${name} file: ${fileFault(path, error)} (${other})`);
   });
