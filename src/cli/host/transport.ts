@@ -11,7 +11,7 @@ import { openFile } from "./files.js";
 export function httpTransport(): HttpTransport {
   const agent = new Agent({ keepAlive: true, maxSockets: 8 });
   return async (address, request) => {
-    const options = { ...(await connectionOf(address)), ...requestOptions(request) };
+    const options = { ...(await connectionOf(address)), ...requestOptions(address, request) };
     if (address.kind === "tcp" && address.tls !== undefined)
       return send((await import("node:https")).request, options, request);
     // Without a server name, Node compiles a large pattern for IPv6 addresses to derive that name.
@@ -45,12 +45,17 @@ function readPem(name: string, path: string): Promise<string> {
   });
 }
 
-function requestOptions({ method, path, headers, signal, body, silenceMaxMs = 0 }: HttpRequest): RequestOptions {
+function requestOptions(
+  address: Address,
+  { method, path, headers, signal, body, silenceMaxMs = 0 }: HttpRequest,
+): RequestOptions {
   const length = body === undefined ? {} : { "Content-Length": Buffer.byteLength(body) };
+  // A socket file has no host name. Over TCP, Node sends the real name and checks the certificate against this header.
+  const host = address.kind === "unix" ? { Host: "api.skep.localhost" } : {};
   return {
     method,
     path,
-    headers: { Host: "api.skep.localhost", ...headers, ...length },
+    headers: { ...host, ...headers, ...length },
     // 0 means no bound. It must be set, because an earlier call on the same connection may have had one.
     timeout: silenceMaxMs,
     ...(signal === undefined ? {} : { signal }),
