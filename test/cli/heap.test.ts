@@ -55,6 +55,10 @@ describe("skep starts node", () => {
     expect((await started("512", ["node", "ls"])).args).toEqual(["--", resolve("bin/skep.js"), "node", "ls"]);
   });
 
+  test("with Node's own roots for a command that only mentions the word daemon", async () => {
+    expect((await started("512", ["service", "ps", "daemon"])).args).not.toContain("--use-openssl-ca");
+  });
+
   test("without a second choice of roots, which Node would refuse", async () => {
     const { args } = await started("3900", daemon, { NODE_OPTIONS: "--use-bundled-ca" });
     expect(args).toEqual(["--max-semi-space-size=32", ...command]);
