@@ -30,11 +30,12 @@ const iptablesNames = [
 export const baseImage: Image = {
   name: "skep-base:latest",
   changes: ['CMD ["sh"]'],
-  recipe: "skep-base-1",
+  recipe: "skep-base-2",
   async fill(root) {
     await layBusybox(root);
     for (const program of programs) await layFound(root, program);
     await layProgram(root, process.execPath, "usr/bin/node");
+    await layLibrt(root);
     await layIptables(root);
     for (const folder of ["images", "var/run", "var/log", "var/lib", "opt", "usr/sbin"])
       mkdirSync(join(root, folder), { recursive: true });
@@ -47,6 +48,12 @@ async function layFound(root: string, program: string): Promise<void> {
   const path = which(program);
   if (path === undefined) throw new Error(`${program} is not installed`);
   await layProgram(root, path, `usr/local/sbin/${program}`);
+}
+
+/** The bundler needs this part of the C library, which Node does not link. */
+async function layLibrt(root: string): Promise<void> {
+  const path = (await run(["sh", "-c", "ls /lib/*/librt.so.1 /lib64/librt.so.1 2>/dev/null | head -1"])).stdout.trim();
+  await layProgram(root, path, path);
 }
 
 /** Puts one program there under many names, with the matches and targets that it loads. */
