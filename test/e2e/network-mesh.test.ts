@@ -187,8 +187,12 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     const reply = "-r 10.0.1.201 --reply-port-src 90 -q 10.0.1.200 --reply-port-dst 9";
     await sh(h2, `${inBalancer} conntrack -I ${stale} ${reply} -t 600`);
     await sh(h2, `${inBalancer} nft flush set ip balancer udp_seen`);
+    // This flow began before its port was published.
+    const early = `-p udp -s ${h1.address} --sport 9 -d ${h2.address} --dport 8090`;
+    await sh(h2, `conntrack -I ${early} -t 600`);
     await h2.startDaemon();
     await until("the flows are in order", async () => {
+      expect(await sh(h2, `conntrack -L ${early}`)).toBe("");
       expect(await sh(h2, `${inBalancer} conntrack -L ${stale}`)).toBe("");
       expect(await sh(h2, `${inBalancer} nft list set ip balancer udp_seen`)).toContain(vip);
     });

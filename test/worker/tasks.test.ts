@@ -384,6 +384,25 @@ describe("whose container", () => {
     await third.until(FAILED, "t1");
   });
 
+  test("the next daemon finishes the restart of a task that ended with its engine", async () => {
+    const first = await Bench.start();
+    const { clock, engine, state } = first;
+    const slow = task("t1", "start=20s");
+    await first.assign(slow);
+    await clock.advance(25_000);
+    engine.crash();
+    engine.recover({ killed: true });
+    await clock.advance(10_000);
+    await first.end();
+    expect(first.containers("running")).toEqual([]);
+    // The engine no longer knows what ended the container.
+    engine.outageOf = () => Promise.resolve(undefined);
+    const second = await Bench.start({ clock, engine, state });
+    await second.assign(slow);
+    await clock.advance(25_000);
+    expect([second.containers("running"), second.statuses.get("t1")?.state]).toEqual([["web.1.t1"], RUNNING]);
+  });
+
   test("a node that was removed stops and removes all of its containers", async () => {
     const bench = await Bench.start();
     await bench.assign(task("t1"), task("t2", "hang=stop"));
