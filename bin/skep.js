@@ -18,6 +18,7 @@ if (!existsSync(cli)) {
 // V8 accepts cached code, including Node's own, only with default flags. The heap keeps the sizes that it started with.
 if (process.execArgv.length > 0) setFlags("--max-semi-space-size=0 --max-old-space-size=0");
 
+process.on("uncaughtException", report);
 void (argv[0] === "daemon" ? runDaemon() : loadBundle(cli, "lazy").main(argv, loadDaemon));
 
 async function runDaemon() {
@@ -28,4 +29,11 @@ async function runDaemon() {
 
 async function loadDaemon() {
   return loadBundle(daemon, "eager");
+}
+
+/** Node would print the line of source, which is most of a chunk. A running daemon has a handler of its own. */
+function report(error) {
+  if (process.listenerCount("uncaughtException") > 1) return;
+  console.error(process.env.SKEP_DEBUG === "1" ? error : (error?.message ?? error));
+  process.exit(1);
 }

@@ -1,0 +1,34 @@
+// bin/skep.js reports an uncaught error without the bundle's source.
+
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+
+const { packArchive } = createRequire(import.meta.url)("../../bin/archive.js") as {
+  packArchive: (key: string, parts: [string, Buffer][]) => Buffer;
+};
+
+function run(main: string, env = {}) {
+  const folder = mkdtempSync(join(tmpdir(), "skep-uncaught-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  cpSync("bin", join(folder, "bin"), { recursive: true });
+  mkdirSync(join(folder, "dist"));
+  const chunk = Buffer.from(`(function (exports) { exports.main = async () => { ${main} }; })`);
+  writeFileSync(join(folder, "dist/cli.js"), packArchive("a", [["./index.js", chunk]]));
+  const { status, stderr } = spawnSync(process.execPath, [join(folder, "bin/skep.js")], { encoding: "utf8", env });
+  return { status, stderr };
+}
+
+const fails = 'throw new Error("no space left");';
+
+test("an uncaught error prints its message, and its stack only with SKEP_DEBUG", () => {
+  expect(run(fails)).toEqual({ status: 1, stderr: "no space left\n" });
+  expect(run(fails, { SKEP_DEBUG: "1" }).stderr).toMatch(/^Error: no space left\n +at /);
+});
+
+test("a program with a handler of its own keeps its exit code", () => {
+  expect(run(`process.on("uncaughtException", () => process.exit(70)); ${fails}`)).toEqual({ status: 70, stderr: "" });
+});
