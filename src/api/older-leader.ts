@@ -8,12 +8,12 @@ import { readBody } from "./decode/body.js";
 import { enginePath } from "./engine-path.js";
 import type { SwarmNode } from "./modules.js";
 
-/** The newest API version that every release accepts. */
+/** The newest API version that every release accepts. Only a release of format 1 refuses newer versions. */
 const versionOfAll = "1.50";
 
 /** The path with an API version that the leader accepts. */
 export function leaderPath(path: string, node: SwarmNode): string {
-  return viewInUpgrade(node) ? enginePath(path, versionOfAll) : path;
+  return viewInUpgrade(node)?.cluster?.level === 1 ? enginePath(path, versionOfAll) : path;
 }
 
 /** Refuses a service with fields that the leader might ignore. A port would otherwise open on all addresses. */

@@ -17,6 +17,7 @@ export {
   satisfies,
   satisfiesAll,
 } from "./constraints.js";
+export * from "./data.js";
 export * from "./defaults.js";
 export { drainMsAsked, drainMsOf } from "./drain.js";
 export * from "./duration.js";
@@ -81,4 +82,5 @@ export {
 export { ipv6MtuMin } from "./validation/network-ipv6.js";
 export { validatePayload } from "./validation/payload.js";
 export { validateService } from "./validation/service.js";
+export type { CopyOrder, CopyProgress, VolumeCopier } from "./volume-copier.js";
 export type { NodeVolumes, PrunedNode } from "./volumes.js";

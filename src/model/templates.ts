@@ -29,7 +29,7 @@ type Expand = (text: string) => string;
  */
 export function expandContainer(container: ContainerSpec, facts: TemplateFacts, budget?: Budget): ContainerSpec {
   const context = contextOf(facts);
-  const options = { name: "expansion", functions: { join }, missingKey: "error", ...(budget && { budget }) } as const;
+  const options = { ...templateOptions, ...(budget && { budget }) };
   const expand: Expand = (text) => {
     if (!text.includes("{{")) return text;
     if (budget?.spend(stepsPerTemplate + text.length * stepsPerCharacter) === false)
@@ -44,8 +44,20 @@ export function expandContainer(container: ContainerSpec, facts: TemplateFacts, 
   };
 }
 
+/** The source of a mount with its templates expanded. Undefined: the template fails, and the node will say why. */
+export function expandSource(source: string, facts: TemplateFacts): string | undefined {
+  if (!source.includes("{{")) return source;
+  try {
+    return parseTemplate(source, templateOptions).execute(contextOf(facts));
+  } catch {
+    return undefined;
+  }
+}
+
 /** The separator comes first, then the parts. */
 export const join = fn(["string"], (separator: string, ...parts: readonly string[]) => parts.join(separator), "string");
+
+const templateOptions = { name: "expansion", functions: { join }, missingKey: "error" } as const;
 
 /** Only the text after the `=` is a template. */
 function expandEnv(entry: string, expand: Expand): string {

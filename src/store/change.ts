@@ -25,6 +25,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   config: TableCode.CONFIG,
   attachment: TableCode.ATTACHMENT,
   login: TableCode.LOGIN,
+  volume: TableCode.VOLUME,
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));
 

@@ -10,13 +10,14 @@ import type { View } from "./view.js";
  * The highest level this version reads. A manager announces it; the swarm's level is the lowest that a manager
  * announced.
  */
-export const newestLevel = 2;
+export const newestLevel = 3;
 
 /**
  * The fields stored since a level above 1, by path: the table, then the fields. `enum TaskState.NAME` is a new value.
  * `test/store/format.test.ts` compares this with proto/.
  */
 export const additions = {
+  "cluster.spec.dataPolicy": 3,
   "cluster.rootCa.rotation": 2,
   "node.spec.allow": 2,
   "node.description.overlay": 2,
@@ -37,6 +38,9 @@ export const additions = {
   config: 2,
   attachment: 2,
   login: 2,
+  volume: 3,
+  "enum MovePhase.MOVE_PHASE_COPYING": 3,
+  "enum MovePhase.MOVE_PHASE_SWITCHING": 3,
 } as const satisfies Levels;
 
 export type Addition = keyof typeof additions;

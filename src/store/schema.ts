@@ -16,6 +16,7 @@ import type {
 } from "../gen/skep/v1/objects.js";
 
 import { NodeRole } from "../gen/skep/v1/specs.js";
+import type { Volume } from "../gen/skep/v1/volume.js";
 import { payloadName } from "../model/index.js";
 
 /** Row type per table. */
@@ -32,6 +33,7 @@ export interface Rows {
   config: Payload;
   attachment: Attachment;
   login: Login;
+  volume: Volume;
 }
 
 export type TableName = keyof Rows;
@@ -55,6 +57,8 @@ export interface Indexes {
   config: "name";
   attachment: "node";
   login: never;
+  /** `home`: a node's id. `move`: the id of a move that is under way. */
+  volume: "home" | "move";
 }
 
 /** One index of a table. */
@@ -107,6 +111,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   config: { name: byField((config) => nameKey(payloadName(config))) },
   attachment: { node: byField((attachment) => attachment.nodeId) },
   login: {},
+  volume: { home: byField((volume) => volume.home), move: byField((volume) => volume.move?.id ?? "") },
 };
 
 function byField<Row>(key: (row: Row) => string): IndexRule<Row> {

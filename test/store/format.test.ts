@@ -95,7 +95,11 @@ describe("what is newer than the swarm's level", () => {
     const { store, write } = aMember();
     const row = (id: string, level: number): Node =>
       Node.fromPartial({ id, manager: { raftId: 1 }, description: { hostname: `host-${id}`, level } });
-    await write((tx) => [tx.put("cluster", cluster(1)), tx.put("node", row("a", 1)), tx.put("node", row("b", 2))]);
+    await write((tx) => [
+      tx.put("cluster", cluster(1)),
+      tx.put("node", row("a", 1)),
+      tx.put("node", row("b", newestLevel)),
+    ]);
     const ask = (): void => requireWritable(store, "something" as never, "--something");
     expect(ask).toThrow(
       new SwarmError("FailedPrecondition", "--something needs a newer Skep on every manager: upgrade host-a first"),

@@ -621,7 +621,11 @@ export interface ClusterSpec {
   readonly dispatcher: DispatcherConfig | undefined;
   readonly ca: CaConfig | undefined;
   readonly taskDefaults: TaskDefaults | undefined;
-  readonly encryption: EncryptionConfig | undefined;
+  readonly encryption:
+    | EncryptionConfig
+    | undefined;
+  /** For services without the label skep.data: follow, pin or prefer. Absent: prefer, as in a swarm that was upgraded. */
+  readonly dataPolicy?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5528,6 +5532,7 @@ function createBaseClusterSpec(): ClusterSpec {
     ca: undefined,
     taskDefaults: undefined,
     encryption: undefined,
+    dataPolicy: undefined,
   };
 }
 
@@ -5553,6 +5558,9 @@ export const ClusterSpec = {
     }
     if (message.encryption !== undefined) {
       EncryptionConfig.encode(message.encryption, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.dataPolicy !== undefined) {
+      writer.uint32(66).string(message.dataPolicy);
     }
     writeUnknown(message, writer);
     return writer;
@@ -5614,6 +5622,13 @@ export const ClusterSpec = {
 
           message.encryption = EncryptionConfig.decode(reader, reader.uint32());
           continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.dataPolicy = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5648,6 +5663,7 @@ export const ClusterSpec = {
     message.encryption = (object.encryption !== undefined && object.encryption !== null)
       ? EncryptionConfig.fromPartial(object.encryption)
       : undefined;
+    message.dataPolicy = object.dataPolicy ?? undefined;
     return message;
   },
 };

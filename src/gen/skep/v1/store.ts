@@ -21,6 +21,7 @@ import {
   Task,
   TaskStatus,
 } from "./objects.js";
+import { Volume } from "./volume.js";
 
 export const protobufPackage = "skep.v1";
 
@@ -38,6 +39,7 @@ export const Table = {
   CONFIG: 13,
   ATTACHMENT: 20,
   LOGIN: 30,
+  VOLUME: 31,
 } as const;
 
 export type Table = typeof Table[keyof typeof Table];
@@ -56,6 +58,7 @@ export namespace Table {
   export type CONFIG = typeof Table.CONFIG;
   export type ATTACHMENT = typeof Table.ATTACHMENT;
   export type LOGIN = typeof Table.LOGIN;
+  export type VOLUME = typeof Table.VOLUME;
 }
 
 export interface Entry {
@@ -95,6 +98,7 @@ export interface Row {
     | { readonly $case: "config"; readonly value: Payload }
     | { readonly $case: "attachment"; readonly value: Attachment }
     | { readonly $case: "login"; readonly value: Login }
+    | { readonly $case: "volume"; readonly value: Volume }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -367,6 +371,9 @@ export const Row = {
       case "login":
         Login.encode(message.row.value, writer.uint32(242).fork()).ldelim();
         break;
+      case "volume":
+        Volume.encode(message.row.value, writer.uint32(250).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -463,6 +470,13 @@ export const Row = {
 
           message.row = { $case: "login", value: Login.decode(reader, reader.uint32()) };
           continue;
+        case 31:
+          if (tag !== 250) {
+            break;
+          }
+
+          message.row = { $case: "volume", value: Volume.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -513,6 +527,9 @@ export const Row = {
     }
     if (object.row?.$case === "login" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "login", value: Login.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "volume" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "volume", value: Volume.fromPartial(object.row.value) };
     }
     return message;
   },

@@ -100,6 +100,16 @@ const owners: Readonly<
     deletes: ["control", "versions"],
     fields: { spec: ["control"], number: ["control"] },
   },
+  volume: {
+    creates: ["scheduler"],
+    deletes: ["control"],
+    fields: {
+      home: ["scheduler", "mover", "control"],
+      stale: ["scheduler", "mover", "control"],
+      move: ["mover", "control"],
+      failure: ["mover", "control"],
+    },
+  },
   request: { creates: [], deletes: [], fields: {} },
   address: {
     creates: ["allocator"],

@@ -1,0 +1,71 @@
+// The local data of a task: which mounts stay on one node, and which of them are a slot's only copy.
+
+import type { Cluster } from "../gen/skep/v1/objects.js";
+import { type Mount, MountType, type ServiceSpec } from "../gen/skep/v1/specs.js";
+import { expandSource } from "./templates.js";
+
+/** The service label that says what happens when a task cannot stay with its data. */
+export const dataLabel = "skep.data";
+export const dataPolicies = ["follow", "pin", "prefer"] as const;
+export type DataPolicy = (typeof dataPolicies)[number];
+
+/** An earlier release stored any text in the label. Such a text counts as no label. */
+export function dataPolicyOf(spec: ServiceSpec, cluster: Cluster | undefined): DataPolicy {
+  return asPolicy(spec.annotations?.labels[dataLabel]) ?? asPolicy(cluster?.spec?.dataPolicy) ?? "prefer";
+}
+
+function asPolicy(text: string | undefined): DataPolicy | undefined {
+  return dataPolicies.find((policy) => policy === text);
+}
+
+export interface LocalData {
+  /** The id of its row in the table `volume`: the volume's name, or the bind folder's path. */
+  readonly id: string;
+  /** True: the slot writes it and no other slot of the service names it, so it gets a home. */
+  readonly isOnlyCopy: boolean;
+}
+
+/** The named local volumes and the bind folders of one slot, without those whose name differs by node or by task. */
+export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number): readonly LocalData[] {
+  const mounts = spec.task?.container?.mounts.filter(isLocalMount) ?? [];
+  const found = new Map<string, LocalData>();
+  for (const mount of mounts) {
+    const sourceIn = (number: number, instance: string): string | undefined =>
+      expandSource(mount.source, {
+        service: { id: serviceId, name: spec.annotations?.name ?? "", labels: spec.annotations?.labels ?? {} },
+        node: { id: instance, hostname: instance, architecture: "", os: "" },
+        task: { id: instance, name: instance, slot: number > 0 ? String(number) : instance },
+      });
+    const id = sourceIn(slot, "a");
+    if (!id || id !== sourceIn(slot, "b")) continue;
+    const isOwn = hasOneSlot(spec) || (slot > 0 && id !== sourceIn(slot + 1, "a"));
+    const isMadeHere = mount.type === MountType.VOLUME || mount.bind?.createMountpoint === true;
+    const isOnlyCopy = (isOwn && isMadeHere && !mount.readOnly) || (found.get(id)?.isOnlyCopy ?? false);
+    found.set(id, { id, isOnlyCopy });
+  }
+  return [...found.values()];
+}
+
+/** Bind folders are never copied. */
+export function isBindFolder(id: string): boolean {
+  return id.startsWith("/");
+}
+
+/** Whether the mount keeps data on the node's own disk, under a name. */
+export function isLocalMount({ type, source, volume }: Mount): boolean {
+  if (type === MountType.BIND) return true;
+  if (type !== MountType.VOLUME || source === "") return false;
+  const { name = "", options = {} } = volume?.driver ?? {};
+  return (name === "" || name === "local") && !isElsewhere(options);
+}
+
+/** The local driver can also mount a network file system, or memory. */
+function isElsewhere({ type = "", o = "" }: Readonly<Record<string, string>>): boolean {
+  return /^(nfs4?|cifs|smb3?|ceph|glusterfs|lustre|davfs|9p|fuse\..+|tmpfs)$/.test(type) || /(^|,)addr=/.test(o);
+}
+
+function hasOneSlot({ mode }: ServiceSpec): boolean {
+  if (mode === undefined) return true;
+  if (mode.$case === "replicated") return mode.value.replicas <= 1;
+  return mode.$case === "replicatedJob" && mode.value.totalCompletions <= 1;
+}
