@@ -46,6 +46,7 @@ export default defineConfig({
     reporters: process.env["CI"]
       ? ["default", ["json", { outputFile: `.cache/tests/${Date.now()}.json` }]]
       : ["default"],
+    globalSetup: ["test/support/notice.ts"],
     projects: [
       {
         test: {
@@ -65,7 +66,6 @@ export default defineConfig({
           exclude: alone,
           maxWorkers: 2,
           sequence: { groupOrder: 1 },
-          globalSetup: ["test/e2e/support/global-setup.ts"],
         },
       },
       { test: { ...onHosts, name: "e2e-alone", include: alone, maxWorkers: 1, sequence: { groupOrder: 2 } } },

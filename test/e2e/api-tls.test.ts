@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { needs } from "../support/programs.js";
 import { startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 
@@ -14,7 +15,7 @@ const certificates = `
   signed -subj /CN=client -out cert.pem -keyout key.pem
   signed -subj /CN=server -out server.pem -keyout server-key.pem -addext "subjectAltName=IP:$1,DNS:localhost"`;
 
-onRealHosts("the API over TLS", () => {
+onRealHosts(...needs(["openssl"], "the API over TLS"), () => {
   test("both CLIs reach it, and each side verifies the other", async () => {
     await using hosts = await startHosts(2);
     const [h1, h2] = [hosts.host(1), hosts.host(2)];

@@ -1,28 +1,23 @@
 // Other people's clients drive one cluster of three hosts. Ansible makes the cluster, so the tests run in their order.
 
-import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { which } from "./support/detect.js";
+import { needs } from "../support/programs.js";
 import { busybox, eventually, type Host, type Hosts, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { serviceContainers, untilRunning } from "./support/swarm.js";
 
 /** Debian's packages install their modules for this Python. */
 const python = "/usr/bin/python3";
-const isInstalled =
-  which("ansible-playbook") && which("prometheus") && spawnSync(python, ["-c", "import docker"]).status === 0;
-const isSkipped = !isInstalled && process.env["SKEP_REAL_HOSTS"] !== "required";
 const timeoutMs = 240_000;
 
 let hosts: Hosts;
 let h1: Host;
 
 onRealHosts("clients", () => {
-  describe.skipIf(isSkipped)(
-    "with the packages ansible, prometheus and python3-docker",
-    { timeout: 2 * timeoutMs },
+  describe(
+    ...needs(["ansible-playbook", "prometheus", "python3-docker"], "of other projects", { timeout: 2 * timeoutMs }),
     () => {
       beforeAll(async () => {
         hosts = await startHosts(3, { images: [busybox, web("1"), web("2")] });

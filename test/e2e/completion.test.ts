@@ -5,13 +5,12 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { needs } from "../support/programs.js";
 import { skepProgram } from "./support/daemon.js";
-import { which } from "./support/detect.js";
 import { DockerHttp, eventually, run } from "./support/index.js";
 
 const folder = mkdtempSync(join(tmpdir(), "skep-tab-"));
 const socket = join(folder, "skep.sock");
-const isOptional = process.env["SKEP_REAL_HOSTS"] !== "required";
 const env = {
   PATH: `${folder}:${process.env["PATH"] ?? ""}`,
   SKEP_HOST: `unix://${socket}`,
@@ -61,7 +60,7 @@ const shells = [
 ];
 
 describe.each(shells)("$shell", ({ shell, command, setUp }) => {
-  test.skipIf(isOptional && which(shell) === undefined)("completes what is typed", async () => {
+  test(...needs([shell, "script"], "completes what is typed"), async () => {
     await using terminal = new Terminal(command);
     await terminal.type(`PS1='re''ady> '; ${setUp}\n`, "ready> ");
     for (const [typed, completed] of lines) {
@@ -72,7 +71,7 @@ describe.each(shells)("$shell", ({ shell, command, setUp }) => {
   });
 });
 
-test.skipIf(isOptional && which("fish") === undefined)("fish offers the same, and says what each is", async () => {
+test(...needs(["fish"], "fish offers the same, and says what each is"), async () => {
   const typed = [...lines.map(([line]) => line), "skep -H unix:///nobody service ps s"];
   const asked = typed.map((line) => `complete -C '${line}'; echo .`).join("; ");
   const { stdout } = await run(["fish", "--no-config", "-c", `skep completion fish | source; ${asked}`], { env });

@@ -3,6 +3,7 @@
 // with `apt-get` and `npm ci` have nothing to do.
 
 import { expect, test } from "vitest";
+import { needs } from "../support/programs.js";
 import { baseImage } from "./support/base-image.js";
 import { which } from "./support/detect.js";
 import { eventually, type Host, run, startHosts } from "./support/index.js";
@@ -10,12 +11,12 @@ import { onRealHosts } from "./support/on-real-hosts.js";
 
 const project = process.cwd();
 const compose = which("docker-compose");
-const isOptional = process.env["SKEP_REAL_HOSTS"] !== "required";
 
 onRealHosts("docker-compose.test.yml", () => {
-  test.skipIf(isOptional && compose === undefined)(
-    "three managers and two workers come up as containers and run a service",
-    { timeout: 400_000 },
+  test(
+    ...needs(["docker-compose"], "three managers and two workers come up as containers and run a service", {
+      timeout: 400_000,
+    }),
     async () => {
       await run(["npm", "run", "build"], { timeoutMs: 120_000 });
       await run([process.execPath, "scripts/stage-image.mjs"]);

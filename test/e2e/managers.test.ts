@@ -3,6 +3,7 @@
 // h4 and h5 are workers.
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { needs } from "../support/programs.js";
 import { clockAhead } from "./support/clock.js";
 import { eventually, type Host, type Hosts, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
@@ -186,12 +187,11 @@ onRealHosts("several managers", () => {
     await statesBecome(allReachable, 60_000);
   });
 
-  const ahead = clockAhead(100);
-  test.skipIf(ahead === undefined)("all were off for 100 days: they go on by themselves", async () => {
+  test(...needs(["libfaketime"], "all were off for 100 days: they go on by themselves"), async () => {
     await Promise.all(hosts.all.map((each) => each.killDaemon("SIGTERM")));
     const before = await idsOfAll();
     const from = performance.now();
-    await Promise.all(hosts.all.map((each) => each.startDaemon({ before: ahead ?? [] })));
+    await Promise.all(hosts.all.map((each) => each.startDaemon({ before: clockAhead(100) })));
     await write(host(1), 90_000);
     tell("100 days later → takes writes again", performance.now() - from);
     const isReady = async (): Promise<boolean> =>

@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { which } from "./support/detect.js";
+import { has, needs } from "../support/programs.js";
 import { type Host, type Hosts, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { addressOf, docker, lookUp, page, soon, taskOn } from "./support/plain-containers.js";
@@ -12,7 +12,6 @@ import { setHeartbeat, startSwarm } from "./support/swarm.js";
 const overlay = "network create -d overlay";
 const service = "service create -d --no-resolve-image --stop-grace-period 0s";
 const [onManager, onWorker] = ["--constraint node.hostname==h1", "--constraint node.hostname==h2"];
-const hasWireGuard = ["wireguard-go", "wg", "tcpdump"].every((program) => which(program) !== undefined);
 
 onRealHosts("options of overlay networks", () => {
   let hosts: Hosts;
@@ -24,7 +23,7 @@ onRealHosts("options of overlay networks", () => {
     hosts = await startHosts(3, { images: [web("1")] });
     [manager, worker, third] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     for (const host of hosts.all) await harden(host);
-    if (hasWireGuard) await Promise.all([manager, third].map(startWireGuard));
+    if (["wireguard-go", "wg", "tcpdump"].every(has)) await Promise.all([manager, third].map(startWireGuard));
     await startSwarm(hosts);
     await setHeartbeat(manager, "4s");
     const range = "--subnet 10.9.0.0/24 --gateway 10.9.0.254 --ip-range 10.9.0.64/26 --aux-address printer=10.9.0.65";
@@ -234,7 +233,7 @@ onRealHosts("options of overlay networks", () => {
     await soon(async () => expect(await shown(worker)).not.toContain("is held"));
   });
 
-  describe.skipIf(!hasWireGuard)("an encrypted network", () => {
+  describe(...needs(["wireguard-go", "wg", "tcpdump"], "an encrypted network"), () => {
     test("gets no container on a node that cannot encrypt, and the node says why", async ({ skip }) => {
       await docker(manager, `${overlay} --attachable -o encrypted safe`);
       await docker(manager, `${service} ${onWorker} --name vault --hostname vault-host --network safe web:1`);

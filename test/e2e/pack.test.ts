@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { needs } from "../support/programs.js";
 import { Installation, InstalledDaemon, installMs } from "./support/installed.js";
 import { run } from "./support/process.js";
 
@@ -72,7 +73,7 @@ describe("the package that npm pack makes", () => {
   test("does the main job", () => mainJob(installation));
 });
 
-describe("npm install --global of a git repository", () => {
+describe(...needs(["git"], "npm install --global of a git repository"), () => {
   const installation = new Installation(join(folder, "cloned"));
 
   beforeAll(async () => {

@@ -3,6 +3,7 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { needs } from "../support/programs.js";
 import { busybox, eventually, type Hosts, startHosts } from "./support/index.js";
 import { type RunOptions, run } from "./support/process.js";
 import { firstRelease, hasRelease, releasedProgram } from "./support/release.js";
@@ -17,97 +18,103 @@ let hosts: Hosts;
 /** Everything that the client has printed. */
 let printed = "";
 
-describe.skipIf(!hasRelease(firstRelease))("the swarm's login to a registry", () => {
-  beforeAll(async () => {
-    const old = releasedProgram(firstRelease);
-    hosts = await startHosts(3, { images: [busybox] });
-    hosts.host(3).daemon.program = old;
-    await startRegistries();
-    const before = ["env", `PATH=${hosts.run.path}:${process.env["PATH"]}`];
-    await Promise.all(hosts.all.map((host) => host.startDaemon({ before, extra: ["--log-level", "debug"] })));
-    const h1 = hosts.host(1);
-    await h1.skep(["swarm", "init", "--advertise-addr", h1.address]);
-    await setHeartbeat(h1, "4s");
-    await joinSwarm(hosts.host(2), h1, "manager");
-    await joinSwarm(hosts.host(3), h1, "worker");
-    await h1.docker(["login", "-u", "user", "--password-stdin", registry], { to: "engine", input: "hush-1" });
-    for (const args of [
-      ["tag", busybox.name, image],
-      ["push", image],
-      ["rmi", image],
-    ])
-      await h1.docker(args, { to: "engine" });
-  });
-  afterAll(() => hosts?.end());
-
-  test("a login from the deploy expires; the swarm's login repairs the service and replaces no task", async () => {
-    const create = ["service", "create", "-d", "--with-registry-auth", "--name", "web", "--mode", "global", ...brief];
-    await hosts
-      .host(1)
-      .docker([...create, "--constraint", "node.labels.web==yes", image, "sleep", "1000"], { to: "skep" });
-    await spreadTo("h1");
-    await untilTask(/h1 Running/);
-    const before = await skep(["service", "ps", "-q", "-f", "node=h1", "web"]);
-    await setPassword("hush-2");
-    await spreadTo("h2");
-    await untilTask(/h2 Rejected.*(unauthorized|authentication)/i);
-    const login = ["registry", "login", "-u", "user", "--password-stdin", registry];
-    expect(await skep(login, { input: "hush-wrong", mayFail: true })).toMatch(
-      /nothing was stored.*(401|unauthorized)/i,
-    );
-    expect(await skep(["registry", "ls", "-q"])).toBe("");
-    expect(await skep(login, { input: "\uFEFFhush-2\r\n" })).toBe("Login Succeeded\n");
-    await untilTask(/h2 Running/);
-    expect(await skep(["service", "ps", "-q", "-f", "node=h1", "web"])).toBe(before);
-  });
-
-  test("a helper follows a new password, also for an old worker", async () => {
-    setHelper(`echo '{"Username":"user","Secret":"hush-2"}'`);
-    await skep(["registry", "login", "--helper", "test", "--refresh", "1s", registry]);
-    await setPassword("hush-3");
-    setHelper(`echo '{"Username":"user","Secret":"hush-3"}'`);
-    await spreadTo("h3");
-    await untilTask(/h3 Running/);
-  });
-
-  test("exec names the old worker", async () => {
-    expect(await skep(["service", "exec", "web.h3", "true"], { mayFail: true })).toContain("h3, whose Skep is too old");
-  });
-
-  test("a broken helper shows in the list, and its last login still pins a digest for the stock CLI", async () => {
-    setHelper("echo hush-3; echo hush-3 >&2; exit 7");
-    await eventually(async () => (await skep(["registry", "ls"])).includes("docker-credential-test failed (7)"), {
-      what: "the list shows the failure",
-      withinMs,
+describe.skipIf(!hasRelease(firstRelease))(
+  ...needs(["docker-registry", "htpasswd"], "the swarm's login to a registry"),
+  () => {
+    beforeAll(async () => {
+      const old = releasedProgram(firstRelease);
+      hosts = await startHosts(3, { images: [busybox] });
+      hosts.host(3).daemon.program = old;
+      await startRegistries();
+      const before = ["env", `PATH=${hosts.run.path}:${process.env["PATH"]}`];
+      await Promise.all(hosts.all.map((host) => host.startDaemon({ before, extra: ["--log-level", "debug"] })));
+      const h1 = hosts.host(1);
+      await h1.skep(["swarm", "init", "--advertise-addr", h1.address]);
+      await setHeartbeat(h1, "4s");
+      await joinSwarm(hosts.host(2), h1, "manager");
+      await joinSwarm(hosts.host(3), h1, "worker");
+      await h1.docker(["login", "-u", "user", "--password-stdin", registry], { to: "engine", input: "hush-1" });
+      for (const args of [
+        ["tag", busybox.name, image],
+        ["push", image],
+        ["rmi", image],
+      ])
+        await h1.docker(args, { to: "engine" });
     });
-    await hosts
-      .host(2)
-      .docker(["service", "create", "-d", "--name", "pinned", "--replicas", "0", image], { to: "skep" });
-    expect(await skep(["service", "inspect", "pinned"])).toContain(`${image}@sha256:`);
-  });
+    afterAll(() => hosts?.end());
 
-  test("no output, log or backup has a password", async () => {
-    await skep(["system", "backup", fileOf("backup")]);
-    const lists = await Promise.all(
-      ["/tasks", "/services", "/skep/v1/registries"].map(async (path) =>
-        JSON.stringify((await hosts.host(2).daemon.http.ok("GET", path)).json),
-      ),
-    );
-    const all = [
-      printed,
-      ...lists,
-      readFileSync(fileOf("backup"), "latin1"),
-      ...hosts.all.map(({ daemon }) => daemon.log(100_000)),
-    ].join("\n");
-    expect(all).toMatch(/registry login stored.*at=h2/);
-    for (const form of ["hush", btoa("user:hush"), btoa('{"username":')]) expect(all.includes(form), form).toBe(false);
-  });
+    test("a login from the deploy expires; the swarm's login repairs the service and replaces no task", async () => {
+      const create = ["service", "create", "-d", "--with-registry-auth", "--name", "web", "--mode", "global", ...brief];
+      await hosts
+        .host(1)
+        .docker([...create, "--constraint", "node.labels.web==yes", image, "sleep", "1000"], { to: "skep" });
+      await spreadTo("h1");
+      await untilTask(/h1 Running/);
+      const before = await skep(["service", "ps", "-q", "-f", "node=h1", "web"]);
+      await setPassword("hush-2");
+      await spreadTo("h2");
+      await untilTask(/h2 Rejected.*(unauthorized|authentication)/i);
+      const login = ["registry", "login", "-u", "user", "--password-stdin", registry];
+      expect(await skep(login, { input: "hush-wrong", mayFail: true })).toMatch(
+        /nothing was stored.*(401|unauthorized)/i,
+      );
+      expect(await skep(["registry", "ls", "-q"])).toBe("");
+      expect(await skep(login, { input: "\uFEFFhush-2\r\n" })).toBe("Login Succeeded\n");
+      await untilTask(/h2 Running/);
+      expect(await skep(["service", "ps", "-q", "-f", "node=h1", "web"])).toBe(before);
+    });
 
-  test("after the logout the registry refuses the swarm", async () => {
-    await skep(["registry", "logout", registry]);
-    expect(await skep(["service", "create", "-d", "--replicas", "0", image])).toContain("could not be accessed");
-  });
-});
+    test("a helper follows a new password, also for an old worker", async () => {
+      setHelper(`echo '{"Username":"user","Secret":"hush-2"}'`);
+      await skep(["registry", "login", "--helper", "test", "--refresh", "1s", registry]);
+      await setPassword("hush-3");
+      setHelper(`echo '{"Username":"user","Secret":"hush-3"}'`);
+      await spreadTo("h3");
+      await untilTask(/h3 Running/);
+    });
+
+    test("exec names the old worker", async () => {
+      expect(await skep(["service", "exec", "web.h3", "true"], { mayFail: true })).toContain(
+        "h3, whose Skep is too old",
+      );
+    });
+
+    test("a broken helper shows in the list, and its last login still pins a digest for the stock CLI", async () => {
+      setHelper("echo hush-3; echo hush-3 >&2; exit 7");
+      await eventually(async () => (await skep(["registry", "ls"])).includes("docker-credential-test failed (7)"), {
+        what: "the list shows the failure",
+        withinMs,
+      });
+      await hosts
+        .host(2)
+        .docker(["service", "create", "-d", "--name", "pinned", "--replicas", "0", image], { to: "skep" });
+      expect(await skep(["service", "inspect", "pinned"])).toContain(`${image}@sha256:`);
+    });
+
+    test("no output, log or backup has a password", async () => {
+      await skep(["system", "backup", fileOf("backup")]);
+      const lists = await Promise.all(
+        ["/tasks", "/services", "/skep/v1/registries"].map(async (path) =>
+          JSON.stringify((await hosts.host(2).daemon.http.ok("GET", path)).json),
+        ),
+      );
+      const all = [
+        printed,
+        ...lists,
+        readFileSync(fileOf("backup"), "latin1"),
+        ...hosts.all.map(({ daemon }) => daemon.log(100_000)),
+      ].join("\n");
+      expect(all).toMatch(/registry login stored.*at=h2/);
+      for (const form of ["hush", btoa("user:hush"), btoa('{"username":')])
+        expect(all.includes(form), form).toBe(false);
+    });
+
+    test("after the logout the registry refuses the swarm", async () => {
+      await skep(["registry", "logout", registry]);
+      expect(await skep(["service", "create", "-d", "--replicas", "0", image])).toContain("could not be accessed");
+    });
+  },
+);
 
 function fileOf(name: string): string {
   return join(hosts.run.path, name);

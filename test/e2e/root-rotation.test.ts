@@ -5,8 +5,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join as joinPath } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import type { Swarm } from "../../src/docker/index.js";
+import { needs } from "../support/programs.js";
 import { opensslCertificate, type PemFiles, serverCertificate } from "../support/roots.js";
-import { whichAll } from "./support/detect.js";
 import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { join, leaderOf, serviceContainers, setHeartbeat, startSwarm, untilRunning } from "./support/swarm.js";
@@ -19,7 +19,7 @@ let h1: Host;
 let worker: Host;
 let unlockKey: string;
 
-onRealHosts("a new root certificate", () => {
+onRealHosts(...needs(["openssl"], "a new root certificate"), () => {
   beforeAll(async () => {
     hosts = await startHosts(4, { images: [busybox] });
     [h1, worker] = [hosts.host(1), hosts.host(4)];
@@ -80,7 +80,7 @@ onRealHosts("a new root certificate", () => {
     expect(shown).not.toContain(own.key.split("\n")[2]);
   });
 
-  test.skipIf(whichAll("cfssl").length === 0)("CFSSL signs for a root whose key the swarm never gets", async () => {
+  test(...needs(["cfssl"], "CFSSL signs for a root whose key the swarm never gets"), async () => {
     const { JoinTokens } = await swarmAt(h1);
     const root = opensslCertificate(hosts.run.path, "external");
     const url = `https://${h1.address}:8888/api/v1/cfssl/sign`;

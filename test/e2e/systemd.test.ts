@@ -3,26 +3,25 @@
 
 import { existsSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { which } from "./support/detect.js";
+import { needs } from "../support/programs.js";
 import { eventually, type Host, type Hosts, run, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { cgroupOf } from "./support/run-folder.js";
-import { hasSystemd, Systemd, unitFile } from "./support/systemd.js";
+import { Systemd, unitFile } from "./support/systemd.js";
 
 describe("packaging/skep.service", () => {
-  test.skipIf(which("systemd-analyze") === undefined)("is a unit that systemd has nothing to say about", async () => {
+  test(...needs(["systemd-analyze"], "is a unit that systemd has nothing to say about"), async () => {
     const { stdout, stderr } = await run(["systemd-analyze", "verify", "--man=no", unitFile]);
     expect(`${stdout}${stderr}`).toBe("");
   });
 });
 
-onRealHosts("under systemd", () => {
+onRealHosts(...needs(["systemd"], "under systemd"), () => {
   let hosts: Hosts;
   let host: Host;
   let systemd: Systemd;
 
   beforeAll(async () => {
-    if (!hasSystemd()) return;
     hosts = await startHosts(2);
     host = hosts.host(1);
     systemd = await Systemd.start(host, cgroupOf(hosts.run, "systemd1"));
@@ -30,7 +29,7 @@ onRealHosts("under systemd", () => {
 
   afterAll(() => hosts?.end());
 
-  test.skipIf(!hasSystemd())("it is active when its socket answers, and its containers outlive its stop", async () => {
+  test("it is active when its socket answers, and its containers outlive its stop", async () => {
     await systemd.systemctl("start", "skep.service");
     expect(await systemd.show("ActiveState")).toBe("active");
     await systemd.skep("swarm", "init", "--advertise-addr", host.address);
@@ -50,7 +49,7 @@ onRealHosts("under systemd", () => {
     expect((await host.containers()).map(({ id }) => id)).toEqual([before?.id]);
   });
 
-  test.skipIf(!hasSystemd())("its socket outlives it, for a container that has it mounted", async () => {
+  test("its socket outlives it, for a container that has it mounted", async () => {
     await systemd.systemctl("stop", "skep.service");
     await systemd.systemctl("start", "skep.socket", "skep.service");
     // The container uses the socket as a proxy or a dashboard does. Its command line comes from this machine.
@@ -82,7 +81,7 @@ onRealHosts("under systemd", () => {
     await host.docker(["rm", "--force", id.trim()], { to: "engine" });
   });
 
-  test.skipIf(!hasSystemd())("a task that mounts Docker's socket gets this socket, and needs no restart", async () => {
+  test("a task that mounts Docker's socket gets this socket, and needs no restart", async () => {
     const flags =
       "--name proxy --update-monitor 100ms --stop-signal KILL --mount type=bind,src=/run/docker.sock,dst=/s";
     await systemd.skep("service", "create", ...flags.split(" "), "busybox", "sleep", "1000");
@@ -97,7 +96,7 @@ onRealHosts("under systemd", () => {
     await expect.poll(() => docker("ps -aq -f name=proxy"), { timeout: 60_000, interval: 200 }).toBe("");
   });
 
-  test.skipIf(!hasSystemd())("it is started again after kill -9, and the container is still the same", async () => {
+  test("it is started again after kill -9, and the container is still the same", async () => {
     const [before] = await host.containers();
     await systemd.crash();
     await eventually(async () => (await systemd.show("NRestarts")) === "1", {
@@ -112,7 +111,7 @@ onRealHosts("under systemd", () => {
   });
 
   // A full disk ends a lone manager. Every new start also fails until somebody makes room.
-  test.skipIf(!hasSystemd())("however often it ends, it is not given up", { timeout: 60_000 }, async () => {
+  test("however often it ends, it is not given up", { timeout: 60_000 }, async () => {
     for (let time = 2; time <= 7; time++) {
       await systemd.crash();
       await eventually(
@@ -123,7 +122,7 @@ onRealHosts("under systemd", () => {
     }
   });
 
-  test.skipIf(!hasSystemd())("a machine that goes down has its tasks replaced at once", async () => {
+  test("a machine that goes down has its tasks replaced at once", async () => {
     const [, second] = hosts.all;
     if (second === undefined) throw new Error("no second host");
     const leaving = await Systemd.start(second, cgroupOf(hosts.run, "systemd2"));

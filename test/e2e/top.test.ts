@@ -3,6 +3,7 @@
 import { availableParallelism, loadavg } from "node:os";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import type { Node, Service, Task } from "../../src/docker/index.js";
+import { needs } from "../support/programs.js";
 import { skepProgram } from "./support/daemon.js";
 import { busybox, eventually, type Hosts, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
@@ -18,7 +19,7 @@ const long = `${odd}${"a".repeat(10_000)}`;
 let hosts: Hosts;
 let tmux: Tmux;
 
-onRealHosts("skep top", () => {
+onRealHosts(...needs(["tmux"], "skep top"), () => {
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [busybox, web("1"), web("2")] });
     const [h1, h2] = [hosts.host(1), hosts.host(2)];

@@ -3,9 +3,9 @@
 import { request } from "node:http";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
+import { needs } from "../support/programs.js";
 import { newPage, startBrowser, startUi, type Ui } from "./support/browser.js";
 import { skepProgram } from "./support/daemon.js";
-import { which } from "./support/detect.js";
 import { eventually, type Hosts, run, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { leaderOf, setHeartbeat, startSwarm } from "./support/swarm.js";
@@ -24,9 +24,7 @@ let ui: Ui;
 let page: Page;
 let errors: string[];
 
-const skip = which("chromium") === undefined && process.env["SKEP_REAL_HOSTS"] !== "required";
-
-onRealHosts("skep ui (needs chromium)", { skip }, () => {
+onRealHosts(...needs(["chromium"], "skep ui"), () => {
   beforeAll(async () => {
     hosts = await startHosts(3, { images: [web("1"), web("2")] });
     await startSwarm(hosts, { managers: 3 });

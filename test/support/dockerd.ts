@@ -3,7 +3,6 @@
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import {
-  accessSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -19,7 +18,9 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
+import { realHosts } from "../e2e/support/detect.js";
 import { chooseEngine } from "./engines.js";
+import { programPath } from "./programs.js";
 
 /** How long a daemon may take to come up or to end, milliseconds. */
 const upMaxMs = 60_000;
@@ -30,11 +31,8 @@ export const busyboxImage = "busybox:latest";
 
 /** Why no engine can be started here; undefined when one can. */
 export function whyNoDockerd(): string | undefined {
-  if (process.getuid?.() !== 0) return "not root";
-  for (const program of ["dockerd", "containerd", "runc", "nsenter", "unshare", "ip", "busybox", "tar", "docker"]) {
-    if (!onPath(program)) return `no ${program} on this machine`;
-  }
-  return undefined;
+  const found = realHosts();
+  return found.ok ? undefined : found.why;
 }
 
 export class Dockerd {
@@ -163,7 +161,7 @@ export class Dockerd {
   #importBusybox(): void {
     const root = join(this.folder, "busybox");
     for (const each of ["bin", "etc", "tmp", "proc", "sys", "dev"]) mkdirSync(join(root, each), { recursive: true });
-    cpSync(onPath("busybox") ?? "", join(root, "bin/busybox"));
+    cpSync(programPath("busybox"), join(root, "bin/busybox"));
     for (const applet of execFileSync("busybox", ["--list"], { encoding: "utf8" }).trim().split("\n")) {
       if (applet !== "busybox") symlinkSync("busybox", join(root, "bin", applet));
     }
@@ -222,21 +220,6 @@ async function until(what: string, limitMs: number, holds: () => boolean | Promi
 
 function namespaceOf(process: number | undefined): string {
   return readlinkSync(`/proc/${process}/ns/net`);
-}
-
-function onPath(program: string): string | undefined {
-  return (process.env["PATH"] ?? "")
-    .split(":")
-    .concat("/usr/sbin", "/sbin")
-    .map((folder) => join(folder, program))
-    .find((file) => {
-      try {
-        accessSync(file);
-        return true;
-      } catch {
-        return false;
-      }
-    });
 }
 
 function removed(folder: string): boolean {

@@ -11,6 +11,7 @@ import { createApiServer, type HandlerRequest } from "../../../src/api/host/inde
 import { systemClock } from "../../../src/base/host/index.js";
 import { silentLog, silentMetrics } from "../../../src/base/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
+import { needs } from "../../support/programs.js";
 import { apiFixture, FakeNode } from "../fixture.js";
 
 const modules = {
@@ -73,7 +74,7 @@ test("requests wait until the node knows its place", async () => {
   rmSync(folder, { recursive: true });
 });
 
-describe("TLS", () => {
+describe(...needs(["openssl"], "TLS"), () => {
   const folder = mkdtempSync(join(tmpdir(), "skep-tls-"));
   const file = (name: string): string => readFileSync(join(folder, name), "utf8");
   const openssl = (...args: string[]): void => void execFileSync("openssl", args, { cwd: folder, stdio: "ignore" });

@@ -3,6 +3,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { has } from "../../support/programs.js";
 import { nodeFlags } from "./daemon.js";
 import { realHosts } from "./detect.js";
 
@@ -13,7 +14,7 @@ const folder = resolve(".cache/releases");
 
 /** Whether the git history has the commit. If not, it says why. Where real hosts are required, that is an error. */
 export function hasRelease(commit: string): boolean {
-  if (!realHosts().ok) return false;
+  if (!realHosts().ok || !has("git")) return false;
   const found = git(["cat-file", "-e", `${commit}^{commit}`]);
   if (found.status === 0) return true;
   const isShallow = git(["rev-parse", "--is-shallow-repository"]).stdout.trim() === "true";

@@ -142,7 +142,3 @@ async function firstProcess(shell: Resident): Promise<number> {
   );
   return value;
 }
-
-export function hasSystemd(): boolean {
-  return existsSync(systemdProgram);
-}

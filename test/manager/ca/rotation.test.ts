@@ -15,139 +15,146 @@ import { certificatesIn, trustedRoots } from "../../../src/model/index.js";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import { aCluster, memoryStore } from "../../support/memory.js";
 import { pki } from "../../support/pki.js";
+import { has, needs } from "../../support/programs.js";
 import { ecKey, opensslCertificate, serverCertificate } from "../../support/roots.js";
 
-const folder = mkdtempSync(join(tmpdir(), "skep-roots-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+if (has("openssl")) {
+  const folder = mkdtempSync(join(tmpdir(), "skep-roots-"));
+  afterAll(() => rmSync(folder, { recursive: true }));
 
-const modules = { clock, pki, random: new SeededRandom(1) };
-const first = opensslCertificate(folder, "first");
-const own = opensslCertificate(folder, "own", ecKey("P-384"));
-const server = serverCertificate(folder, own, "127.0.0.1");
-const given = ({ certificate, key }: KeyPair) => ({ signingCaCert: certificate, signingCaKey: key });
-const madeWith = (...flags: string[]) => given(opensslCertificate(folder, "bad", flags));
-const created = await createCluster({ ca: CaConfig.fromPartial(given(first)) }, modules);
-const start = { rootCa: created.rootCa, config: CaConfig.fromPartial({ forceRotate: 3 }) };
+  const modules = { clock, pki, random: new SeededRandom(1) };
+  const first = opensslCertificate(folder, "first");
+  const own = opensslCertificate(folder, "own", ecKey("P-384"));
+  const server = serverCertificate(folder, own, "127.0.0.1");
+  const given = ({ certificate, key }: KeyPair) => ({ signingCaCert: certificate, signingCaKey: key });
+  const madeWith = (...flags: string[]) => given(opensslCertificate(folder, "bad", flags));
+  const created = await createCluster({ ca: CaConfig.fromPartial(given(first)) }, modules);
+  const start = { rootCa: created.rootCa, config: CaConfig.fromPartial({ forceRotate: 3 }) };
 
-async function update(asked: Partial<CaConfig>, { rootCa, config }: CaSettings = start): Promise<CaSettings> {
-  const { store, writer } = memoryStore(new VirtualClock());
-  await writer.update((tx) =>
-    tx.put("cluster", { ...aCluster({}), level: 2, rootCa, spec: ClusterSpec.fromPartial({ ca: config }) }),
-  );
-  return settingsFor(store, CaConfig.fromPartial(asked), modules);
-}
+  async function update(asked: Partial<CaConfig>, { rootCa, config }: CaSettings = start): Promise<CaSettings> {
+    const { store, writer } = memoryStore(new VirtualClock());
+    await writer.update((tx) =>
+      tx.put("cluster", { ...aCluster({}), level: 2, rootCa, spec: ClusterSpec.fromPartial({ ca: config }) }),
+    );
+    return settingsFor(store, CaConfig.fromPartial(asked), modules);
+  }
 
-describe("a user's root", () => {
-  test("is the root of a new swarm, and its key stays out of the spec", () => {
-    expect(created.credentials.root).toBe(first.certificate);
-    expect(created.ca).toEqual(CaConfig.fromPartial({}));
-  });
+  describe("a user's root", () => {
+    test("is the root of a new swarm, and its key stays out of the spec", () => {
+      expect(created.credentials.root).toBe(first.certificate);
+      expect(created.ca).toEqual(CaConfig.fromPartial({}));
+    });
 
-  test("is read from a file with comments and Windows line ends", async () => {
-    const saved = (pem: string) => `Bag Attributes\n${pem}\n`.replaceAll("\n", "\r\n");
-    const { rootCa, config } = await update({ signingCaCert: saved(own.certificate), signingCaKey: saved(own.key) });
-    expect(rootCa.rotation).toEqual({ nextCertificate: own.certificate, nextKey: own.key, retired: [] });
-    expect(config).toEqual(start.config);
-  });
+    test("is read from a file with comments and Windows line ends", async () => {
+      const saved = (pem: string) => `Bag Attributes\n${pem}\n`.replaceAll("\n", "\r\n");
+      const { rootCa, config } = await update({ signingCaCert: saved(own.certificate), signingCaKey: saved(own.key) });
+      expect(rootCa.rotation).toEqual({ nextCertificate: own.certificate, nextKey: own.key, retired: [] });
+      expect(config).toEqual(start.config);
+    });
 
-  test.each<[string, () => Partial<CaConfig>]>([
-    ["not a PEM certificate", () => ({ signingCaCert: own.key })],
-    ["multiple certificates", () => ({ signingCaCert: own.certificate + first.certificate })],
-    ["key mismatch", () => given({ ...own, key: first.key })],
-    ["PEM private key", () => given({ ...own, key: own.certificate })],
-    ["the swarm has no key", () => given({ ...own, key: "" })],
-    ["corresponding to the current CA", () => given({ ...first, key: "" })],
-    ["CA:TRUE", () => given(server)],
-    ["expires too soon", () => madeWith(...ecKey(), "-days", "300")],
-    ["needs an RSA key", () => madeWith("-newkey", "ed25519")],
-    ["identical key", () => madeWith("-key", first.keyFile)],
-    ["self-signed", () => madeWith(...ecKey(), "-CA", own.certificateFile, "-CAkey", own.keyFile)],
-    ["TLS refuses", () => madeWith(...ecKey(), "-addext", "nameConstraints=permitted;DNS:example.com")],
-    ["as a client", () => madeWith(...ecKey(), "-addext", "extendedKeyUsage=serverAuth")],
-  ])("is refused: %s", async (text, asked) => {
-    await expect(update(asked())).rejects.toMatchObject({
-      kind: "InvalidArgument",
-      message: expect.stringContaining(text),
+    test.each<[string, () => Partial<CaConfig>]>([
+      ["not a PEM certificate", () => ({ signingCaCert: own.key })],
+      ["multiple certificates", () => ({ signingCaCert: own.certificate + first.certificate })],
+      ["key mismatch", () => given({ ...own, key: first.key })],
+      ["PEM private key", () => given({ ...own, key: own.certificate })],
+      ["the swarm has no key", () => given({ ...own, key: "" })],
+      ["corresponding to the current CA", () => given({ ...first, key: "" })],
+      ["CA:TRUE", () => given(server)],
+      ["expires too soon", () => madeWith(...ecKey(), "-days", "300")],
+      ["needs an RSA key", () => madeWith("-newkey", "ed25519")],
+      ["identical key", () => madeWith("-key", first.keyFile)],
+      ["self-signed", () => madeWith(...ecKey(), "-CA", own.certificateFile, "-CAkey", own.keyFile)],
+      ["TLS refuses", () => madeWith(...ecKey(), "-addext", "nameConstraints=permitted;DNS:example.com")],
+      ["as a client", () => madeWith(...ecKey(), "-addext", "extendedKeyUsage=serverAuth")],
+    ])("is refused: %s", async (text, asked) => {
+      await expect(update(asked())).rejects.toMatchObject({
+        kind: "InvalidArgument",
+        message: expect.stringContaining(text),
+      });
+    });
+
+    test("that is the current root gives a rotation up", async () => {
+      expect((await update(given(first), await update({ forceRotate: 4 }))).rootCa).toEqual(start.rootCa);
     });
   });
 
-  test("that is the current root gives a rotation up", async () => {
-    expect((await update(given(first), await update({ forceRotate: 4 }))).rootCa).toEqual(start.rootCa);
+  test.each([0, 3])("ForceRotate %i after 3 starts no rotation", async (forceRotate) => {
+    expect(await update({ forceRotate })).toEqual(start);
   });
-});
 
-test.each([0, 3])("ForceRotate %i after 3 starts no rotation", async (forceRotate) => {
-  expect(await update({ forceRotate })).toEqual(start);
-});
+  describe("an external CA", () => {
+    const trial = { nodeId: "skep-trial", clusterId: "skep-trial", role: NodeRole.MANAGER };
+    const profile = nodeProfile({ ...trial, nowMs: clock.now(), expiryMs: 0 });
+    const signing =
+      (change: Partial<CertificateProfile>, root: KeyPair = own) =>
+      async (csr: string) =>
+        JSON.stringify({ result: await pki.issue(root, csr, { ...profile, ...change }) });
 
-describe("an external CA", () => {
-  const trial = { nodeId: "skep-trial", clusterId: "skep-trial", role: NodeRole.MANAGER };
-  const profile = nodeProfile({ ...trial, nowMs: clock.now(), expiryMs: 0 });
-  const signing =
-    (change: Partial<CertificateProfile>, root: KeyPair = own) =>
-    async (csr: string) =>
-      JSON.stringify({ result: await pki.issue(root, csr, { ...profile, ...change }) });
+    async function serve(answer: (csr: string) => Promise<string>): Promise<ExternalCa> {
+      const https = createServer({ cert: server.certificate, key: server.key }, (request, response) => {
+        void json(request).then(async (body) =>
+          response.end(await answer((body as Record<string, string>)["certificate_request"] ?? "")),
+        );
+      });
+      onTestFinished(() => void https.close());
+      await new Promise<void>((resolve) => https.listen(0, "127.0.0.1", resolve));
+      return ExternalCa.fromPartial({ url: `https://127.0.0.1:${(https.address() as AddressInfo).port}/sign` });
+    }
 
-  async function serve(answer: (csr: string) => Promise<string>): Promise<ExternalCa> {
-    const https = createServer({ cert: server.certificate, key: server.key }, (request, response) => {
-      void json(request).then(async (body) =>
-        response.end(await answer((body as Record<string, string>)["certificate_request"] ?? "")),
+    test.each([
+      ["subject and hosts", signing({ commonName: "another" })],
+      ["subject and hosts", signing({ dnsNames: [...profile.dnsNames, "more"] })],
+      ["not issued by", signing({}, first)],
+      ["another key", async () => signing({})((await pki.createRequest()).csr)],
+      ["no such profile", async () => '{"result":null,"errors":[{"message":"no such profile"}]}'],
+      ["/api/v1/cfssl/sign", async () => "<html>"],
+      ["longer than", async () => " ".repeat(300_000)],
+    ])("is refused: %s", async (text, answer) => {
+      await expect(update({ signingCaCert: own.certificate, externalCas: [await serve(answer)] })).rejects.toThrow(
+        text,
       );
     });
-    onTestFinished(() => void https.close());
-    await new Promise<void>((resolve) => https.listen(0, "127.0.0.1", resolve));
-    return ExternalCa.fromPartial({ url: `https://127.0.0.1:${(https.address() as AddressInfo).port}/sign` });
-  }
 
-  test.each([
-    ["subject and hosts", signing({ commonName: "another" })],
-    ["subject and hosts", signing({ dnsNames: [...profile.dnsNames, "more"] })],
-    ["not issued by", signing({}, first)],
-    ["another key", async () => signing({})((await pki.createRequest()).csr)],
-    ["no such profile", async () => '{"result":null,"errors":[{"message":"no such profile"}]}'],
-    ["/api/v1/cfssl/sign", async () => "<html>"],
-    ["longer than", async () => " ".repeat(300_000)],
-  ])("is refused: %s", async (text, answer) => {
-    await expect(update({ signingCaCert: own.certificate, externalCas: [await serve(answer)] })).rejects.toThrow(text);
+    test("follows another external CA, which is not asked and stays listed until the switch", async () => {
+      const broken = await serve(async () => "null");
+      const old = { ...broken, caCert: first.certificate };
+      const before = { rootCa: { ...start.rootCa, key: "" }, config: { ...start.config, externalCas: [old] } };
+      const { config } = await update(
+        { signingCaCert: own.certificate, externalCas: [broken, await serve(signing({}))] },
+        before,
+      );
+      expect(config.externalCas.map(({ caCert }) => caCert)).toEqual([
+        own.certificate,
+        own.certificate,
+        first.certificate,
+      ]);
+    });
   });
 
-  test("follows another external CA, which is not asked and stays listed until the switch", async () => {
-    const broken = await serve(async () => "null");
-    const old = { ...broken, caCert: first.certificate };
-    const before = { rootCa: { ...start.rootCa, key: "" }, config: { ...start.config, externalCas: [old] } };
-    const { config } = await update(
-      { signingCaCert: own.certificate, externalCas: [broken, await serve(signing({}))] },
-      before,
-    );
-    expect(config.externalCas.map(({ caCert }) => caCert)).toEqual([
-      own.certificate,
-      own.certificate,
-      first.certificate,
-    ]);
+  test("in any order of rotations, reports and renewals, every node trusts every other node (C6)", () => {
+    const random = new SeededRandom(7);
+    const pick = <T>(items: readonly T[]) => items[Math.floor(random.next() * items.length)] as T;
+    const plain = { ...pki, issuerOf: (pem: string) => ({ subject: Buffer.of(), publicKey: Buffer.from(pem) }) };
+    const nodes = [1, 2, 3].map(() => ({ roots: first.certificate, issuer: first.certificate }));
+    const rowOf = ({ roots, issuer }: (typeof nodes)[number]) =>
+      Node.fromPartial({ description: { tlsInfo: { trustRoot: roots, certIssuerPublicKey: Buffer.from(issuer) } } });
+    let rootCa: RootCa = start.rootCa;
+    let ended = 0;
+    for (let turn = 0; turn < 2_000; turn++) {
+      const [node, chance] = [pick(nodes), random.next()];
+      if (chance < 0.05) rootCa = withWantedRoot(rootCa, pick([first, own, server]));
+      else if (chance < 0.6) node.roots = trustedRoots(rootCa);
+      else node.issuer = rootCa.certificate;
+      const step = dueStep(rootCa, nodes.map(rowOf), plain);
+      if (step) rootCa = afterStep(rootCa, step, modules);
+      if (step && certificatesIn(trustedRoots(rootCa)).length === 1) ended += 1;
+      expect(
+        nodes.every(({ roots }) => nodes.every(({ issuer }) => roots.includes(issuer))),
+        `turn ${turn}`,
+      ).toBe(true);
+    }
+    expect(ended).toBeGreaterThan(10);
   });
-});
-
-test("in any order of rotations, reports and renewals, every node trusts every other node (C6)", () => {
-  const random = new SeededRandom(7);
-  const pick = <T>(items: readonly T[]) => items[Math.floor(random.next() * items.length)] as T;
-  const plain = { ...pki, issuerOf: (pem: string) => ({ subject: Buffer.of(), publicKey: Buffer.from(pem) }) };
-  const nodes = [1, 2, 3].map(() => ({ roots: first.certificate, issuer: first.certificate }));
-  const rowOf = ({ roots, issuer }: (typeof nodes)[number]) =>
-    Node.fromPartial({ description: { tlsInfo: { trustRoot: roots, certIssuerPublicKey: Buffer.from(issuer) } } });
-  let rootCa: RootCa = start.rootCa;
-  let ended = 0;
-  for (let turn = 0; turn < 2_000; turn++) {
-    const [node, chance] = [pick(nodes), random.next()];
-    if (chance < 0.05) rootCa = withWantedRoot(rootCa, pick([first, own, server]));
-    else if (chance < 0.6) node.roots = trustedRoots(rootCa);
-    else node.issuer = rootCa.certificate;
-    const step = dueStep(rootCa, nodes.map(rowOf), plain);
-    if (step) rootCa = afterStep(rootCa, step, modules);
-    if (step && certificatesIn(trustedRoots(rootCa)).length === 1) ended += 1;
-    expect(
-      nodes.every(({ roots }) => nodes.every(({ issuer }) => roots.includes(issuer))),
-      `turn ${turn}`,
-    ).toBe(true);
-  }
-  expect(ended).toBeGreaterThan(10);
-});
+} else {
+  test(...needs(["openssl"], "the rotation of root certificates"));
+}

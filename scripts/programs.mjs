@@ -1,0 +1,113 @@
+// The programs that tests and benchmarks run, and where each comes from. `npm run programs` installs them.
+// This file runs before `npm ci`, so it imports no package.
+import { spawnSync } from "node:child_process";
+import { existsSync, readdirSync } from "node:fs";
+import { delimiter, join, resolve } from "node:path";
+import process from "node:process";
+
+/**
+ * - `debian` names a package, and `units` the servers that this package would start at each boot.
+ * - `conda` names a package of conda-forge, and `file` the program in it.
+ * - `find` returns the path of a program that PATH does not lead to.
+ * - `only: "bench"` marks a program that no test needs.
+ */
+export const programs = {
+  "ansible-playbook": { debian: "ansible" },
+  bash: { debian: "bash" },
+  // The plain busybox cannot run in an image of its own.
+  busybox: { debian: "busybox-static", find: () => whichAll("busybox").find((path) => !succeeds("ldd", path)) },
+  cfssl: { debian: "golang-cfssl" },
+  chromium: { debian: "chromium" },
+  conntrack: { debian: "conntrack" },
+  containerd: { debian: "containerd", units: ["containerd.service"] },
+  curl: { debian: "curl" },
+  dnsperf: { debian: "dnsperf", only: "bench" },
+  docker: { debian: "docker.io" },
+  "docker-29": { conda: "docker-cli=29", file: "docker" },
+  "docker-compose": { debian: "docker-compose" },
+  "docker-compose-2": { conda: "docker-compose=2", file: "docker-compose" },
+  "docker-registry": { debian: "docker-registry", units: ["docker-registry.service"] },
+  dockerd: { debian: "docker.io", units: ["docker.service", "docker.socket"] },
+  etcd: { debian: "etcd-server", units: ["etcd.service"] },
+  etcdctl: { debian: "etcd-client" },
+  fish: { debian: "fish" },
+  getfacl: { debian: "acl" },
+  getfattr: { debian: "attr" },
+  git: { debian: "git" },
+  htpasswd: { debian: "apache2-utils" },
+  ip: { debian: "iproute2" },
+  iperf3: { debian: "iperf3", units: ["iperf3.service"], only: "bench" },
+  iptables: { debian: "iptables" },
+  libfaketime: { debian: "faketime", find: () => below("/usr/lib", "faketime/libfaketimeMT.so.1") },
+  nft: { debian: "nftables" },
+  nsenter: { debian: "util-linux" },
+  openssl: { debian: "openssl" },
+  // `initdb`, `psql` and `pgbench` are in the same folder.
+  postgres: {
+    debian: "postgresql",
+    units: ["postgresql.service"],
+    find: () => below("/usr/lib/postgresql", "bin/postgres"),
+  },
+  prometheus: { debian: "prometheus", units: ["prometheus.service"] },
+  promtool: { debian: "prometheus" },
+  ps: { debian: "procps" },
+  // Debian's packages install their modules for this Python.
+  "python3-docker": {
+    debian: "python3-docker",
+    find: () => ["/usr/bin/python3"].find((python) => succeeds(python, "-c", importsDocker)),
+  },
+  rsync: { debian: "rsync", units: ["rsync.service"] },
+  runc: { debian: "runc" },
+  script: { debian: "bsdutils" },
+  setfacl: { debian: "acl" },
+  setfattr: { debian: "attr" },
+  setpriv: { debian: "util-linux" },
+  ssh: { debian: "openssh-client", only: "bench" },
+  sshd: { debian: "openssh-server", units: ["ssh.service"], only: "bench" },
+  systemd: { debian: "systemd", find: () => ["/lib/systemd/systemd"].find(existsSync) },
+  "systemd-analyze": { debian: "systemd" },
+  tar: { debian: "tar" },
+  tcpdump: { debian: "tcpdump" },
+  tmux: { debian: "tmux" },
+  traefik: { conda: "traefik=3", file: "traefik" },
+  unshare: { debian: "util-linux" },
+  wg: { debian: "wireguard-tools" },
+  "wireguard-go": { debian: "wireguard-go" },
+  wrk: { debian: "wrk", only: "bench" },
+  zsh: { debian: "zsh" },
+};
+
+const importsDocker = "import importlib.util, sys; sys.exit(importlib.util.find_spec('docker') is None)";
+
+/** The path of a program of the list, or undefined if the program is not installed. */
+export function findProgram(name) {
+  const { conda, file, find } = programs[name];
+  if (conda !== undefined) return [join(condaFolder(name), "bin", file)].find(existsSync);
+  return find === undefined ? whichAll(name)[0] : find();
+}
+
+/** The names of the programs that tests need and that are not installed. */
+export function missingPrograms({ withBench = false } = {}) {
+  return Object.keys(programs).filter(
+    (name) => (withBench || programs[name].only === undefined) && findProgram(name) === undefined,
+  );
+}
+
+export function condaFolder(name) {
+  return resolve(".cache/programs", name);
+}
+
+/** The files of that name in PATH, and in the sbin folders, which a user's PATH may lack. */
+export function whichAll(name) {
+  const folders = [...(process.env.PATH ?? "").split(delimiter), "/usr/sbin", "/sbin", "/usr/bin", "/bin"];
+  return [...new Set(folders.map((folder) => join(folder, name)).filter(existsSync))];
+}
+
+function below(parent, path) {
+  const folders = existsSync(parent) ? readdirSync(parent) : [];
+  return folders.map((folder) => join(parent, folder, path)).findLast(existsSync);
+}
+
+function succeeds(program, ...args) {
+  return spawnSync(program, args, { stdio: "ignore" }).status === 0;
+}
