@@ -47,14 +47,15 @@ function timeOfDay(wallMs: number): string {
 
 function adviceText(managers: number, unreachable: number, own: QuorumManager | undefined): string {
   const needed = Math.floor(managers / 2) + 1 - (managers - unreachable);
-  if (needed <= 0) return "Containers keep running. Enough managers answer: an election should end in a moment.";
+  if (needed <= 0)
+    return "Running containers are not stopped. Enough managers answer: an election should end in a moment.";
   const here = own === undefined ? "here" : `on ${nameOf(own)}`;
   const back = needed === 1 ? "one of them" : `${needed} of them`;
   const lost = unreachable === 1 ? "it is" : unreachable === 2 ? "both are" : "they are";
-  return `Containers keep running. Bring ${unreachable === 1 ? "it" : back} back; if ${lost} lost for good, run ${here}: skep swarm init --force-new-cluster`;
+  return `Running containers are not stopped. Bring ${unreachable === 1 ? "it" : back} back; if ${lost} lost for good, run ${here}: skep swarm init --force-new-cluster`;
 }
 
 /** For `/info`: the answer comes from this manager alone. */
 export function staleWarning({ managers, noLeaderForMs }: Quorum): string {
-  return `WARNING: the swarm has had no leader for ${Math.floor(noLeaderForMs / 1000)} s (${countText(managers)}): the data shown may be stale and changes are refused, but containers keep running`;
+  return `WARNING: the swarm has had no leader for ${Math.floor(noLeaderForMs / 1000)} s (${countText(managers)}): the data shown may be stale and changes are refused, but running containers are not stopped`;
 }

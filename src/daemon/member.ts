@@ -16,6 +16,7 @@ import {
   type HostNetwork,
   type LocalState,
   type PayloadFolder,
+  type Standing,
   Worker,
 } from "../worker/index.js";
 import { hostOf } from "./address.js";
@@ -113,6 +114,11 @@ export class Member {
   /** Whether this node has a session that a leader accepted. */
   get isConnected(): boolean {
     return this.#worker.isConnected;
+  }
+
+  /** Asks the engine which of this node's tasks run. */
+  standing(signal: AbortSignal): Promise<Standing> {
+    return this.#worker.standing(signal);
   }
 
   /** The managers, and the one with which this node has a session, as far as a worker knows. */

@@ -9,6 +9,7 @@ import type { Manager } from "../manager/index.js";
 import { summarizeTasks } from "../manager/insight/index.js";
 import type { View } from "../store/index.js";
 import type { Member } from "./member.js";
+import { noSessionText } from "./standing-text.js";
 
 /** How long the engine may take to answer. */
 const engineMs = 1_000;
@@ -24,7 +25,7 @@ export interface StatusModules {
 }
 
 export async function systemStatus(modules: StatusModules): Promise<SystemStatus> {
-  const engine = await engineStatus(modules);
+  const [engine, ofContainers] = await Promise.all([engineStatus(modules), containerWarnings(modules.member())]);
   const member = modules.member();
   const manager = member?.manager;
   const view = manager?.store;
@@ -42,7 +43,7 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
       Engine: { Address: modules.engineAddress, ...engine },
       ...(member && { CertificateExpiry: new Date(member.identity.notAfterMs).toISOString() }),
     },
-    Warnings: warnings(modules, engine.Error),
+    Warnings: [...warnings(modules, engine.Error), ...ofContainers],
   };
 }
 
@@ -112,7 +113,7 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
   return [
     ...(quorum !== undefined && !quorum.hasLeader
       ? [
-          `The swarm has had no leader for ${Math.floor(quorum.noLeaderForMs / 1000)} s: the data shown may be stale and changes are refused, but containers keep running.`,
+          `The swarm has had no leader for ${Math.floor(quorum.noLeaderForMs / 1000)} s: the data shown may be stale and changes are refused, but running containers are not stopped.`,
         ]
       : []),
     ...(local.local === "error" ? [`This node cannot take part in its swarm: ${local.error}`] : []),
@@ -120,8 +121,10 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
       ? [`The manager on this node is broken, but its worker is still running: ${member()?.part.failure}`]
       : []),
     ...(engineError !== undefined ? [`The engine at ${engineAddress} does not answer: ${engineError}`] : []),
-    ...(member() !== undefined && member()?.isConnected === false
-      ? ["This node has no session with a manager. Its containers keep running."]
-      : []),
   ];
+}
+
+async function containerWarnings(member: Member | undefined): Promise<readonly string[]> {
+  if (member === undefined || member.isConnected) return [];
+  return [noSessionText(await member.standing(AbortSignal.timeout(engineMs)).catch(() => undefined))];
 }

@@ -15,6 +15,7 @@ import {
 } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import type { AttachExec } from "./exec.js";
+import type { LeaderContact } from "./leader-contact.js";
 import type { LogReadings } from "./logs/index.js";
 import type { Attachments } from "./network/attach/attachments.js";
 import type { Networks } from "./network/networks.js";
@@ -32,6 +33,7 @@ export interface AgentModules {
   readonly random: Random;
   readonly log: Log;
   readonly reporter: Reporter;
+  readonly contact?: LeaderContact;
   /**
    * Opens a stream to the manager that most likely leads; rejects with a clear error. Ends when the signal is aborted.
    * A slow manager gets `patience` times the usual time.
@@ -120,6 +122,11 @@ export class Agent {
     this.#session?.say({ $case: "engine", value: this.#modules.engineHealth() });
   }
 
+  /** Asks the leader for a sign of life, if there is a session. */
+  probe(): void {
+    if (this.#isWelcome) this.#session?.probe();
+  }
+
   /** The plain containers in overlay networks changed. */
   tellAttachments(): void {
     const { report } = this.#modules.attachments;
@@ -152,6 +159,7 @@ export class Agent {
       return error;
     } finally {
       reporter.detach();
+      this.#modules.contact?.lost();
       logs.endAll();
       this.#session = undefined;
       this.#isWelcome = false;
@@ -162,6 +170,7 @@ export class Agent {
   #makeSession(connection: Connection): AgentSession {
     const { clock, reporter, networks, assigned, stateChanged, logs, log } = this.#modules;
     const session: AgentSession = new AgentSession(connection, clock, {
+      heard: () => this.#modules.contact?.heard(),
       welcomed: ({ sessionId }) => {
         this.#isWelcome = true;
         this.#welcomeAtMs = clock.monotonic();

@@ -5,7 +5,8 @@
  * What must stay true:
  * W1  no task ever has two containers: the container has the task's name, and an existing one is taken over.
  * W2  a status is stored here before it is reported, and a reported status never goes back.
- * W3  without a leader nothing is removed and no new task is started; running tasks continue.
+ * W3  without a leader nothing is removed and no new task is started; running tasks continue. A container that ends is
+ *     started again by its restart policy, but never after its end was reported.
  * W4  after a leader's first whole set, containers of tasks that are not in it are stopped and removed. Nothing else on
  *     the engine is touched.
  * W5  a stop never waits for a start, and a heartbeat waits for neither.
@@ -24,5 +25,6 @@ export { bridgeName } from "./network/kernel.js";
 export type { HostNetwork } from "./network/names.js";
 export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 export { type Connection, SessionRefused } from "./session.js";
+export type { Standing } from "./standing.js";
 export { type LocalChange, type LocalContent, type LocalState, type LocalTask, MemoryState } from "./state.js";
 export { Worker, type WorkerModules, type WorkerOptions } from "./worker.js";

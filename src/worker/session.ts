@@ -49,6 +49,8 @@ export type AgentSays = NonNullable<AgentMessage["message"]>;
 
 /** How the agent handles the leader's messages. */
 export interface SessionEvents {
+  /** Any message but a refusal came. */
+  readonly heard?: () => void;
   readonly welcomed: (welcome: Welcome) => void;
   /** Throws when the session has to end because of the change. */
   readonly networksChanged: (change: NetworkChange) => void;
@@ -107,6 +109,12 @@ export class AgentSession {
     });
   }
 
+  /** Sends a heartbeat, which the leader answers at once. */
+  probe(): void {
+    this.#beat += 1;
+    this.say({ $case: "heartbeat", value: { number: this.#beat } });
+  }
+
   /**
    * Runs the session to its end, and always rejects with the reason. The welcome may take `patience` times its bound.
    */
@@ -139,6 +147,7 @@ export class AgentSession {
 
   #hear(message: NonNullable<ManagerMessage["message"]>): void {
     this.#unanswered = 0;
+    if (message.$case !== "refusal") this.#events.heard?.();
     switch (message.$case) {
       case "welcome":
         return this.#welcome(message.value);
@@ -206,9 +215,8 @@ export class AgentSession {
       this.#timer = this.#clock.after(lastLookMs, () => this.#lookAgain());
       return;
     }
-    this.#beat += 1;
     this.#unanswered += 1;
-    this.say({ $case: "heartbeat", value: { number: this.#beat } });
+    this.probe();
     this.#timer = this.#clock.after(this.#periodMs, () => this.#keepBeating());
   }
 

@@ -100,6 +100,19 @@ export function hasEnded(container: Observed): boolean {
   return kind === "exited" || kind === "dead";
 }
 
+/**
+ * Whether a task that the leader may count as running cannot take connections. Undefined: the container's state is not
+ * known.
+ */
+export function isIdle(status: TaskStatus, container: Observed, isInterrupted: boolean): boolean | undefined {
+  if (isInterrupted || status.state > TaskState.RUNNING) return true;
+  if (status.state < TaskState.RUNNING) return false;
+  if (isUnknown(container)) return undefined;
+  const state = stateOf(container);
+  if (state?.kind !== "running" && state?.kind !== "paused") return true;
+  return state.health === "starting" || state.health === "unhealthy";
+}
+
 /** R6: stops the container of a removed task, then removes it. */
 function removalStep(container: Observed): Step {
   if (isUnknown(container)) return look;

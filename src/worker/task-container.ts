@@ -1,8 +1,9 @@
 // The one container of a task (W1): what is known of it, and the calls of the engine for it.
 
-import { isKind } from "../base/index.js";
+import { isKind, SwarmError } from "../base/index.js";
 import type { Container, ContainerSummary, CreateContainer } from "../engine/index.js";
 import { taskLabel } from "./container/names.js";
+import { macOf } from "./network/address.js";
 import type { Observed } from "./step.js";
 import type { TaskModules } from "./task-modules.js";
 
@@ -76,6 +77,15 @@ export class TaskContainer {
   async start(waits: AbortSignal, signal: AbortSignal): Promise<void> {
     const { engine, starts } = this.#modules;
     await starts.run(this.#options.order, () => engine.start(this.#ref, signal), waits);
+  }
+
+  /** Other hosts derive the MAC address from the IP address. A container with another one would receive nothing. */
+  refuseLostPlace(): void {
+    if ("kind" in this.#observed) return;
+    for (const { ip, mac } of this.#observed.endpoints) {
+      if (mac === "" || mac === macOf(ip)) continue;
+      throw new SwarmError("Unknown", `the engine gave ${ip} the MAC address ${mac} in place of ${macOf(ip)}`);
+    }
   }
 
   /** A container that no longer exists counts as stopped. */

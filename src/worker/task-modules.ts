@@ -6,6 +6,7 @@ import type { ApiSocket } from "./container/api-socket.js";
 import type { NodeFacts } from "./container/facts.js";
 import type { CountConnections } from "./drain/drain.js";
 import type { Images } from "./images.js";
+import type { LeaderContact } from "./leader-contact.js";
 import type { Joining } from "./network/networks.js";
 import type { Semaphore } from "./semaphore.js";
 
@@ -19,6 +20,12 @@ export interface TaskModules {
   readonly connections: CountConnections | undefined;
   /** Undefined: a task that mounts Docker's socket gets the engine's socket. */
   readonly apiSocket: ApiSocket | undefined;
+  /** Undefined: a leader always hears this node. */
+  readonly contact: Pick<LeaderContact, "answers"> | undefined;
+  /** Takes the task out of this node's balancer and names, or puts it back. */
+  readonly setIdle: (task: TaskAssignment, isIdle: boolean) => void;
+  /** Stores and counts a restart without a leader. The assignment has the new restart record. */
+  readonly restarted: (task: TaskAssignment) => void;
   /** Creates and starts. Their bound suits the engine. */
   readonly starts: Semaphore;
   /** Stops and removals: they never wait for starts. */

@@ -7,15 +7,16 @@ import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
 import { engineDiedTwice, isTerminal, stateText, withoutPayloads } from "../model/index.js";
 import { hasStaleSocket, withApiSocket } from "./container/api-socket.js";
 import { containerConfig, graceSecondsOf } from "./container/config.js";
-import { taskName } from "./container/names.js";
+import { slotName, taskName } from "./container/names.js";
 import { drain } from "./drain/drain.js";
-import { macOf } from "./network/address.js";
+import { localRestartOf } from "./local-restart.js";
 import type { Given } from "./payloads/files.js";
 import type { TaskPayloads } from "./payloads/task-payloads.js";
-import { doesRun, failure, hasEnded, messages, nextStep, type Observed, type Report, type Step } from "./step.js";
+import type { WantedTask } from "./standing.js";
+import { doesRun, failure, hasEnded, isIdle, messages, nextStep, type Report, type Step } from "./step.js";
 import { type Sighting, TaskContainer } from "./task-container.js";
 import type { TaskModules } from "./task-modules.js";
-import { statusOf, withProgress } from "./task-status.js";
+import { PullReports, statusOf } from "./task-status.js";
 
 /**
  * Time between two tries of a step that must succeed in the end, such as a refused stop, or any with a silent engine.
@@ -28,8 +29,6 @@ const patienceMs = 2_000;
  * 30 s.
  */
 const suspectMs = 60_000;
-/** Time between two reports of a pull's progress. */
-const progressMs = 5_000;
 
 export interface TaskRunOptions {
   readonly assignment: TaskAssignment;
@@ -50,6 +49,7 @@ export class TaskRun {
   readonly #container: TaskContainer;
   readonly #payloads: TaskPayloads | undefined;
   readonly #wake = new Wake();
+  readonly #pullReports = new PullReports();
   /** Aborted when the task is told to stop: ends its waits for an image or a place. */
   readonly #waits = new AbortController();
   /** Aborted a little later: ends creates and starts that hang. */
@@ -73,9 +73,9 @@ export class TaskRun {
   #isRemoved = false;
   #wasUnhealthy = false;
   #isDrained = false;
-  #progressAtMs: number | undefined;
-  /** The last progress message that was reported. The same message again is no progress. */
-  #progressTold = "";
+  #isIdle = false;
+  /** Whether the container has ended, and the node will start it again unless a leader answers first. */
+  #isRestartDue = false;
 
   constructor(options: TaskRunOptions, modules: TaskModules) {
     const { assignment, status, order } = options;
@@ -92,6 +92,7 @@ export class TaskRun {
     const id = status.container?.containerId || undefined;
     this.#container = new TaskContainer({ taskId: assignment.id, name, id, order }, modules);
     this.#setInterrupted(options.isInterrupted);
+    this.#noteIdle();
   }
 
   get assignment(): TaskAssignment {
@@ -110,6 +111,22 @@ export class TaskRun {
 
   get isRemoved(): boolean {
     return this.#isRemoved;
+  }
+
+  /** The task as `system status` names it. Undefined: its container should not run. */
+  get asWanted(): WantedTask | undefined {
+    const { state } = this.#status;
+    const task = this.#assignment;
+    if (!this.#isWanted || (task.desiredState === TaskState.COMPLETE && state === TaskState.COMPLETE)) return undefined;
+    const name = `${task.serviceName}.${slotName(task, this.#modules.nodeId)}`;
+    return { id: this.id, name, reason: this.#whyNotRunning };
+  }
+
+  get #whyNotRunning(): string {
+    const { state } = this.#status;
+    if (isTerminal(state)) return "has ended";
+    if (this.#payloads?.areMissing(state)) return "waits for a manager to send its secrets and configs";
+    return this.#isInterrupted || this.#isRestartDue ? "starts again soon" : "waits for a manager";
   }
 
   /** The version that a new session reports. */
@@ -186,7 +203,7 @@ export class TaskRun {
       return;
     }
     // Lists do not contain the health, and an event about it may have been lost.
-    const isStarting = this.#status.state === TaskState.STARTING;
+    const isStarting = this.#status.state === TaskState.STARTING || (this.#isIdle && summary?.state === "running");
     if (this.#container.isContradictedBy(summary) || isStarting) this.#lookAgain();
   }
 
@@ -209,6 +226,7 @@ export class TaskRun {
   async #drive(signal: AbortSignal): Promise<void> {
     for (let failures = 0; ; ) {
       if (this.#payloads && isTerminal(this.#status.state)) await this.#payloads.release();
+      this.#noteIdle();
       const step = this.#next();
       if (step.kind === "forget") return this.#payloads?.release();
       if (step.kind === "wait") {
@@ -225,6 +243,13 @@ export class TaskRun {
         await this.#wake.waitAtMost(this.#modules.clock, backoffMs(retry, failures, this.#modules.random), signal);
       }
     }
+  }
+
+  #noteIdle(): void {
+    const idle = isIdle(this.#status, this.#container.observed, this.#isInterrupted) ?? this.#isIdle;
+    if (idle === this.#isIdle) return;
+    this.#isIdle = idle;
+    this.#modules.setIdle(this.#assignment, idle);
   }
 
   #next(): Step {
@@ -251,7 +276,7 @@ export class TaskRun {
       case "look":
         return this.#look(signal);
       case "report":
-        return this.#report(step.report);
+        return this.#isEnd(step.report) ? this.#end(step.report) : this.#report(step.report);
       case "prepare":
         return this.#prepare();
       case "start":
@@ -314,8 +339,38 @@ export class TaskRun {
     );
   }
 
-  #report(report: Report): void {
-    this.#status = statusOf(report, this.#status, this.#container.observed, this.#modules.clock.now());
+  #isEnd({ state }: Report): boolean {
+    return this.#isWanted && isTerminal(state) && hasEnded(this.#container.observed);
+  }
+
+  /**
+   * Reports the container's end once a leader answers. Without a leader, the container starts again and the end is never
+   * reported. A reported end would free the task's slot and addresses, so no restart may follow it.
+   */
+  async #end(report: Report): Promise<void> {
+    const { contact, log } = this.#modules;
+    const status = this.#statusOf(report);
+    const restart = localRestartOf(this.#assignment, status, this.sinceStartMs);
+    if (!contact || !restart) return this.#report(report, status);
+    this.#isRestartDue = true;
+    try {
+      if (await contact.answers(restart.delayMs, this.#waits.signal)) return this.#report(report, status);
+    } finally {
+      this.#isRestartDue = false;
+    }
+    log.warn("task starts again without a manager", { task: this.#name, end: report.err ?? report.message });
+    this.#assignment = { ...this.#assignment, restart: restart.record };
+    this.#modules.restarted(this.#assignment);
+    this.#wasUnhealthy = false;
+    this.#setInterrupted(true);
+  }
+
+  #statusOf(report: Report): TaskStatus {
+    return statusOf(report, this.#status, this.#container.observed, this.#modules.clock.now());
+  }
+
+  #report(report: Report, status = this.#statusOf(report)): void {
+    this.#status = status;
     const fields = { task: this.#name, state: stateText(report.state) };
     if (report.err === undefined) this.#modules.log.debug("task moved on", fields);
     else this.#modules.log.warn("task failed", { ...fields, error: report.err });
@@ -331,7 +386,10 @@ export class TaskRun {
     const waits = this.#waits.signal;
     const joining = await this.#modules.joining(this.#assignment, waits);
     const config = containerConfig(this.#assignment, this.#modules.node(), joining);
-    const onProgress = (progress: PullProgress): void => this.#progress(config.Image, progress);
+    const onProgress = (progress: PullProgress): void => {
+      const status = this.#pullReports.next(this.#status, config.Image, progress, this.#modules.clock.monotonic());
+      if (status) this.#modules.report(this.id, status);
+    };
     await this.#modules.images.use(
       { task: this.#assignment, order: this.#order, onProgress, signal: waits },
       async () => {
@@ -349,7 +407,7 @@ export class TaskRun {
     this.#setInterrupted(false);
     this.#startedMs = this.#modules.clock.monotonic();
     await this.#look(signal);
-    refuseLostPlace(this.#container.observed);
+    this.#container.refuseLostPlace();
     if (this.#status.state !== TaskState.RUNNING) return;
     // For users the task was RUNNING all the time, although its process is new.
     this.#report({ state: TaskState.RUNNING, message: messages[TaskState.RUNNING] });
@@ -388,17 +446,6 @@ export class TaskRun {
     if (open > 0) log.info("task stops with open connections", { task: this.#name, connections: open });
   }
 
-  #progress(image: string, progress: PullProgress): void {
-    const nowMs = this.#modules.clock.monotonic();
-    this.#progressAtMs ??= nowMs;
-    if (this.#status.state !== TaskState.PREPARING || nowMs - this.#progressAtMs < progressMs) return;
-    const status = withProgress(this.#status, image, progress);
-    if (status.message === this.#progressTold) return;
-    this.#progressAtMs = nowMs;
-    this.#progressTold = status.message;
-    this.#modules.report(this.id, status);
-  }
-
   /** Handles a failed step. True when nothing is left to try: the task got a status, or it must stop anyway. */
   #settles(step: Step, error: unknown): boolean {
     if (error === this.#waits.signal.reason || error === this.#calls.signal.reason) {
@@ -421,16 +468,5 @@ export class TaskRun {
     const reason = new SwarmError("Aborted", "the task is being stopped");
     this.#waits.abort(reason);
     this.#patience ??= this.#modules.clock.after(patienceMs, () => this.#calls.abort(reason));
-  }
-}
-
-/**
- * Other hosts derive the MAC address from the IP address. A container with another MAC address would receive nothing.
- */
-function refuseLostPlace(container: Observed): void {
-  if ("kind" in container) return;
-  for (const { ip, mac } of container.endpoints) {
-    if (mac === "" || mac === macOf(ip)) continue;
-    throw new SwarmError("Unknown", `the engine gave ${ip} the MAC address ${mac} in place of ${macOf(ip)}`);
   }
 }

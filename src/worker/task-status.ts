@@ -6,6 +6,9 @@ import { type ContainerStatus, TaskState, type TaskStatus } from "../gen/skep/v1
 import { portStatus } from "./container/ports.js";
 import type { Observed, Report } from "./step.js";
 
+/** Time between two reports of a pull's progress. */
+const progressMs = 5_000;
+
 export function statusOf(report: Report, previous: TaskStatus, container: Observed, nowMs: number): TaskStatus {
   return {
     timestamp: wallTime(nowMs),
@@ -18,11 +21,29 @@ export function statusOf(report: Report, previous: TaskStatus, container: Observ
   };
 }
 
+/** Chooses the steps of one task's pull that are reported. */
+export class PullReports {
+  #atMs: number | undefined;
+  /** The last message that was reported. The same message again is no progress. */
+  #told = "";
+
+  /** Undefined: nothing is reported now. */
+  next(status: TaskStatus, image: string, progress: PullProgress, nowMs: number): TaskStatus | undefined {
+    this.#atMs ??= nowMs;
+    if (status.state !== TaskState.PREPARING || nowMs - this.#atMs < progressMs) return undefined;
+    const next = withProgress(status, image, progress);
+    if (next.message === this.#told) return undefined;
+    this.#atMs = nowMs;
+    this.#told = next.message;
+    return next;
+  }
+}
+
 /**
  * The same state with the progress of a pull, so that users see what the task waits for. `timestamp` stays the
  * beginning of the state.
  */
-export function withProgress(status: TaskStatus, image: string, progress: PullProgress): TaskStatus {
+function withProgress(status: TaskStatus, image: string, progress: PullProgress): TaskStatus {
   const { currentBytes, totalBytes } = progress;
   const percent = Math.floor((100 * currentBytes) / totalBytes);
   const amount = totalBytes > 0 ? ` ${megabytes(currentBytes)} of ${megabytes(totalBytes)} MB, ${percent} %` : "";

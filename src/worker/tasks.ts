@@ -25,6 +25,7 @@ import { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 import { NodePayloads } from "./payloads/node-payloads.js";
 import type { Reporter } from "./reporter.js";
 import { Semaphore } from "./semaphore.js";
+import { type Standing, standingOf } from "./standing.js";
 import type { LocalContent, LocalState, LocalTask } from "./state.js";
 import type { TaskModules } from "./task-modules.js";
 import { TaskRun } from "./task-run.js";
@@ -55,6 +56,8 @@ export interface TasksModules {
   readonly engine: Engine;
   readonly joining: TaskModules["joining"];
   readonly connections?: TaskModules["connections"];
+  readonly contact?: TaskModules["contact"];
+  readonly setIdle?: TaskModules["setIdle"];
   readonly engineWatch: EngineWatch;
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
@@ -143,6 +146,13 @@ export class Tasks {
     return [...this.#runs.values()].map(({ assignment }) => assignment);
   }
 
+  /** Asks the engine which of the tasks run. */
+  async standing(signal: AbortSignal): Promise<Standing> {
+    const containers = await this.#modules.engine.list(ownLabels(this.#options), signal);
+    const wanted = [...this.#runs.values()].flatMap((run) => run.asWanted ?? []);
+    return standingOf(wanted, containers);
+  }
+
   /** Loads what the node remembers. Call it before anything else. */
   recall({ bootId, tasks }: LocalContent): void {
     const isRebooted = Boolean(bootId) && this.#options.bootId !== "" && bootId !== this.#options.bootId;
@@ -201,11 +211,19 @@ export class Tasks {
   #makeTaskModules(): TaskModules {
     const { engine, engineWatch, joining, clock, random, log } = this.#modules;
     const { nodeId, clusterId, name } = this.#options;
+    const help = "Containers that this node started again while it had no manager.";
+    const restarts = this.#modules.metrics.counter("skep_worker_local_restarts_total", help);
     return {
       engine,
       joining,
       connections: this.#modules.connections,
       apiSocket: this.#modules.apiSocket,
+      contact: this.#modules.contact,
+      setIdle: this.#modules.setIdle ?? (() => {}),
+      restarted: (assignment) => {
+        restarts.add();
+        this.journal.write({ kind: "assignment", assignment });
+      },
       images: new Images(this.#abortFanOut, { engine, clock, log }),
       starts: new Semaphore(() => this.#options.startsMax ?? startsFor(engineWatch.info)),
       stops: new Semaphore(() => stopsMax),
@@ -277,6 +295,7 @@ export class Tasks {
       .then(
         () => {
           this.#runs.delete(run.id);
+          this.#taskModules.setIdle(run.assignment, false);
           this.#count.set(this.#runs.size);
         },
         (error: unknown) => {

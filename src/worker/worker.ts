@@ -11,6 +11,7 @@ import { type DaemonFacts, describeNode } from "./description.js";
 import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
+import { LeaderContact } from "./leader-contact.js";
 import { LogReadings } from "./logs/index.js";
 import type { ContainerHost } from "./network/attach/adapt.js";
 import { Attachments } from "./network/attach/attachments.js";
@@ -24,6 +25,7 @@ import { Warnings } from "./network/warnings.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import { Reporter } from "./reporter.js";
 import type { Connection } from "./session.js";
+import type { Standing } from "./standing.js";
 import type { LocalState } from "./state.js";
 import { Tasks } from "./tasks.js";
 import { exposeUsage } from "./usage/metrics.js";
@@ -96,12 +98,15 @@ export class Worker {
     this.#reporter = new Reporter(modules.clock);
     this.#engineWatch = new EngineWatch({ ...modules, onChange: () => this.#engineChanged() });
     const name = modules.daemonFacts().name;
+    const contact = new LeaderContact(modules.clock, () => this.#agent.probe());
     this.#tasks = new Tasks(
       { ...options, ...(name !== undefined && { name }) },
       {
         ...modules,
         engineWatch: this.#engineWatch,
         reporter: this.#reporter,
+        contact,
+        setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
         joining: async (task, signal) => {
           if (task.nodeLocalNetworks.length > 0) await this.#nodeLocal.ensure(task.nodeLocalNetworks, signal);
           return this.#networks.joining(task.addresses, signal);
@@ -128,6 +133,7 @@ export class Worker {
     this.#logs = new LogReadings(options, modules);
     this.#agent = new Agent(options, {
       ...modules,
+      contact,
       logs: this.#logs,
       pruneVolumes: (request, answer) => {
         if (this.#life) void pruneVolumes(request, modules, this.#life).then(answer);
@@ -167,6 +173,11 @@ export class Worker {
 
   get isEngineSilent(): boolean {
     return this.#engineWatch.isSilent;
+  }
+
+  /** Asks the engine which of this node's tasks run. */
+  standing(signal: AbortSignal): Promise<Standing> {
+    return this.#tasks.standing(signal);
   }
 
   /** The result of `daemonFacts` changed, for example by a new certificate. The leader is told. */

@@ -170,7 +170,7 @@ describe("without a leader", () => {
     expect(reply).toMatchObject({ status: 500, tookMs: 3_000 });
     expect(message(reply)).toBe(
       `${sentence}\n1 of 3 answers (h0); unreachable: h1 (10.0.0.1:2377) since 09:20:11 UTC, h2 (10.0.0.2:2377) since 09:20:12 UTC.\n` +
-        "Containers keep running. Bring one of them back; if both are lost for good, run on h0: skep swarm init --force-new-cluster",
+        "Running containers are not stopped. Bring one of them back; if both are lost for good, run on h0: skep swarm init --force-new-cluster",
     );
   });
 

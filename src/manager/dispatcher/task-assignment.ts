@@ -44,6 +44,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     nodeLocalNetworks: task.networkIds
       .flatMap((id) => view.table("network").get(id) ?? [])
       .filter(({ nodeLocal }) => nodeLocal),
+    restart: task.restart?.backoffMs ? task.restart : undefined,
   };
 }
 

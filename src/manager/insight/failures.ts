@@ -4,9 +4,17 @@
 import { millis } from "../../base/index.js";
 import type { ExplainedFailure } from "../../docker/index.js";
 import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isTerminal, isWanted, restartFor, restartOf, stateOf, stateText, statusAtMs } from "../../model/index.js";
+import {
+  isTerminal,
+  isWanted,
+  mayRestart,
+  restartFor,
+  restartOf,
+  stateOf,
+  stateText,
+  statusAtMs,
+} from "../../model/index.js";
 import { taskSpecOf, type View } from "../../store/index.js";
-import { mayRestart } from "../orchestrator/index.js";
 import { hostname, naturally, slotName, timeText } from "./names.js";
 
 /** Slots listed; further ones are only counted. */

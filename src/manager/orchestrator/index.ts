@@ -19,5 +19,4 @@ export { dryRun } from "./dry-run.js";
 export { Enforcer } from "./enforcer/enforcer.js";
 export { Orchestrator, type OrchestratorModules } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
-export { mayRestart } from "./restart/policy.js";
 export { isRollingBack } from "./service-context.js";

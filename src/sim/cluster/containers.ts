@@ -22,6 +22,14 @@ export interface SimContainer {
 
 /** The containers of a host after this number of changes. */
 const seen = new WeakMap<SimHost, { readonly changes: number; readonly containers: readonly SimContainer[] }>();
+/** The addresses of a host's containers that have ever ended or been unhealthy. */
+const downAddresses = new WeakMap<SimHost, Set<string>>();
+
+/** Whether a container of the host with this address has ever ended or been unhealthy. */
+export function wasDown(host: SimHost, ip: string): boolean {
+  containersOf([host]);
+  return downAddresses.get(host)?.has(ip) ?? false;
+}
 
 /**
  * All containers of tasks in any state, in the order of the hosts. This is called very often, so unchanged results are
@@ -43,10 +51,15 @@ export function containersOf(hosts: readonly SimHost[]): readonly SimContainer[]
 
 function containersOn(host: SimHost): readonly SimContainer[] {
   const bridges = new Map(host.engine.localNetworks.map(({ id, config }) => [id, vniOf(config)]));
+  const down = downAddresses.get(host) ?? new Set();
+  downAddresses.set(host, down);
   return host.engine.machines.flatMap((machine) => {
     const labels = machine.config.Labels;
     const taskId = labels[taskLabel];
     if (taskId === undefined) return [];
+    const isUnhealthy = machine.phase.kind === "running" && machine.phase.health?.status === "unhealthy";
+    const places = placesOf(machine.config, bridges);
+    if (isUnhealthy || machine.phase.kind === "exited") for (const { ip } of places) down.add(ip);
     return [
       {
         host: host.name,
@@ -57,8 +70,8 @@ function containersOn(host: SimHost): readonly SimContainer[] {
         image: machine.config.Image,
         serviceName: labels["com.docker.swarm.service.name"] ?? "",
         isRunning: machine.phase.kind === "running",
-        isUnhealthy: machine.phase.kind === "running" && machine.phase.health?.status === "unhealthy",
-        places: placesOf(machine.config, bridges),
+        isUnhealthy,
+        places,
       },
     ];
   });

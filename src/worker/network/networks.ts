@@ -15,7 +15,13 @@ import {
   Wake,
 } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
-import type { HeldNetwork, NetworkChange, NetworkPart, TaskAddress } from "../../gen/skep/v1/dispatcher.js";
+import type {
+  HeldNetwork,
+  NetworkChange,
+  NetworkPart,
+  TaskAddress,
+  TaskAssignment,
+} from "../../gen/skep/v1/dispatcher.js";
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import { ipv6Of } from "../../model/index.js";
 import type { Journal } from "../journal.js";
@@ -79,6 +85,8 @@ export class Networks {
   readonly #journal: Journal;
   readonly #bridges: Bridges;
   readonly #held = new Map<string, NetworkRows>();
+  /** The tasks of this node that cannot take connections. */
+  readonly #idle = new Set<string>();
   readonly #wake = new Wake();
   /** Called after each round. */
   readonly #waiting = new Set<() => void>();
@@ -140,7 +148,7 @@ export class Networks {
   /** Loads the node's saved networks. Call it before `run`. */
   recall(networks: readonly LocalNetwork[]): void {
     for (const { id, head, rows } of networks) {
-      const held = new NetworkRows(id, head);
+      const held = new NetworkRows(id, head, this.#idle);
       for (const bytes of rows) held.put(bytes);
       this.#held.set(id, held);
     }
@@ -162,6 +170,15 @@ export class Networks {
       throw new SwarmError("Aborted", `the rows of network ${unequal.join(", ")} are not those of the manager`);
     }
     if (change.wantsAnswer) void this.#answer(done);
+  }
+
+  /** Takes a task of this node out of the balancer and the names, or puts it back. This needs no leader. */
+  setIdle({ id, addresses }: TaskAssignment, isIdle: boolean): void {
+    if (isIdle) this.#idle.add(id);
+    else this.#idle.delete(id);
+    if (addresses.filter(({ networkId, ip }) => this.#held.get(networkId)?.reconsider(ip)).length === 0) return;
+    this.#told += 1;
+    this.#wake.ring();
   }
 
   /** A leader has told this node everything. */
@@ -250,7 +267,7 @@ export class Networks {
       if (known) this.#forget(known);
       return true;
     }
-    const network = known ?? (head && new NetworkRows(id, head));
+    const network = known ?? (head && new NetworkRows(id, head, this.#idle));
     if (!network) return false;
     this.#held.set(id, network);
     const { put, removed, isEqual } = network.apply(part);

@@ -1,6 +1,7 @@
 // The rows of one overlay network on this node, and their digest.
 
 import {
+  EndpointState,
   type NetworkEndpoint,
   type NetworkHead,
   type NetworkPart,
@@ -25,6 +26,9 @@ export interface KnownNetwork {
 }
 
 interface HeldRow {
+  /** The row as the leader sent it. */
+  readonly sent: NetworkRow;
+  /** The row as this node uses it. */
   readonly row: NetworkRow;
   readonly hash: number;
 }
@@ -40,9 +44,12 @@ export class NetworkRows {
   readonly #services = new Map<string, NetworkService>();
   /** The number of each task's addresses in this network. */
   readonly #addresses = new Map<string, number>();
+  readonly #idle: ReadonlySet<string>;
   #version = 0;
 
-  constructor(id: string, head: NetworkHead) {
+  /** `idle`: the tasks of this node that get no connections, whatever their rows say. */
+  constructor(id: string, head: NetworkHead, idle: ReadonlySet<string> = new Set()) {
+    this.#idle = idle;
     this.id = id;
     this.#head = head;
   }
@@ -89,8 +96,25 @@ export class NetworkRows {
   put(bytes: Uint8Array): string {
     const row = NetworkRow.decode(bytes);
     const key = networkRowKey(row);
-    this.#replace(key, { row, hash: networkRowHash(bytes) });
+    this.#replace(key, { sent: row, row: this.#used(row), hash: networkRowHash(bytes) });
     return key;
+  }
+
+  /** The task with this address entered or left the idle tasks. True if that changed its endpoint. */
+  reconsider(ip: string): boolean {
+    const held = this.#rows.get(ip);
+    if (!held) return false;
+    const after = { ...held, row: this.#used(held.sent) };
+    if (endpointOf(after)?.state === endpointOf(held)?.state) return false;
+    this.#replace(ip, after);
+    return true;
+  }
+
+  #used(sent: NetworkRow): NetworkRow {
+    if (sent.row?.$case !== "endpoint") return sent;
+    const endpoint = sent.row.value;
+    if (endpoint.state !== EndpointState.SERVING || !this.#idle.has(endpoint.taskId)) return sent;
+    return { row: { $case: "endpoint", value: { ...endpoint, state: EndpointState.IDLE } } };
   }
 
   get keys(): readonly string[] {

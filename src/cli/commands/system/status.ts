@@ -37,11 +37,16 @@ export function statusText(status: SystemStatus, nowMs: number): string {
       ({ Hostname, Addr, Since }) =>
         `        manager ${Hostname} (${Addr}) unreachable${Since === undefined ? "" : ` since ${Since}`}`,
     ),
-    ...(status.Tasks === undefined ? [] : [`tasks   ${tasksText(status.Tasks, nowMs)}`]),
+    ...(status.Tasks === undefined ? [] : [`tasks   ${tasksText(status.Tasks, nowMs)}${staleText(status)}`]),
     `this node   ${nodeText(status.Node)}`,
     ...status.Warnings.map((warning) => `WARNING: ${warning}`),
   ];
   return `${lines.join("\n")}\n`;
+}
+
+/** A manager without a leader learns nothing about tasks. */
+function staleText({ Swarm }: SystemStatus): string {
+  return Swarm !== undefined && Swarm.Leader === undefined ? " · as last known" : "";
 }
 
 function placeText({ Swarm, Member, Node }: SystemStatus): string {

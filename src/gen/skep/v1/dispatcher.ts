@@ -10,7 +10,16 @@ import _m0 from "protobufjs/minimal.js";
 import { Duration } from "../../google/protobuf/duration.js";
 import { ExecOffer } from "./exec.js";
 import { LogSubscriptions } from "./logs.js";
-import { AttachmentRefusal, AttachmentSpec, Network, Node, NodeDescription, TaskState, TaskStatus } from "./objects.js";
+import {
+  AttachmentRefusal,
+  AttachmentSpec,
+  Network,
+  Node,
+  NodeDescription,
+  RestartRecord,
+  TaskState,
+  TaskStatus,
+} from "./objects.js";
 import { EndpointSpec, GenericResource, LogDriver, PortProtocol, TaskSpec } from "./specs.js";
 
 export const protobufPackage = "skep.v1";
@@ -266,6 +275,8 @@ export interface TaskAssignment {
   readonly addresses: readonly TaskAddress[];
   /** The networks that the node's engine must make for the task. */
   readonly nodeLocalNetworks: readonly Network[];
+  /** The earlier restarts of the task's slot. A node without a leader continues the count. */
+  readonly restart?: RestartRecord | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1937,6 +1948,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     status: undefined,
     addresses: [],
     nodeLocalNetworks: [],
+    restart: undefined,
   };
 }
 
@@ -1986,6 +1998,9 @@ export const TaskAssignment = {
     }
     for (const v of message.nodeLocalNetworks) {
       Network.encode(v!, writer.uint32(170).fork()).ldelim();
+    }
+    if (message.restart !== undefined) {
+      RestartRecord.encode(message.restart, writer.uint32(322).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2106,6 +2121,13 @@ export const TaskAssignment = {
 
           message.nodeLocalNetworks.push(Network.decode(reader, reader.uint32()));
           continue;
+        case 40:
+          if (tag !== 322) {
+            break;
+          }
+
+          message.restart = RestartRecord.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2150,6 +2172,9 @@ export const TaskAssignment = {
       : undefined;
     message.addresses = object.addresses?.map((e) => TaskAddress.fromPartial(e)) || [];
     message.nodeLocalNetworks = object.nodeLocalNetworks?.map((e) => Network.fromPartial(e)) || [];
+    message.restart = (object.restart !== undefined && object.restart !== null)
+      ? RestartRecord.fromPartial(object.restart)
+      : undefined;
     return message;
   },
 };

@@ -1,8 +1,7 @@
 // The slots of a replicated service, and which of them count as replicas.
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { endedByItself, isWanted, restartFor, stateOf } from "../../../model/index.js";
-import { mayRestart } from "../restart/policy.js";
+import { endedByItself, isWanted, mayRestart, restartFor, stateOf } from "../../../model/index.js";
 import { isOfOlderRun, isRollingBack, isYounger, type ServiceContext } from "../service-context.js";
 import { type SlotId, type SlotRef, slotOf } from "../slot-ref.js";
 

@@ -4,11 +4,14 @@
 import { millis } from "../../../base/index.js";
 import { type RestartRecord, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
+  backoffMaxMs,
   isGlobal,
   isJob,
   isTerminal,
   isWanted,
+  mayRestart,
   newTask,
+  recordAfterEnd,
   restartFor,
   stateOf,
   statusAtMs,
@@ -35,14 +38,7 @@ import { type SlotId, slotOf } from "../slot-ref.js";
 import { countOverdue, isOverdue, overdueInMs } from "../update/deadline.js";
 import { drainOf } from "./drain.js";
 import { endOverlap } from "./overlap.js";
-import {
-  backoffMaxMs,
-  freshRecord,
-  mayRestart,
-  recordAfterEnd,
-  recordAfterMove,
-  recordOfNewRevision,
-} from "./policy.js";
+import { freshRecord, recordAfterMove, recordOfNewRevision } from "./policy.js";
 
 export interface Supervised {
   readonly steps: readonly Step[];

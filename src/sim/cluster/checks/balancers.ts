@@ -1,9 +1,11 @@
 // Checks that a balancer is never empty while its service has had serving tasks without a break. A host may be far
-// behind the store. Its last backends show how much it knew at least.
+// behind the store. Its last backends show how much it knew at least. A host knows before the store that its own
+// container crashed, and that counts as a break for this host.
 
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { RowChange, View } from "../../../store/index.js";
 import type { BalancerRules } from "../../../worker/index.js";
+import { wasDown } from "../containers.js";
 import type { SimHost } from "../host.js";
 import { ipOf, serves } from "./network-tables.js";
 
@@ -14,19 +16,31 @@ export class BalancersCheck {
   readonly #firstServed = new Map<string, number>();
   /** The version at which a node last left a network. */
   readonly #left = new Map<string, number>();
+  /** The addresses that serve now, by front. */
+  #serving = new Map<string, string[]>();
+  /** The version at which the store last gave up a backend that had crashed, by "host front". */
+  readonly #crashed = new Map<string, number>();
   readonly #seen = new WeakMap<SimHost, BalancerRules | undefined>();
 
-  committed(changes: readonly RowChange[], view: View): void {
+  committed(changes: readonly RowChange[], view: View, hosts: readonly SimHost[]): void {
     for (const change of changes) {
       const owner = change.table === "address" && !change.row ? change.previous?.owner : undefined;
       if (owner?.$case === "nodeId") this.#left.set(owner.value, view.version);
     }
     const before = this.#servedSince;
+    const served = this.#serving;
     this.#servedSince = new Map();
+    this.#serving = new Map();
     for (const service of view.table("service").all()) {
       for (const [front, ip] of backendsOf(view, service)) {
         this.#servedSince.set(front, before.get(front) ?? view.version);
+        this.#serving.set(front, [...(this.#serving.get(front) ?? []), ip]);
         if (!this.#firstServed.has(`${front} ${ip}`)) this.#firstServed.set(`${front} ${ip}`, view.version);
+      }
+    }
+    for (const [front, ips] of served) {
+      for (const ip of ips.filter((each) => !this.#serving.get(front)?.includes(each))) {
+        for (const host of hosts) if (wasDown(host, ip)) this.#crashed.set(`${host.name} ${front}`, view.version);
       }
     }
   }
@@ -41,10 +55,12 @@ export class BalancersCheck {
       .map(([front]) => `${host.name} has no backend for ${front}, whose tasks served all the time`);
   }
 
-  #isUnbroken({ nodeId }: SimHost, front: string, backends: readonly string[]): boolean {
+  #isUnbroken(host: SimHost, front: string, backends: readonly string[]): boolean {
+    if (this.#serving.get(front)?.some((ip) => wasDown(host, ip))) return false;
     const known = Math.max(...backends.map((each) => this.#firstServed.get(`${front} ${each.split(":")[0]}`) ?? 0));
     const since = this.#servedSince.get(front);
-    return since !== undefined && since <= known && (this.#left.get(nodeId) ?? 0) < known;
+    const brokenAt = Math.max(this.#left.get(host.nodeId) ?? 0, this.#crashed.get(`${host.name} ${front}`) ?? 0);
+    return since !== undefined && since <= known && brokenAt < known;
   }
 }
 

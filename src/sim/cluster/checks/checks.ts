@@ -61,7 +61,7 @@ export class Checks {
     }
     for (const change of changes) for (const what of backwardMoves(change)) this.add("only forward", what);
     this.#detach.committed(changes, store, instant);
-    this.#balancers.committed(changes, store);
+    this.#balancers.committed(changes, store, hosts);
     this.#slots.committed(changes, store, instant);
     for (const what of this.#networks.committed(changes, store, instant)) this.add("addresses rest", what);
     for (const what of doublePorts(store)) this.add("a host port is given once", what);
