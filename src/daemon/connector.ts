@@ -91,9 +91,29 @@ export class Connector {
    * answered and knew no leader.
    */
   async connect(signal: AbortSignal, patience: number): Promise<Connection> {
-    const { clock, credentials, local, open = openSession } = this.#modules;
+    const { clock, credentials, local } = this.#modules;
     const own = local();
     if (own) return localConnection(own, credentials(), signal);
+    // This node may be elected while it dials. No other manager can accept it then, and a frozen one never refuses.
+    const dialling = new AbortController();
+    const look = (): void => {
+      if (local()) dialling.abort(new SwarmError("Unavailable", "this node's own manager leads now"));
+      else next = clock.after(patienceMs, look);
+    };
+    let next = clock.after(patienceMs, look);
+    try {
+      return await this.#dial(AbortSignal.any([signal, dialling.signal]), patience);
+    } catch (error) {
+      const elected = signal.aborted ? undefined : local();
+      if (elected === undefined) throw error;
+      return localConnection(elected, credentials(), signal);
+    } finally {
+      next.cancel();
+    }
+  }
+
+  async #dial(signal: AbortSignal, patience: number): Promise<Connection> {
+    const { clock, credentials, open = openSession } = this.#modules;
     const addrs = this.#candidates();
     if (addrs.length === 0) throw new SwarmError("Unavailable", "no other manager of the swarm is known");
     let isLeaderless = false;

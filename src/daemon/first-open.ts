@@ -2,8 +2,8 @@
 // failed or is slow, so a machine that is gone costs only a moment.
 //
 // An address that fails may name the right one. That is dialled next, and a dial to it that is under way continues,
-// because it may have to accept many others first. The rest are asked again only after a while, because another leader
-// may have been elected.
+// because it may have to accept many others first. A frozen process accepts a connection too, and never answers. So
+// while a dial is under way, the rest are asked again from time to time: another leader may have been elected.
 
 import type { Clock, Timer } from "../base/index.js";
 
@@ -12,6 +12,8 @@ import type { Clock, Timer } from "../base/index.js";
  * each time.
  */
 const namedPatience = 4;
+/** The longest wait before another address is asked. A new leader gives each node 5 s to find it. */
+const patienceMaxMs = 3_000;
 /**
  * An address that failed is dialled again when another one names it, up to this many times: it may have become the
  * leader just now.
@@ -113,7 +115,7 @@ class Dials<Opened extends Closable> {
     if (named && this.#heed(named)) return;
     if (this.#rest.length > 0) return this.next();
     const isWorthWaiting = this.#underWay.size > 0 && (named !== "" || this.#isNamedUnderWay);
-    if (isWorthWaiting) return;
+    if (isWorthWaiting) return this.#bePatient(true);
     this.#end();
     this.#reject(error as Error);
   }
@@ -133,15 +135,16 @@ class Dials<Opened extends Closable> {
     return this.#named !== undefined && this.#underWay.has(this.#named);
   }
 
-  #bePatient(): void {
+  /** `isLong`: a dial under way is the best hope, so the others are left alone for longer. */
+  #bePatient(isLong = this.#isNamedUnderWay): void {
     const { clock, patienceMs } = this.#options;
-    const times = this.#isNamedUnderWay ? namedPatience * 2 ** this.#asksAgain : 1;
+    const times = isLong ? namedPatience * 2 ** this.#asksAgain : 1;
     this.#patience?.cancel();
-    this.#patience = clock.after(times * patienceMs, () => this.#losePatience());
+    this.#patience = clock.after(Math.min(times * patienceMs, patienceMaxMs), () => this.#losePatience());
   }
 
   #losePatience(): void {
-    if (this.#rest.length === 0 && this.#isNamedUnderWay) {
+    if (this.#rest.length === 0) {
       this.#asksAgain += 1;
       this.#rest = this.#failed;
       this.#failed = [];

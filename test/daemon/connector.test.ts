@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Random } from "../../src/base/index.js";
+import { type Random, sleep } from "../../src/base/index.js";
 import { Connector } from "../../src/daemon/connector.js";
 import { RefusalKind } from "../../src/gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
@@ -120,5 +120,44 @@ describe("an agent looks for its leader", () => {
     });
     const count = (order: string): number => first.filter((each) => each === order).length;
     for (const order of ["abc", "bca", "cab"]) expect(count(order)).toBeGreaterThan(70);
+  });
+});
+
+describe("the leader is frozen, and the other managers name it until they have elected another (R-710)", () => {
+  /** The time from the election until the agent on `host` has a connection. A new leader waits 5 s for it. */
+  async function foundAfterMs(host: string, electedMs: number, patience: number): Promise<number> {
+    const clock = new VirtualClock();
+    const leader = (): string => (clock.monotonic() < electedMs ? "frozen" : "elected");
+    const dispatcher = { session: async function* () {} };
+    const connector = new Connector(["frozen", "follower", "elected"], {
+      clock,
+      random: new SeededRandom(1),
+      credentials: () => credentials,
+      local: () => (host === leader() ? ({ dispatcher } as never) : undefined),
+      own: () => (host === "worker" ? { addr: "", leaderAddr: "" } : { addr: host, leaderAddr: leader() }),
+      changed: () => {},
+      open: async ({ addr }, { signal }) => {
+        if (addr === "frozen") await sleep(clock, 10_000, signal);
+        signal.throwIfAborted();
+        if (addr === "frozen") throw new Error("it did not answer within 10 s");
+        if (addr !== leader()) throw new NotTheLeader(leader());
+        const done = (): Promise<void> => Promise.resolve();
+        return { send: done, messages: (async function* () {})(), publish: done, close: done };
+      },
+    });
+    const connect = (): Promise<unknown> => connector.connect(new AbortController().signal, patience);
+    await clock.finish(connect().catch(connect), 60_000, "a connection");
+    return clock.monotonic() - electedMs;
+  }
+
+  test.each([
+    { host: "elected", withinMs: 250 },
+    { host: "follower", withinMs: 3_000 },
+    { host: "worker", withinMs: 3_000 },
+  ])("the agent on the $host connects within $withinMs ms of the election", async ({ host, withinMs }) => {
+    for (let electedMs = 100; electedMs < 9_000; electedMs += 400) {
+      for (const patience of [1, 2])
+        expect(await foundAfterMs(host, electedMs, patience), `elected at ${electedMs}`).toBeLessThanOrEqual(withinMs);
+    }
   });
 });

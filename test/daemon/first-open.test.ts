@@ -128,8 +128,15 @@ describe("the one that another names", () => {
     const stale = { refusesMs: 5, names: "a" };
     const { clock, dialled, dropped } = dialling({ a: "silent", b: stale });
     await clock.advance(7_000);
-    expect(dialled).toEqual(["a@0", "b@250", "b@1255", "b@3260"]);
+    expect(dialled).toEqual(["a@0", "b@250", "b@1255", "b@3260", "b@6265"]);
     expect(dropped).toEqual([]);
+  });
+
+  test("is not the only hope when it is frozen: an address that was unreachable is asked again", async () => {
+    const { result, clock, dialled } = dialling({ a: "silent", b: [{ refusesMs: 5 }, { opensMs: 5 }] });
+    await clock.advance(2_000);
+    expect(dialled).toEqual(["a@0", "b@250", "b@1255"]);
+    expect((await result).addr).toBe("b");
   });
 
   test("may be another one then", async () => {
