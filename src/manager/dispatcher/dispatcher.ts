@@ -264,11 +264,13 @@ export class Dispatcher {
   async #pulse(signal: AbortSignal): Promise<never> {
     const { clock } = this.#modules;
     let waitMs = 0;
+    let nowMs = clock.monotonic();
     for (;;) {
-      const askedMs = clock.monotonic();
+      // A stall may also begin during a judgement, so the time counts from the start of the last one.
+      const beforeMs = nowMs;
       await sleep(clock, waitMs, signal);
-      const nowMs = clock.monotonic();
-      this.#forgive(nowMs - askedMs, waitMs);
+      nowMs = clock.monotonic();
+      this.#forgive(nowMs, nowMs - beforeMs, waitMs);
       waitMs = this.#judge(nowMs);
       this.#refreshStates();
       this.#sessionsCount.set(this.#sessions.size);
@@ -276,10 +278,11 @@ export class Dispatcher {
   }
 
   /** After a stall of this process, messages of the nodes are still unread. So the stall does not count as silence. */
-  #forgive(passedMs: number, waitMs: number): void {
+  #forgive(nowMs: number, passedMs: number, waitMs: number): void {
     if (passedMs - waitMs < stallMs) return;
     this.#modules.log.warn("dispatcher stood still", { stallMs: Math.round(passedMs - waitMs) });
     this.#liveness.shift(passedMs);
+    this.#liveness.awaitReconnects(nowMs, passedMs, heartbeatPeriodMs(this.#modules.store));
   }
 
   /** Returns how long to wait before the next judgement. */

@@ -36,6 +36,8 @@ export class Liveness {
   readonly #nodes = new Map<string, Presence>();
   /** The time at which the last expected node came. */
   #foundMs = Number.NEGATIVE_INFINITY;
+  /** No node is lost before this time, because the agents are looking for this leader again. */
+  #reconnectedMs = Number.NEGATIVE_INFINITY;
 
   /** For a new leader: the status in the node's row is trusted until the node's grace is over. */
   expect(node: Node, now: { readonly ms: number; readonly wallMs: number }, periodMs: number): void {
@@ -98,6 +100,14 @@ export class Liveness {
   }
 
   /**
+   * After a stall of two periods the agents have ended their sessions. They get the time that a new leader gives. Their
+   * old heartbeats, which are read only now, do not shorten it.
+   */
+  awaitReconnects(nowMs: number, stallMs: number, periodMs: number): void {
+    if (stallMs >= (graceBeats - 1) * periodMs) this.#reconnectedMs = nowMs + graceBeats * periodMs + newLeaderMs;
+  }
+
+  /**
    * Marks nodes as lost whose time is over. Returns the nodes whose status may have changed, and when to judge again.
    */
   judge(nowMs: number): { readonly changed: readonly string[]; readonly nextMs: number } {
@@ -127,8 +137,8 @@ export class Liveness {
 
   /** While nodes still come to a new leader one after the other, the waiting ones are not lost. */
   #dueMs(presence: Exclude<Presence, { readonly kind: "lost" }>): number {
-    const { kind, dueMs } = presence;
-    if (kind !== "expected") return dueMs;
+    const dueMs = Math.max(presence.dueMs, this.#reconnectedMs);
+    if (presence.kind !== "expected") return dueMs;
     const longestMs = Math.max(massMs, this.#nodes.size * returnMs);
     return Math.max(dueMs, Math.min(this.#foundMs + foundMs, presence.lastBeatMs + longestMs));
   }

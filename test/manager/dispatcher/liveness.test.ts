@@ -79,6 +79,18 @@ describe("a stall of the leader", () => {
     expect(liveness.judge(22_999).changed).toEqual([]);
     expect(liveness.judge(23_000).changed).toEqual(["a"]);
   });
+
+  test.each([
+    { stallMs: 1_500, lostAfterMs: 3_000 },
+    { stallMs: 60_000, lostAfterMs: 5_000 },
+  ])("of $stallMs ms gives a node $lostAfterMs ms, even after an old heartbeat", ({ stallMs, lostAfterMs }) => {
+    const liveness = liveNodes("a");
+    liveness.shift(stallMs);
+    liveness.awaitReconnects(stallMs, stallMs, 1_000);
+    liveness.beat("a", stallMs, 1_000);
+    expect(liveness.judge(stallMs + lostAfterMs - 1).changed).toEqual([]);
+    expect(liveness.judge(stallMs + lostAfterMs).changed).toEqual(["a"]);
+  });
 });
 
 describe("mass death", () => {
