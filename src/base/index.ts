@@ -11,6 +11,7 @@ export * from "./decode-text.js";
 export * from "./disk.js";
 export * from "./ending.js";
 export * from "./errors.js";
+export * from "./escape.js";
 export * from "./go-quote.js";
 export * from "./ids.js";
 export * from "./invariant.js";

@@ -1,4 +1,5 @@
 // `--format`: prints rows through a Go template, as a table with headers or one by one.
+import { escapeControls } from "../base/index.js";
 import {
   dockerFunctions,
   dockerHeaderFunctions,
@@ -35,7 +36,7 @@ export interface ListingOptions {
 export function renderListing<T>(listing: Listing<T>, items: readonly T[], options: ListingOptions): string {
   const { isTable, template } = templateOf(listing, options);
   const parsed = parseFormat(template);
-  const lines = items.map((item) => executeFormat(parsed, new Row(listing.typeName, listing.columns(item))));
+  const lines = items.map((item) => executeFormat(parsed, new Row(listing.typeName, listing.columns(item), isTable)));
   if (!isTable) return lines.map((line) => `${line}\n`).join("");
   const header = executeFormat(parsed, listing.headers, true);
   return alignTable([header, ...lines].flatMap((line) => line.split("\n")));
@@ -86,15 +87,19 @@ export function formatError(error: unknown): unknown {
 class Row extends TemplateObject {
   readonly typeName: string;
   private readonly columns: Columns;
+  private readonly isInTable: boolean;
 
-  constructor(typeName: string, columns: Columns) {
+  constructor(typeName: string, columns: Columns, isInTable: boolean) {
     super();
+    this.isInTable = isInTable;
     this.typeName = typeName;
     this.columns = columns;
   }
 
   field(name: string): unknown {
-    return Object.hasOwn(this.columns, name) ? this.columns[name]?.() : noField;
+    const value = Object.hasOwn(this.columns, name) ? this.columns[name]?.() : noField;
+    // A table is for people, so its cells must not control the terminal or break a row.
+    return this.isInTable && typeof value === "string" ? escapeControls(value) : value;
   }
 
   toString(): string {

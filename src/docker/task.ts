@@ -1,5 +1,6 @@
 // A task: one container of a service, with its node and its state.
 
+import { escapeControls } from "../base/index.js";
 import type { Task as TaskRow } from "../gen/skep/v1/objects.js";
 import { shownSlot, stateText } from "../model/index.js";
 import { elsewhere, type Labels, made, unused } from "./fields.js";
@@ -37,9 +38,9 @@ export interface ContainerStatus {
 const taskStatus = table("swarm.TaskStatus", {
   Timestamp: made("time", ({ status }: TaskRow) => timeText(status?.timestamp)),
   State: made("string", ({ status }: TaskRow) => stateText(status?.state ?? 0) as TaskState),
-  Message: made("string", ({ status }: TaskRow) => status?.message || undefined),
+  Message: made("string", ({ status }: TaskRow) => printable(status?.message)),
   /** If there was no other error, this shows why a manager stopped the task. */
-  Err: made("string", ({ status, stopReason }: TaskRow) => status?.err || stopReason || undefined),
+  Err: made("string", ({ status, stopReason }: TaskRow) => printable(status?.err || stopReason)),
   ContainerStatus: made("*swarm.ContainerStatus", ({ status }: TaskRow): ContainerStatus | undefined => {
     const container = status?.container;
     return container && { ContainerID: container.containerId, PID: container.pid, ExitCode: container.exitCode };
@@ -103,3 +104,8 @@ export const task = table("swarm.Task", {
 export type Task = JsonOf<typeof task>;
 /** The JSON before and after the task's spec. */
 export const encodeTask: (row: ShownTask) => readonly [object, object] = encodeAround(task, "Spec");
+
+/** Docker's CLI prints these texts as they are, and an engine's error may quote a path or a registry's answer. */
+function printable(text: string | undefined): string | undefined {
+  return text ? text.split("\n").map(escapeControls).join("\n") : undefined;
+}

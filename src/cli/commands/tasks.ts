@@ -1,5 +1,6 @@
 // The table of tasks in `service ps` and `node ps`, with names instead of ids. In each slot the newest task comes
 // first, and its history follows.
+import { escapeControls } from "../../base/index.js";
 import type { Node, Service, Task } from "../../docker/index.js";
 import { type Client, segment } from "../client.js";
 import { CliError, isNotFound } from "../errors.js";
@@ -158,7 +159,7 @@ function stateText({ Status }: Task, nowMs: number): string {
 /** The task's error or, if it has none, why it waits (only Skep reports that). */
 function errorText({ Status, Wait }: Task, truncates: boolean): string {
   const isFinishing = Status.State === "running" && Status.Message?.endsWith(" finishing");
-  const why = Status.Err || Wait?.Reason || (isFinishing && Status.Message) || "";
+  const why = escapeControls(Status.Err || Wait?.Reason || (isFinishing && Status.Message) || "");
   if (why === "") return "";
   return `"${truncates ? ellipsis(why, errorCharactersMax) : why}"`;
 }

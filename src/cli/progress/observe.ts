@@ -1,4 +1,5 @@
 // One poll of a service: how many tasks have reached their goal, and the state of each. Pure.
+import { escapeControls } from "../../base/index.js";
 import type { Node, Service, Task, TaskState } from "../../docker/index.js";
 import { timeOf } from "../words.js";
 
@@ -205,7 +206,7 @@ function nodeLines(byNode: readonly (readonly [string, Task])[], look: Look): Ta
 
 function lineOf(task: Task, label: string, { nodes }: Look): TaskLine {
   const node = hostname(task.NodeID, nodes);
-  const reason = task.Status.Err || task.Wait?.Reason;
+  const reason = escapeControls(task.Status.Err || task.Wait?.Reason || "");
   const isWell = task.Status.State === "running" || task.Status.State === "complete";
   return {
     label,

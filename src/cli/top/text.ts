@@ -1,6 +1,7 @@
 // Styled lines for the terminal. All text passes `fit` on its way out, so no text can control the terminal.
 
 import stringWidth from "string-width";
+import { escapeControls } from "../../base/index.js";
 import type { Health } from "../board/board.js";
 
 export type Style = Health | "title" | "key" | "selected";
@@ -17,8 +18,6 @@ export interface Size {
   readonly columns: number;
 }
 
-/** Control characters, line separators, and the marks that change the direction of text. */
-const controls = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 /** Each of these characters fills one column. Most lines have no others. */
 const narrow = /^[ -~●○◐▲✗…·→↓▁-█]*$/;
 /** Bounds the work for a text that consists of combining marks. */
@@ -73,14 +72,6 @@ export function wrap(text: string, width: number, style?: Style): Line[] {
 
 function escapeStart(text: string, width: number): string {
   return escapeControls(text.slice(0, (width + 1) * unitsPerColumnMax));
-}
-
-function escapeControls(text: string): string {
-  return text.replace(controls, (control) => {
-    if (control === "\t") return "  ";
-    const hex = control.charCodeAt(0).toString(16);
-    return hex.length <= 2 ? `\\x${hex.padStart(2, "0")}` : `\\u${hex.padStart(4, "0")}`;
-  });
 }
 
 /** The longest prefix of an escaped text that fits into `most` columns. */

@@ -1,4 +1,5 @@
 // `node inspect --pretty`
+import { escapeControls } from "../../../base/index.js";
 import type { GenericResource, Node } from "../../../docker/index.js";
 import { showBytes, showDuration } from "../../flags/quantities.js";
 import { capital } from "../../words.js";
@@ -32,7 +33,7 @@ function statusLines({ Status, Spec }: Node): string[] {
   return [
     "Status:",
     ` State:\t\t\t${capital(Status.State)}`,
-    ...(Status.Message ? [` Message:\t\t${capital(Status.Message)}`] : []),
+    ...(Status.Message ? [` Message:\t\t${escapeControls(capital(Status.Message))}`] : []),
     ` Availability:         \t${capital(Spec.Availability)}`,
     ...(Spec.DrainTimeout === undefined ? [] : [` Drain Timeout:\t\t${showDuration(Spec.DrainTimeout)}`]),
     ...(Spec.Allow === undefined ? [] : [` Allows:\t\t${Spec.Allow.join(", ")}`]),
