@@ -27,6 +27,21 @@ export interface Explanation {
   readonly LeftOut: { readonly Waits: number; readonly Failures: number };
   /** Commands and instructions, the most promising first. */
   readonly WouldHelp: readonly string[];
+  /** Only with `?output=true`: the last output of a few tasks that fail or do not become healthy. */
+  readonly Outputs?: readonly TaskOutput[];
+}
+
+/** The values of the task's secrets are masked in all lines. */
+export interface TaskOutput {
+  /** `web.2` */
+  readonly Task: string;
+  readonly TaskID: string;
+  readonly Node: string;
+  /** The last healthcheck, if it failed. */
+  readonly Healthcheck?: { readonly ExitCode: number; readonly Output: readonly string[] };
+  readonly Log: readonly string[];
+  /** Why lines are missing. */
+  readonly Missing?: string;
 }
 
 /** `restart`: the restart delay is not over. `predecessor`: the task it replaces has not stopped. */
@@ -69,12 +84,14 @@ export interface NodeCheck {
 export interface ExplainedFailure {
   /** `web.2` */
   readonly Task: string;
+  /** Absent in the answer of an earlier release. */
+  readonly TaskID?: string;
   readonly Node: string;
   readonly State: TaskState;
   readonly Error: string;
   readonly ExitCode?: number;
   readonly At: string;
-  /** The number of ended tasks of this slot that are still stored. */
+  /** The number of failed tasks of this slot that are still stored. Those before the current update do not count. */
   readonly Ended: number;
   /** When the next task starts. Absent: a task runs or starts, or none will follow. */
   readonly NextAt?: string;
@@ -82,6 +99,8 @@ export interface ExplainedFailure {
   readonly AttemptsLeft?: number;
   /** Whether the restart policy allows no further task. */
   readonly GivenUp: boolean;
+  /** The slot failed only once, and the next task came up. */
+  readonly Recovered?: true;
 }
 
 export interface UpdateExplanation {

@@ -85,6 +85,46 @@ test("a service that fails says with what, and when it is tried again", async ()
   );
 });
 
+describe("a container that was killed earlier", () => {
+  async function recovered(): Promise<SimCluster> {
+    const cluster = await SimCluster.start({ hosts: 3 });
+    await cluster.do(cluster.user.create({ name: "web", replicas: 3, stopGraceMs: 1_000 }));
+    await cluster.eventually("three run", () => cluster.running("web").length === 3);
+    cluster.killContainer("web", "w2");
+    await cluster.eventually("it is failing", () => explained(cluster).includes(", 1 failing."));
+    await cluster.eventually("it is back", () => explained(cluster).includes(": 3 of 3 tasks running, 1 restarted."));
+    await cluster.advance(1_000);
+    return cluster;
+  }
+
+  test("is no failure of a healthy update", async () => {
+    const cluster = await recovered();
+    await cluster.do(cluster.user.setImage("web", "nginx:2"));
+    await cluster.eventually("the update is under way", () => explained(cluster).includes("Update under way"));
+    await cluster.throughout(
+      "no failure is named",
+      () => !/failing|restarted|failed on/.test(explained(cluster)),
+      60_000,
+    );
+    expect(explained(cluster)).toBe("web: 3 of 3 tasks running. Nothing is waiting.\n");
+  });
+
+  test("is no failure of a drain", async () => {
+    const cluster = await recovered();
+    await cluster.do(cluster.user.setAvailability("w2", "DRAIN"));
+    await cluster.throughout("nothing is failing", () => !explained(cluster).includes("failing"), 30_000);
+  });
+
+  test("is not added to the failures of the new spec", async () => {
+    const cluster = await recovered();
+    await cluster.do(cluster.user.setImage("web", "nginx:2"));
+    await cluster.advance(60_000);
+    for (const host of ["w1", "w2", "w3"]) cluster.killContainer("web", host);
+    await cluster.eventually("all are failing", () => explained(cluster).includes(", 3 failing."));
+    expect(explained(cluster)).not.toContain("2 times");
+  });
+});
+
 test("an image that is pulled slowly is seen to be pulled", async () => {
   const cluster = await SimCluster.start({ hosts: 1 });
   await cluster.do(cluster.user.create({ name: "web", sim: "pull=30s" }));

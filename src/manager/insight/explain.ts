@@ -4,11 +4,11 @@ import { millis } from "../../base/index.js";
 import type { Explanation, JobExplanation } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { isJob, isWanted, replicasMax, replicasOf } from "../../model/index.js";
+import { isJob, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
 import { slotKey, specOf, type View } from "../../store/index.js";
 import { countTasks, findService, runs } from "../control/index.js";
 import { failuresOf } from "./failures.js";
-import { hintsMax } from "./help.js";
+import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
 import { modeWord, timeText } from "./names.js";
 import { explainUpdate } from "./update.js";
@@ -36,7 +36,10 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     Failures: failures,
     Lacking: spec.mode?.$case === "global" ? lackingNodes(view, service, spec, tasks) : [],
     LeftOut: { Waits: leftOut, Failures: failuresLeftOut },
-    WouldHelp: [...new Set([...excessHints(service, spec), ...hints])].slice(0, hintsMax),
+    WouldHelp: [...new Set([...excessHints(service, spec), ...globalHints(view, service, spec), ...hints])].slice(
+      0,
+      hintsMax,
+    ),
   };
 }
 
@@ -49,6 +52,13 @@ function excessHints({ name }: Service, spec: ServiceSpec): readonly string[] {
   return replicas <= replicasMax
     ? []
     : [`'skep service scale ${name}=${replicasMax}' or less: ${replicas} replicas are too many, so none are added`];
+}
+
+/** A global service with a mistyped constraint has no task that could wait. */
+function globalHints(view: View, { name }: Service, spec: ServiceSpec): readonly string[] {
+  if (spec.mode?.$case !== "global" && spec.mode?.$case !== "globalJob") return [];
+  const asker = { serviceName: name, constraints: spec.task?.placement?.constraints ?? [] };
+  return typoHints(view, placementConstraints(spec), asker).texts;
 }
 
 function slotsOf(tasks: readonly Task[]): Iterable<readonly Task[]> {

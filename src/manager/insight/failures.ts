@@ -3,7 +3,7 @@
 
 import { millis } from "../../base/index.js";
 import type { ExplainedFailure } from "../../docker/index.js";
-import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { type Service, type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import {
   isTerminal,
   isWanted,
@@ -38,7 +38,7 @@ export function failuresOf(view: View, service: Service, bySlot: Iterable<readon
 }
 
 function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: number): ExplainedFailure | undefined {
-  const ended = tasks.filter(hasFailed).sort((a, b) => statusAtMs(a) - statusAtMs(b));
+  const ended = currentFailures(service, tasks);
   const last = ended.at(-1);
   if (last === undefined) return undefined;
   const next = tasks.filter(isWanted).find((task) => !isTerminal(stateOf(task)));
@@ -50,6 +50,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
   const exitCode = last.status?.container?.exitCode ?? 0;
   return {
     Task: slotName(view, service.name, last),
+    TaskID: last.id,
     Node: hostname(view, last.nodeId),
     State: stateText(stateOf(last)) as ExplainedFailure["State"],
     Error: last.status?.err || last.status?.message || "no reason given",
@@ -59,7 +60,31 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
     ...(notBeforeMs > nowMs ? { NextAt: timeText(notBeforeMs) } : {}),
     ...(attemptsLeft === undefined ? {} : { AttemptsLeft: attemptsLeft }),
     GivenUp: held === undefined,
+    ...(ended.length === 1 && next && cameUp(next, last, tasks) && { Recovered: true }),
   };
+}
+
+const forwardStates: readonly UpdateState[] = [UpdateState.UPDATING, UpdateState.PAUSED, UpdateState.COMPLETED];
+
+/**
+ * The failed tasks, oldest first. A failure from before an update says nothing about that update. So it counts only
+ * while the slot has neither a running task nor a task with the new spec.
+ */
+function currentFailures({ updateStatus, revision }: Service, tasks: readonly Task[]): readonly Task[] {
+  const failed = tasks.filter(hasFailed).sort((a, b) => statusAtMs(a) - statusAtMs(b));
+  // A rollback starts after the failures that explain it.
+  if (updateStatus === undefined || !forwardStates.includes(updateStatus.state)) return failed;
+  const hasMovedOn = tasks.some((task) => task.revision === revision || stateOf(task) === TaskState.RUNNING);
+  const isEarlier = (task: Task): boolean =>
+    task.revision !== revision && statusAtMs(task) < millis(updateStatus.startedAt);
+  return hasMovedOn ? failed.filter((task) => !isEarlier(task)) : failed;
+}
+
+/** Whether the task after the failed one runs, or ran until a drain or the loss of its node moved it. */
+function cameUp(next: Task, last: Task, tasks: readonly Task[]): boolean {
+  const wasMoved = (task: Task): boolean =>
+    !isWanted(task) && task.revision === next.revision && statusAtMs(task) > statusAtMs(last);
+  return stateOf(next) === TaskState.RUNNING || tasks.some(wasMoved);
 }
 
 /** Whether the task ended by itself. Tasks that were told to stop are SHUTDOWN. */

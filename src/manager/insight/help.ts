@@ -3,11 +3,12 @@
 
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
-import { nodeName, notAllowed, satisfiesAll } from "../../model/index.js";
+import { type Constraint, nodeName, notAllowed, satisfiesAll } from "../../model/index.js";
 import type { Asked, Check, FilterName } from "../../scheduler/index.js";
 import type { View } from "../../store/index.js";
 import { serviceOfTask } from "./names.js";
 import type { Examined } from "./nodes.js";
+import { typoIn } from "./typos.js";
 
 /** Hints for one cause, the best first. */
 export const hintsMax = 5;
@@ -27,12 +28,42 @@ interface Hint {
 
 /** Quoted commands and short instructions, the smallest intervention first. */
 export function wouldHelp(view: View, asked: Asked, asker: Asker, nodes: readonly Examined[]): readonly string[] {
+  const typos = typoHints(view, asked.needs.constraints, asker);
+  // No other hint can help while a constraint is impossible.
+  if (typos.isCertain) return typos.texts;
   const least = Math.min(...nodes.map(({ refused }) => refused));
   const hints = nodes
     .filter(({ refused }) => refused > 0 && refused === least)
     .flatMap((node) => hintsFor({ view, asked, asker, node }));
   const texts = hints.sort((a, b) => a.rank - b.rank).map(({ text }) => text);
-  return [...new Set(nodes.length === 0 ? [noNodes] : texts)].slice(0, hintsMax);
+  return [...new Set(nodes.length === 0 ? [noNodes] : [...typos.texts, ...texts])].slice(0, hintsMax);
+}
+
+/** The most constraints that are checked for typing errors. */
+const typosMax = 20;
+
+/** One command corrects all constraints that look mistyped. `isCertain`: no node could ever satisfy one of them. */
+export function typoHints(
+  view: View,
+  constraints: readonly Constraint[],
+  asker: Asker,
+): { readonly texts: readonly string[]; readonly isCertain: boolean } {
+  const nodes = constraints.length === 0 ? [] : [...view.table("node").all()];
+  const typos = constraints.slice(0, typosMax).flatMap((each, at) => {
+    const typo = typoIn(each, nodes);
+    return typo === undefined ? [] : [{ ...typo, written: asker.constraints[at] ?? constraintText(each) }];
+  });
+  const flags = typos.map(
+    ({ written, meant }) =>
+      `--constraint-rm ${word(written)} --constraint-add ${meant ? word(constraintText(meant)) : "CONSTRAINT"}`,
+  );
+  const command = `'skep service update ${flags.join(" ")} ${asker.serviceName}'`;
+  const texts = typos.length === 0 ? [] : [`${command}, because ${typos.map(({ why }) => why).join(" and ")}`];
+  return { texts, isCertain: typos.some(({ isCertain }) => isCertain) };
+}
+
+function constraintText({ key, equal, value }: Constraint): string {
+  return `${key}${equal ? "==" : "!="}${value}`;
 }
 
 const noNodes = "'skep swarm join-token worker' shows how to add a node";
@@ -110,7 +141,7 @@ function constraint({ asked, asker, node }: Case): Hint {
   for (const [at, each] of asked.needs.constraints.entries()) {
     if (satisfiesAll(row, [each])) continue;
     const label = /^node\.labels\.(.+)$/i.exec(each.key)?.[1];
-    const written = asker.constraints[at] ?? `${each.key}${each.equal ? "==" : "!="}${each.value}`;
+    const written = asker.constraints[at] ?? constraintText(each);
     if (label !== undefined)
       labels.push(each.equal ? `--label-add ${word(`${label}=${each.value}`)}` : `--label-rm ${word(label)}`);
     else if (/^node\.role$/i.test(each.key))

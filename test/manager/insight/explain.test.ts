@@ -275,6 +275,7 @@ describe("a task that ends again and again", () => {
     expect(answer.Failures).toEqual([
       {
         Task: "web.1",
+        TaskID: "f2",
         Node: "h1",
         State: "failed",
         Error: "task: non-zero exit (137)",
@@ -330,6 +331,65 @@ describe("a task that ends again and again", () => {
       [failed("f1", nowMs - 400_000), { id: "n", nodeId: "h1", ...next }],
     );
     expect(answer.Failures).toHaveLength(failures);
+  });
+});
+
+describe("a mistyped constraint", () => {
+  const nodes = [
+    { id: "alpha", labels: { tier: "front", zone: "eu-1a" } },
+    { id: "db-1", labels: { tier: "back" } },
+  ];
+  const hints = async (written: string) => (await explained({ constraints: [written] }, nodes, [pending(1)])).WouldHelp;
+
+  test.each([
+    ["node.label.tier==front", "node.labels.tier==front"],
+    ["node.label.tier!=front", "node.labels.tier!=front"],
+    ["nodes.lables.com.example.Rack==7", "node.labels.com.example.Rack==7"],
+    ["labels.tier==front", "node.labels.tier==front"],
+    ["node.tier==front", "node.labels.tier==front"],
+    ["tier==front", "node.labels.tier==front"],
+    ["engine.label.disk==ssd", "engine.labels.disk==ssd"],
+    ["node.hostnme==alpha", "node.hostname==alpha"],
+    ["node.name==alpha", "node.hostname==alpha"],
+    ["node.os==linux", "node.platform.os==linux"],
+    ["node.platform.architecture==x86_64", "node.platform.arch==x86_64"],
+    ["role==manager", "node.role==manager"],
+    ["node.role==manger", "node.role==manager"],
+    ["node.role==master", "node.role==manager"],
+    ["node.role==boss", "CONSTRAINT"],
+    ["node.colour==red", "CONSTRAINT"],
+  ])("%s is replaced by %s, and nothing else helps", async (written, meant) => {
+    const command = `'skep service update --constraint-rm ${written} --constraint-add ${meant} web', because `;
+    expect(await hints(written)).toEqual([expect.stringContaining(command)]);
+  });
+
+  test.each([
+    ["node.labels.teir==front", "node.labels.tier==front"],
+    ["node.labels.Tier==front", "node.labels.tier==front"],
+    ["engine.labels.tier==front", "node.labels.tier==front"],
+    ["node.labels.tier==frnot", "node.labels.tier==front"],
+    ["node.hostname==alhpa", "node.hostname==alpha"],
+    ["node.platform.arch==amd64", "node.platform.arch==x86_64"],
+  ])("%s may mean %s, which comes before the other hints", async (written, meant) => {
+    const [first, ...others] = await hints(written);
+    expect(first).toContain(`--constraint-rm ${written} --constraint-add ${meant} web', because no node has`);
+    expect(others).not.toEqual([]);
+  });
+
+  test.each(["node.hostname==db-2", "node.labels.zone==eu-1b", "node.labels.disk==ssd", "node.role==manager"])(
+    "%s is not taken for a typing error",
+    async (written) => expect((await hints(written)).join()).not.toContain("--constraint-add"),
+  );
+
+  test("of a global service is named, although no task waits", async () => {
+    const answer = await explained(
+      { spec: { mode: { $case: "global", value: {} } }, constraints: ["node.label.tier == front"] },
+      nodes,
+      [],
+    );
+    expect(answer.WouldHelp).toEqual([
+      `'skep service update --constraint-rm "node.label.tier == front" --constraint-add node.labels.tier==front web', because node.label.tier is not a known attribute`,
+    ]);
   });
 });
 

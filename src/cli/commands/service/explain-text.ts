@@ -1,16 +1,19 @@
 // Turns an explanation into sentences: how many tasks run, why others wait, what failed, and what would help.
+import { escapeControls } from "../../../base/index.js";
 import type {
   ExplainedFailure,
   ExplainedWait,
   Explanation,
   LackingNodes,
+  TaskOutput,
   UpdateExplanation,
 } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
 import { humanDuration, timeOf } from "../../words.js";
 import { nodeTable } from "./node-table.js";
 
-export function explanationText(explanation: Explanation, paint: Paint): string {
+export function explanationText(answer: Explanation, paint: Paint): string {
+  const explanation = escaped(answer);
   const nowMs = timeOf(explanation.At);
   const { LeftOut, WouldHelp, Update } = explanation;
   const lines = [
@@ -20,10 +23,29 @@ export function explanationText(explanation: Explanation, paint: Paint): string 
     ...more(LeftOut.Waits, "task is waiting", "tasks are waiting"),
     ...explanation.Failures.map((failure) => failureLine(failure, explanation.Name, nowMs)),
     ...more(LeftOut.Failures, "slot is failing", "slots are failing"),
+    ...(explanation.Outputs ?? []).flatMap(outputLines),
     ...explanation.Lacking.map(lackingLine),
     ...helpLines(WouldHelp),
   ];
   return `${lines.join("\n")}\n`;
+}
+
+/** Escapes each text of an answer, so that no container, image or label can control the terminal. */
+function escaped(answer: Explanation): Explanation {
+  const reviver = (_: string, value: unknown): unknown => (typeof value === "string" ? escapeControls(value) : value);
+  return JSON.parse(JSON.stringify(answer), reviver) as Explanation;
+}
+
+function outputLines({ Task, Node, Healthcheck, Log, Missing }: TaskOutput): readonly string[] {
+  const task = `${Task} on ${Node}`;
+  const quoted = (lines: readonly string[]): readonly string[] => lines.map((line) => `  | ${line}`.trimEnd());
+  const check = `The last healthcheck of ${task} failed with exit code ${Healthcheck?.ExitCode}`;
+  return [
+    ...(Healthcheck === undefined ? [] : [`${check}${Healthcheck.Output.length === 0 ? " and no output." : ":"}`]),
+    ...quoted(Healthcheck?.Output ?? []),
+    ...(Log.length === 0 ? [] : [`The last log lines of ${task}:`, ...quoted(Log)]),
+    ...(Missing === undefined ? [] : [`The log of ${task} could not be read: ${Missing}`]),
+  ];
 }
 
 export function headline({
@@ -37,7 +59,8 @@ export function headline({
   Failures,
 }: Omit<Explanation, "At">): string {
   const waiting = Waits.reduce((sum, { TaskCount }) => sum + TaskCount, 0) + LeftOut.Waits;
-  const failing = Failures.length + LeftOut.Failures;
+  const restarted = Failures.filter(({ Recovered }) => Recovered).length;
+  const failing = Failures.length - restarted + LeftOut.Failures;
   const of = Job?.Total === undefined ? `${Job?.Completed} completed` : `${Job.Completed} of ${Job.Total} completed`;
   const counts =
     Job === undefined
@@ -47,6 +70,7 @@ export function headline({
     ...counts,
     ...(waiting === 0 ? [] : [`${waiting} waiting`]),
     ...(failing === 0 ? [] : [`${failing} failing`]),
+    ...(restarted === 0 ? [] : [`${restarted} restarted`]),
   ];
   const isWell = waiting + failing === 0 && (Job !== undefined || Running >= Desired);
   return `${Name}: ${parts.join(", ")}.${isWell ? " Nothing is waiting." : ""}`;

@@ -18,7 +18,8 @@ export const explain = verb({
   offers: { names: ["service"] },
   flags: { format: inspectFormat },
   async run({ flags, args: [name = ""], client, world }) {
-    const answer = await noneSuch(name, client.getOwn<Explanation>(`/skep/v1/services/${segment(name)}/explain`));
+    const path = `/skep/v1/services/${segment(name)}/explain`;
+    const answer = await noneSuch(name, client.getOwn<Explanation>(path, { query: { output: true } }));
     world.stdout.write(
       flags.format === undefined
         ? explanationText(answer, paintFor(world))

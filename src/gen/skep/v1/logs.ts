@@ -36,6 +36,8 @@ export interface LogReadOptions {
   readonly since: string;
   readonly stdout: boolean;
   readonly stderr: boolean;
+  /** Adds the output of the last healthcheck as one line, if that check failed. */
+  readonly healthcheck?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -59,6 +61,8 @@ export interface LogLine {
   readonly data: Buffer;
   /** The log driver's details, `key=value,…`, escaped as in a query. */
   readonly details: string;
+  /** Present: the data is the output of a healthcheck, and may have several lines. */
+  readonly healthcheckExitCode?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -208,7 +212,14 @@ export const LogSubscription = {
 };
 
 function createBaseLogReadOptions(): LogReadOptions {
-  return { follow: false, tail: undefined, since: "", stdout: false, stderr: false };
+  return {
+    follow: false,
+    tail: undefined,
+    since: "",
+    stdout: false,
+    stderr: false,
+    healthcheck: undefined,
+  };
 }
 
 export const LogReadOptions = {
@@ -227,6 +238,9 @@ export const LogReadOptions = {
     }
     if (message.stderr !== false) {
       writer.uint32(40).bool(message.stderr);
+    }
+    if (message.healthcheck !== undefined) {
+      writer.uint32(48).bool(message.healthcheck);
     }
     writeUnknown(message, writer);
     return writer;
@@ -274,6 +288,13 @@ export const LogReadOptions = {
 
           message.stderr = reader.bool();
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.healthcheck = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -294,6 +315,7 @@ export const LogReadOptions = {
     message.since = object.since ?? "";
     message.stdout = object.stdout ?? false;
     message.stderr = object.stderr ?? false;
+    message.healthcheck = object.healthcheck ?? undefined;
     return message;
   },
 };
@@ -368,7 +390,14 @@ export const LogBatch = {
 };
 
 function createBaseLogLine(): LogLine {
-  return { taskId: "", timestamp: "", isStderr: false, data: Buffer.alloc(0), details: "" };
+  return {
+    taskId: "",
+    timestamp: "",
+    isStderr: false,
+    data: Buffer.alloc(0),
+    details: "",
+    healthcheckExitCode: undefined,
+  };
 }
 
 export const LogLine = {
@@ -387,6 +416,9 @@ export const LogLine = {
     }
     if (message.details !== "") {
       writer.uint32(42).string(message.details);
+    }
+    if (message.healthcheckExitCode !== undefined) {
+      writer.uint32(48).sint32(message.healthcheckExitCode);
     }
     writeUnknown(message, writer);
     return writer;
@@ -434,6 +466,13 @@ export const LogLine = {
 
           message.details = reader.string();
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.healthcheckExitCode = reader.sint32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -454,6 +493,7 @@ export const LogLine = {
     message.isStderr = object.isStderr ?? false;
     message.data = object.data ?? Buffer.alloc(0);
     message.details = object.details ?? "";
+    message.healthcheckExitCode = object.healthcheckExitCode ?? undefined;
     return message;
   },
 };
