@@ -1,8 +1,9 @@
 // Compares values of the model, and decides whether a task must be replaced.
 
-import { type Node, type Task, TaskState } from "../gen/skep/v1/objects.js";
-import { EndpointMode, type EndpointSpec, type ServiceSpec, type TaskSpec } from "../gen/skep/v1/specs.js";
+import { type Network, type Node, type Task, TaskState } from "../gen/skep/v1/objects.js";
+import { EndpointMode, type Mount, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import { parseConstraints, satisfiesAll } from "./constraints.js";
+import { restartOf } from "./policy.js";
 import { stateOf } from "./task.js";
 
 /**
@@ -27,6 +28,8 @@ export interface DirtyInput {
   readonly current: ServiceSpec;
   /** The task's node, if it has one that exists. */
   readonly node: Node | undefined;
+  /** Finds a network by its id. Absent: other aliases always replace the task. */
+  readonly network?: (id: string) => Network | undefined;
 }
 
 /** Whether an update must replace this task (R-401). */
@@ -34,17 +37,23 @@ export function isDirty(input: DirtyInput): boolean {
   const { task, made, current } = input;
   if (task.revision === input.revision) return false;
   const between = differencesOf(made, current);
-  if (between.placementAlone && nodeStillFits(input)) return false;
-  const ignoresAuth = task.desiredState <= TaskState.RUNNING && hasImage(task);
-  return between.endpoint || (ignoresAuth ? between.taskButAuth : between.task);
+  return (
+    between.rest ||
+    (between.placement && !nodeStillFits(input)) ||
+    (between.auth && !(task.desiredState <= TaskState.RUNNING && hasImage(task))) ||
+    (between.createdSources && !hasContainer(task)) ||
+    (between.aliases && !swarmServesAliases(input))
+  );
 }
 
-/** The parts in which two specs differ. */
+/** The parts in which two specs differ. Only `rest` replaces every task. */
 interface Differences {
-  readonly placementAlone: boolean;
-  readonly task: boolean;
-  readonly taskButAuth: boolean;
-  readonly endpoint: boolean;
+  readonly placement: boolean;
+  readonly auth: boolean;
+  /** Whether the engine creates the missing source of a bind mount. */
+  readonly createdSources: boolean;
+  readonly aliases: boolean;
+  readonly rest: boolean;
 }
 
 /** Specs never change, and thousands of tasks share one. So each pair is compared only once. */
@@ -59,19 +68,49 @@ function differencesOf(made: ServiceSpec, current: ServiceSpec): Differences {
 }
 
 function compare(made: ServiceSpec, current: ServiceSpec): Differences {
+  const differs = (part: (spec: ServiceSpec) => unknown): boolean => !deepEqual(part(made), part(current));
   return {
-    placementAlone: placementAloneDiffers(made, current),
-    task: !deepEqual(made.task, current.task),
-    taskButAuth: !deepEqual(withoutAuth(made.task), withoutAuth(current.task)),
-    endpoint: !sameEndpoint(made, current),
+    placement: differs(({ task }) => task?.placement),
+    auth: differs(({ task }) => task?.container?.registryAuth),
+    createdSources: differs((spec) => mountsOf(spec).map(({ bind }) => bind?.createMountpoint === true)),
+    aliases: differs(({ task }) => task?.networks.map(({ aliases }) => aliases)),
+    rest: differs(restOfTask) || differs(endpointOf),
   };
 }
 
-function sameEndpoint(made: ServiceSpec, current: ServiceSpec): boolean {
-  return deepEqual(made.endpoint ?? noEndpoint, current.endpoint ?? noEndpoint);
+/** Clients write the same container in different ways: with or without defaults, and with lists in another order. */
+function restOfTask(spec: ServiceSpec): unknown {
+  const { task } = spec;
+  const container = task?.container && {
+    ...task.container,
+    registryAuth: "",
+    mounts: mountsOf(spec).map(withoutCreation),
+    secrets: sorted(task.container.secrets, ({ file }) => file?.name ?? ""),
+    configs: sorted(task.container.configs, ({ file }) => file?.name ?? ""),
+  };
+  const networks = task?.networks.map((network) => ({ ...network, aliases: [] }));
+  return { ...task, container, networks, restart: restartOf(task?.restart), placement: undefined };
 }
 
-const noEndpoint: EndpointSpec = { mode: EndpointMode.VIP, ports: [] };
+const mountsOf = ({ task }: ServiceSpec): readonly Mount[] =>
+  sorted(task?.container?.mounts ?? [], ({ target }) => target);
+
+function withoutCreation(mount: Mount): unknown {
+  const options = Object.entries(mount.bind ?? {}).filter(([name, value]) => value && name !== "createMountpoint");
+  return { ...mount, bind: Object.fromEntries(options) };
+}
+
+/** The address of an ingress port belongs to the routing mesh, and the name of a port reaches no container. */
+function endpointOf({ endpoint }: ServiceSpec): unknown {
+  const ports = (endpoint?.ports ?? []).map(({ protocol, targetPort, publishedPort, publishMode, hostIp = "" }) =>
+    [protocol, targetPort, publishedPort, publishMode, publishMode === PublishMode.HOST ? hostIp : ""].join(),
+  );
+  return [endpoint?.mode ?? EndpointMode.VIP, ports.sort()];
+}
+
+function sorted<T>(items: readonly T[], keyOf: (item: T) => string): readonly T[] {
+  return items.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : Number(keyOf(a) > keyOf(b))));
+}
 
 /** Whether the task has its image and has not ended. Then new registry credentials make no difference. */
 function hasImage(task: Task): boolean {
@@ -79,22 +118,19 @@ function hasImage(task: Task): boolean {
   return state >= TaskState.READY && state <= TaskState.RUNNING;
 }
 
-function placementAloneDiffers(made: ServiceSpec, current: ServiceSpec): boolean {
-  const without = (spec: TaskSpec | undefined): unknown => ({ ...spec, placement: undefined });
-  return (
-    !deepEqual(made.task?.placement, current.task?.placement) &&
-    deepEqual(without(made.task), without(current.task)) &&
-    sameEndpoint(made, current)
-  );
+/** Whether the engine has made the task's container. Then the sources of its bind mounts exist. */
+function hasContainer(task: Task): boolean {
+  const state = stateOf(task);
+  return state >= TaskState.READY && state !== TaskState.REJECTED;
+}
+
+/** In overlay networks the swarm answers with the current aliases. Elsewhere they are part of the container. */
+function swarmServesAliases({ current, network }: DirtyInput): boolean {
+  return current.task?.networks.some(({ target }) => network?.(target)?.driver === "overlay") ?? false;
 }
 
 function nodeStillFits({ node, current }: DirtyInput): boolean {
   return node !== undefined && satisfiesAll(node, parseConstraints(current.task?.placement?.constraints ?? []));
-}
-
-function withoutAuth(spec: TaskSpec | undefined): unknown {
-  if (spec?.container === undefined) return spec;
-  return { ...spec, container: { ...spec.container, registryAuth: "" } };
 }
 
 function sameList(a: unknown, b: unknown): boolean {

@@ -36,6 +36,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     spec,
     nowMs: atMs,
     now: wallTime(atMs),
+    network: () => undefined,
     madeOf: (task) => options.older?.[task.revision] ?? spec,
     node: (id) => nodes.get(id),
     nodes: () => nodes.values(),

@@ -81,5 +81,6 @@ function isUpToDate(view: View, task: Task): boolean {
   const made = view.table("revision").get(revisionId(task.serviceId, task.revision))?.spec;
   if (service === undefined || made === undefined) return false;
   const node = view.table("node").get(task.nodeId);
-  return !isDirty({ task, made, revision: service.revision, current: specOf(view, service), node });
+  const network = (id: string) => view.table("network").get(id);
+  return !isDirty({ task, made, revision: service.revision, current: specOf(view, service), node, network });
 }

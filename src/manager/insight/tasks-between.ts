@@ -70,6 +70,7 @@ function isReplaced(before: View, draft: View, service: Service, task: Task): bo
     revision: service.revision,
     current: specOf(draft, service),
     node: before.table("node").get(task.nodeId),
+    network: (id) => before.table("network").get(id),
   });
 }
 

@@ -1,7 +1,15 @@
 // The facts for the orchestrator's decisions: one service, the specs and nodes of its tasks, and the time.
 
 import { millis, type WallTime, wallTime } from "../../base/index.js";
-import { type Node, NodeState, type Service, type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
+import {
+  type Network,
+  type Node,
+  NodeState,
+  type Service,
+  type Task,
+  TaskState,
+  UpdateState,
+} from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   type Constraint,
@@ -26,6 +34,7 @@ export interface ServiceContext {
   madeOf(task: Task): ServiceSpec;
   node(id: string): Node | undefined;
   nodes(): Iterable<Node>;
+  network(id: string): Network | undefined;
   /** Whether a node satisfies the service's current placement constraints. */
   fits(node: Node): boolean;
   /** How much longer to wait for a task that stops, if the whole wait is `maxMs`. */
@@ -56,6 +65,7 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
     madeOf: (task) => taskSpecOf(view, task),
     node: (id) => nodes.get(id),
     nodes: () => nodes.all(),
+    network: (id) => view.table("network").get(id),
     fits: (node) => {
       constraints ??= placementConstraints(spec);
       return satisfiesAll(node, constraints);
@@ -73,6 +83,7 @@ export function isTaskDirty(context: ServiceContext, task: Task): boolean {
     revision: context.service.revision,
     current: context.spec,
     node: task.nodeId === "" ? undefined : context.node(task.nodeId),
+    network: (id) => context.network(id),
   });
 }
 

@@ -3,6 +3,7 @@
 import { rpcError } from "../../base/index.js";
 import { EndpointMode, type EndpointSpec, type PortConfig, PublishMode } from "../../gen/skep/v1/specs.js";
 import { isAddress } from "../address.js";
+import { portKey } from "../port-conflicts.js";
 
 const portMax = 65_535;
 
@@ -37,14 +38,28 @@ function validateHostIp(ip: string, mode: PublishMode): void {
   }
 }
 
+/** One number may be open on several addresses. The routing mesh leads all of them to the same target. */
 function refuseDuplicates(ports: readonly PortConfig[]): void {
-  const seen = new Set<string>();
-  for (const { publishedPort, protocol } of ports) {
-    if (publishedPort === 0) continue;
-    const key = `${publishedPort}/${protocol}`;
-    if (seen.has(key)) throw invalid("duplicate published ports provided");
-    seen.add(key);
+  const groups = new Map<string, PortConfig[]>();
+  for (const port of ports.filter(({ publishedPort }) => publishedPort !== 0)) {
+    const group = groups.get(portKey(port)) ?? [];
+    groups.set(portKey(port), group);
+    group.push(port);
   }
+  if ([...groups.values()].some((group) => group.length > 1 && !canShareNumber(group)))
+    throw invalid("duplicate published ports provided");
+}
+
+function canShareNumber(ports: readonly PortConfig[]): boolean {
+  const addresses = new Set(ports.map(({ hostIp }) => hostIp ?? ""));
+  const ipv6Count = [...addresses].filter((ip) => ip.includes(":")).length;
+  const overlap =
+    addresses.size < ports.length ||
+    addresses.has("") ||
+    (addresses.has("0.0.0.0") && addresses.size - ipv6Count > 1) ||
+    (addresses.has("::") && ipv6Count > 1);
+  const routes = ports.map(({ publishMode, targetPort }) => (publishMode === PublishMode.HOST ? 0 : targetPort));
+  return !overlap && new Set(routes).size === 1;
 }
 
 function invalid(message: string) {

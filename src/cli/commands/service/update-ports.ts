@@ -1,17 +1,24 @@
 // `--publish-add` and `--publish-rm`
 import type { PortConfig } from "../../../docker/index.js";
 
-/** A port is removed by target port, protocol and mode. The same port given twice counts once. */
+/**
+ * A port is removed by target port, protocol and mode. The same port given twice counts once. An added port replaces
+ * the same port on all of its earlier addresses.
+ */
 export function changedPorts(
   before: readonly PortConfig[],
   added: readonly PortConfig[],
   removed: readonly PortConfig[],
 ): PortConfig[] {
   const byKey = new Map<string, PortConfig>();
-  for (const port of before) if (!removed.some((gone) => isSameTarget(gone, port))) byKey.set(keyOf(port), port);
+  const replaced = new Set(added.map(keyOf));
+  const put = (port: PortConfig): unknown => byKey.set(`${keyOf(port)} ${port.HostIP ?? ""}`, port);
+  for (const port of before) {
+    if (!replaced.has(keyOf(port)) && !removed.some((gone) => isSameTarget(gone, port))) put(port);
+  }
   // The daemon keeps the address of a port unless the request has an empty address.
   const bound = new Set(before.filter(({ HostIP }) => HostIP).map(keyOf));
-  for (const port of added) byKey.set(keyOf(port), bound.has(keyOf(port)) ? { HostIP: "", ...port } : port);
+  for (const port of added) put(bound.has(keyOf(port)) ? { HostIP: "", ...port } : port);
   return [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, port]) => port);
 }
 
