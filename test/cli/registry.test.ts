@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { registryAuth } from "../../src/cli/commands/service/registry.js";
+import { registryAuth } from "../../src/cli/commands/service/registry-login.js";
 import { fakeWorld } from "./support/world.js";
 
-const sentFor = async (files: Readonly<Record<string, string>>) => {
+const sentFor = async (files: Readonly<Record<string, string>>, env = {}) => {
   const world = fakeWorld({
     transport: () => Promise.reject(new Error("not asked")),
-    env: { DOCKER_CONFIG: "/c" },
+    env: { DOCKER_CONFIG: "/c", ...env },
     files,
   });
   const auth = JSON.parse(Buffer.from(await registryAuth("r.example:5000/a", world), "base64url").toString()) as object;
@@ -17,6 +17,38 @@ test("a login file that cannot be read is told, and nothing of it is shown; none
   expect(await sentFor({ "/c/config.json": '{"auths":{"r.example:5000":{"auth":"YTpzZWNyZXQ="' })).toEqual({
     auth: {},
     err: "WARNING: Error loading config file: /c/config.json is not valid JSON; no login is sent\n",
+  });
+});
+
+const auths = (key: string, password: string) => JSON.stringify({ auths: { [key]: { auth: btoa(`a:${password}`) } } });
+const login = (password: string) => ({ username: "a", password, serveraddress: "r.example:5000" });
+
+test.each(["https://r.example:5000", "http://r.example:5000/", "https://r.example:5000/v2/", "r.example:5000/v1"])(
+  "the key %s names the registry",
+  async (key) => {
+    expect(await sentFor({ "/c/config.json": auths(key, "s:t") })).toEqual({ auth: login("s:t"), err: "" });
+    expect(await sentFor({}, { DOCKER_AUTH_CONFIG: auths(key, "env") })).toEqual({ auth: login("env"), err: "" });
+  },
+);
+
+test.each(["r.example", "https://r.example:50001", "https://other.example/r.example:5000"])(
+  "the login under %s stays away from this registry",
+  async (key) => expect((await sentFor({ "/c/config.json": auths(key, "s") })).auth).toEqual({}),
+);
+
+test("the exact key wins, and an entry may have a user name and password instead of auth", async () => {
+  const entries = { "https://r.example:5000": { auth: btoa("a:url") }, "r.example:5000": login("plain") };
+  expect((await sentFor({ "/c/config.json": JSON.stringify({ auths: entries }) })).auth).toEqual(login("plain"));
+});
+
+test("DOCKER_AUTH_CONFIG wins for its registries, and the file serves the others", async () => {
+  const files = { "/c/config.json": auths("r.example:5000", "file") };
+  const sent = (DOCKER_AUTH_CONFIG: string) => sentFor(files, { DOCKER_AUTH_CONFIG });
+  expect((await sent(auths("r.example:5000", "env"))).auth).toEqual(login("env"));
+  expect((await sent(auths("other.example", "env"))).auth).toEqual(login("file"));
+  expect(await sent('{"auths":secret')).toEqual({
+    auth: login("file"),
+    err: "WARNING: DOCKER_AUTH_CONFIG is not valid JSON; its logins are not sent\n",
   });
 });
 

@@ -6,7 +6,8 @@ import { type CreateValues, createSpec } from "./create-spec.js";
 import { environment } from "./env.js";
 import { changedHostAccess } from "./host-access.js";
 import { attachments, configReferences, secretReferences } from "./references.js";
-import { registryAuth, withResolvedImage } from "./registry.js";
+import { withResolvedImage } from "./registry.js";
+import { registryAuth } from "./registry-login.js";
 
 export interface CreateRequest {
   readonly spec: ServiceSpec;

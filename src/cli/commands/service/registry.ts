@@ -1,9 +1,7 @@
-// Asks the registry for an image's digest, which replaces the tag in the spec. Also finds the login for the registry.
-import { authConfigOf, encodeAuthConfig, messageOf, registryServer } from "../../../base/index.js";
-import type { AuthConfig, DistributionInspect, ServiceSpec } from "../../../docker/index.js";
+// Asks the registry for an image's digest, which replaces the tag in the spec.
+import type { DistributionInspect, ServiceSpec } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import { CliError } from "../../errors.js";
-import { fileFault, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { hasDigest, taggedImage } from "../image.js";
 
@@ -72,60 +70,4 @@ function unpinnedWarning(image: string): string {
     `its digest. Each node will access ${image} independently,\n` +
     "possibly leading to different nodes running different\nversions of the image.\n"
   );
-}
-
-/** The login that `docker login` stored for the image's registry; `{}` if there is none. */
-export async function registryAuth(image: string, world: World): Promise<string> {
-  const [first = "", ...rest] = image.split("/");
-  const registry = registryServer(rest.length > 0 && /[.:]|^localhost$/.test(first) ? first : "docker.io");
-  const folder = world.env["DOCKER_CONFIG"] || `${world.env["HOME"] ?? ""}/.docker`;
-  const config = await readConfig(`${folder}/config.json`, world);
-  const helper = config.credHelpers?.[registry] ?? config.credsStore;
-  return encodeAuthConfig(
-    helper ? await loginFrom(helper, registry, world) : loginOf(config.auths?.[registry], registry),
-  );
-}
-
-async function loginFrom(helper: string, registry: string, world: World): Promise<AuthConfig> {
-  try {
-    const credentials = await world.askCredentialHelper(helper, registry);
-    return credentials ? authConfigOf(credentials, registry) : {};
-  } catch (error) {
-    world.stderr.write(`WARNING: ${messageOf(error)}; no login is sent for ${registry}\n`);
-    return {};
-  }
-}
-
-interface DockerConfig {
-  readonly auths?: Readonly<Record<string, AuthConfig>>;
-  readonly credsStore?: string;
-  readonly credHelpers?: Readonly<Record<string, string>>;
-}
-
-/** Without the file there is no login. If the file cannot be read, the user is told that no login is sent. */
-async function readConfig(file: string, world: World): Promise<DockerConfig> {
-  try {
-    return JSON.parse(await readTextFile(file, world)) as DockerConfig;
-  } catch (error) {
-    const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
-    // The parser's error quotes the text, which contains passwords.
-    const why = error instanceof SyntaxError ? `${file} is not valid JSON` : fileFault(file, error);
-    if (!isAbsent) world.stderr.write(`WARNING: Error loading config file: ${why}; no login is sent\n`);
-    return {};
-  }
-}
-
-function loginOf(stored: AuthConfig | undefined, registry: string): AuthConfig {
-  if (stored === undefined) return {};
-  const [username = "", ...password] = Buffer.from(stored.auth ?? "", "base64")
-    .toString("utf8")
-    .split(":");
-  const login = stored.auth === undefined ? {} : { username, password: password.join(":") };
-  const { identitytoken, registrytoken } = stored;
-  return {
-    ...login,
-    ...(identitytoken === undefined ? {} : { identitytoken }),
-    ...(registrytoken === undefined ? {} : { registrytoken }),
-    serveraddress: registry,
-  };
 }

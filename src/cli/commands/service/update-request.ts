@@ -12,7 +12,8 @@ import type { World } from "../../world.js";
 import { environmentOf } from "./env.js";
 import { changedHostAccess } from "./host-access.js";
 import { attachments, configReferences, networkId, secretReferences, sortedByTarget } from "./references.js";
-import { registryAuth, withResolvedImage } from "./registry.js";
+import { withResolvedImage } from "./registry.js";
+import { registryAuth } from "./registry-login.js";
 import type { UpdateValues } from "./update-flags.js";
 import { type UpdateResolved, updatedSpec } from "./update-spec.js";
 

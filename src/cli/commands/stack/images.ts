@@ -2,7 +2,8 @@
 import type { ServiceSpec } from "../../../docker/index.js";
 import { patiently } from "../../patience.js";
 import { hasDigest, taggedImage } from "../image.js";
-import { registryAuth, withResolvedImage } from "../service/registry.js";
+import { withResolvedImage } from "../service/registry.js";
+import { registryAuth } from "../service/registry-login.js";
 import type { Parts } from "./members.js";
 import { imageOf, withContainer, withTemplate } from "./specs.js";
 

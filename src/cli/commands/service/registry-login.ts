@@ -1,0 +1,80 @@
+// Finds the login for an image's registry where the docker CLI looks: DOCKER_AUTH_CONFIG, a credential helper, and
+// config.json.
+import { authConfigOf, encodeAuthConfig, messageOf, registryServer } from "../../../base/index.js";
+import type { AuthConfig } from "../../../docker/index.js";
+import { fileFault, readTextFile } from "../../text-file.js";
+import type { World } from "../../world.js";
+
+interface DockerConfig {
+  readonly auths?: Readonly<Record<string, AuthConfig | null>> | null;
+  readonly credsStore?: string;
+  readonly credHelpers?: Readonly<Record<string, string>>;
+}
+
+/** The value of X-Registry-Auth for the image's registry. It holds `{}` if there is no login. */
+export async function registryAuth(image: string, world: World): Promise<string> {
+  const [first = "", ...rest] = image.split("/");
+  const registry = registryServer(rest.length > 0 && /[.:A-Z]|^localhost$/.test(first) ? first : "docker.io");
+  return encodeAuthConfig(loginIn(configInEnv(world), registry) ?? (await storedLogin(registry, world)) ?? {});
+}
+
+async function storedLogin(registry: string, world: World): Promise<AuthConfig | undefined> {
+  const folder = world.env["DOCKER_CONFIG"] || `${world.env["HOME"] ?? ""}/.docker`;
+  const config = await readConfig(`${folder}/config.json`, world);
+  const helper = config.credHelpers?.[registry] ?? config.credsStore;
+  if (!helper) return loginIn(config, registry);
+  try {
+    const credentials = await world.askCredentialHelper(helper, registry);
+    return credentials && authConfigOf(credentials, registry);
+  } catch (error) {
+    world.stderr.write(`WARNING: ${messageOf(error)}; no login is sent for ${registry}\n`);
+    return undefined;
+  }
+}
+
+function configInEnv(world: World): DockerConfig {
+  try {
+    return parseConfig(world.env["DOCKER_AUTH_CONFIG"] || "{}");
+  } catch {
+    world.stderr.write("WARNING: DOCKER_AUTH_CONFIG is not valid JSON; its logins are not sent\n");
+    return {};
+  }
+}
+
+/** Without the file there is no login. If the file cannot be read, the user is told that no login is sent. */
+async function readConfig(file: string, world: World): Promise<DockerConfig> {
+  try {
+    return parseConfig((await readTextFile(file, world)).trim() || "{}");
+  } catch (error) {
+    const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
+    // The parser's error quotes the text, which contains passwords.
+    const why = error instanceof SyntaxError ? `${file} is not valid JSON` : fileFault(file, error);
+    if (!isAbsent) world.stderr.write(`WARNING: Error loading config file: ${why}; no login is sent\n`);
+    return {};
+  }
+}
+
+function parseConfig(text: string): DockerConfig {
+  return (JSON.parse(text) as DockerConfig | null) ?? {};
+}
+
+/** The registry's own key comes first. Other keys may be URLs, such as `https://registry.test/v2/`. */
+function loginIn({ auths }: DockerConfig, registry: string): AuthConfig | undefined {
+  const entries = Object.entries(auths ?? {});
+  const own = entries.filter(([key]) => key === registry);
+  const others = entries.filter(([key]) => registryServer(hostIn(key)) === registry);
+  const login = [...own, ...others].map(([, stored]) => loginOf(stored ?? {})).find((each) => each !== undefined);
+  return login && { ...login, serveraddress: registry };
+}
+
+function hostIn(key: string): string {
+  return key.replace(/^https?:\/\//i, "").replace(/\/.*/s, "");
+}
+
+/** Undefined for the empty entry that `docker login` leaves when a helper has the login. */
+function loginOf({ auth, username, password, identitytoken, registrytoken }: AuthConfig): AuthConfig | undefined {
+  const [user, ...secret] = auth ? Buffer.from(auth, "base64").toString().split(":") : [username, password];
+  const fields = Object.entries({ username: user, password: secret.join(":"), identitytoken, registrytoken });
+  const given = fields.filter(([, value]) => value);
+  return given.length > 0 ? Object.fromEntries(given) : undefined;
+}
