@@ -1,17 +1,23 @@
 // The node's memory on disk, in LevelDB. Its keys are `format`, `boot`, `assignment/<task id>`, `status/<task id>` and
 // `interrupted/<task id>`. `network/<network id>` holds a network's head, and each of its rows has a key below that.
+// Registry logins are never stored. `login/<task id>` marks a task whose login was left out.
 
 import { Level } from "level";
 import { SwarmError } from "../../base/index.js";
 import { NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
-import { TaskStatus } from "../../gen/skep/v1/objects.js";
-import type { LocalChange, LocalContent, LocalState } from "../state.js";
+import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.js";
+import type { LocalChange, LocalContent, LocalState, LocalTask } from "../state.js";
 
 /** Format of the keys and values below. */
 const localFormat = 1;
 
 type Put = { readonly type: "put"; readonly key: string; readonly value: Uint8Array };
 type Operation = Put | { readonly type: "del"; readonly key: string };
+
+/** Under Node, `level` is `classic-level`. Its types leave out the methods that browsers lack. */
+interface Compactable {
+  compactRange(first: string, last: string): Promise<void>;
+}
 
 export class LevelState implements LocalState {
   readonly #db: Level<string, Uint8Array>;
@@ -23,10 +29,7 @@ export class LevelState implements LocalState {
     this.#db = db;
   }
 
-  /**
-   * Opens or creates the memory in `folder`. It holds registry credentials, so the caller keeps the folder private
-   * (0700).
-   */
+  /** Opens or creates the memory in `folder`. It holds the specs of tasks, so the caller keeps the folder private. */
   static async open(folder: string): Promise<LevelState> {
     const db = new Level<string, Uint8Array>(folder, { valueEncoding: "view" });
     await db.open();
@@ -38,26 +41,41 @@ export class LevelState implements LocalState {
     const assignments: TaskAssignment[] = [];
     const statuses = new Map<string, TaskStatus>();
     const interrupted = new Set<string>();
+    const withoutLogin = new Set<string>();
     const networks: { id: string; head: NetworkHead; rows: Uint8Array[] }[] = [];
     for await (const [key, value] of this.#db.iterator()) {
       const [kind, id = "", row] = key.split("/");
       if (kind === "assignment") assignments.push(TaskAssignment.decode(value));
       if (kind === "status") statuses.set(id, TaskStatus.decode(value));
       if (kind === "interrupted") interrupted.add(id);
+      if (kind === "login") withoutLogin.add(id);
       // Keys are sorted, so a network comes before its rows.
       if (kind === "network" && row === undefined) networks.push({ id, head: NetworkHead.decode(value), rows: [] });
       if (kind === "network" && row !== undefined) networks.at(-1)?.rows.push(value);
     }
     const boot = await this.#db.get("boot");
-    return {
-      bootId: boot && decodeText(boot),
-      tasks: assignments.map((assignment) => ({
-        assignment,
-        status: statuses.get(assignment.id),
-        ...(interrupted.has(assignment.id) && { isInterrupted: true }),
-      })),
-      networks,
-    };
+    const tasks = assignments.map((assignment) => ({
+      assignment,
+      status: statuses.get(assignment.id),
+      ...(interrupted.has(assignment.id) && { isInterrupted: true }),
+    }));
+    // The leader sends such a task again, with its login. A pull waits for a leader in any case.
+    const incomplete = new Set(tasks.filter((task) => withoutLogin.has(task.assignment.id) && mayPull(task)));
+    // A full disk must not stop the node. The next start tries again.
+    await this.#tidy(assignments, [...incomplete]).catch(() => undefined);
+    return { bootId: boot && decodeText(boot), tasks: tasks.filter((task) => !incomplete.has(task)), networks };
+  }
+
+  /** Removes the logins that an older release stored, also from replaced and deleted entries in LevelDB's files. */
+  async #tidy(assignments: readonly TaskAssignment[], incomplete: readonly LocalTask[]): Promise<void> {
+    await this.write([
+      ...assignments.filter(hasLogin).map((assignment) => ({ kind: "assignment", assignment }) as const),
+      ...incomplete.map(({ assignment }) => ({ kind: "forget", taskId: assignment.id }) as const),
+    ]);
+    // LevelDB rewrites a file of its deepest level only if newer keys overlap the file.
+    const [first, last] = ["assignment/", "assignment/~"];
+    await this.#db.batch([first, last].map((key) => ({ type: "del", key })));
+    await (this.#db as unknown as Compactable).compactRange(first, last);
   }
 
   /**
@@ -104,7 +122,7 @@ async function checkFormat(db: Level<string, Uint8Array>, folder: string): Promi
 function operationsOf(change: LocalChange): Operation[] {
   switch (change.kind) {
     case "assignment":
-      return [put(`assignment/${change.assignment.id}`, TaskAssignment.encode(change.assignment).finish())];
+      return assignmentOperations(change.assignment);
     case "status":
       return [put(`status/${change.taskId}`, TaskStatus.encode(change.status).finish())];
     case "interrupted":
@@ -112,7 +130,10 @@ function operationsOf(change: LocalChange): Operation[] {
     case "resumed":
       return [{ type: "del", key: `interrupted/${change.taskId}` }];
     case "forget":
-      return ["assignment", "status", "interrupted"].map((kind) => ({ type: "del", key: `${kind}/${change.taskId}` }));
+      return ["assignment", "status", "interrupted", "login"].map((kind) => ({
+        type: "del",
+        key: `${kind}/${change.taskId}`,
+      }));
     case "boot":
       return [put("boot", encodeText(change.bootId))];
     case "network": {
@@ -126,6 +147,23 @@ function operationsOf(change: LocalChange): Operation[] {
     default:
       return change satisfies never;
   }
+}
+
+function assignmentOperations(assignment: TaskAssignment): Operation[] {
+  const { id, spec } = assignment;
+  const stored = (value: TaskAssignment) => put(`assignment/${id}`, TaskAssignment.encode(value).finish());
+  if (!spec?.container?.registryAuth) return [stored(assignment)];
+  const container = { ...spec.container, registryAuth: "" };
+  return [stored({ ...assignment, spec: { ...spec, container } }), put(`login/${id}`, new Uint8Array())];
+}
+
+function hasLogin({ spec }: TaskAssignment): boolean {
+  return Boolean(spec?.container?.registryAuth);
+}
+
+/** From READY on, the task has its container. */
+function mayPull({ assignment, status = assignment.status }: LocalTask): boolean {
+  return (status?.state ?? TaskState.NEW) < TaskState.READY;
 }
 
 function put(key: string, value: Uint8Array): Put {

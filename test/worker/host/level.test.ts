@@ -1,9 +1,9 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Level } from "level";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { NetworkHead } from "../../../src/gen/skep/v1/dispatcher.js";
+import { NetworkHead, TaskAssignment } from "../../../src/gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../../../src/gen/skep/v1/objects.js";
 import { LevelState } from "../../../src/worker/host/index.js";
 import { anAssignment } from "../support.js";
@@ -71,6 +71,48 @@ test("remembers an interruption until the task is resumed or forgotten", async (
   expect((await state.load()).tasks.map((task) => task.isInterrupted)).toEqual([true, undefined, undefined]);
   await state.close();
 });
+
+const login = "q8Zk3vXw1LmT9pRb";
+const withLogin = (id: string, registryAuth = login) =>
+  TaskAssignment.fromPartial({ id, spec: { container: { image: "r.example/a", registryAuth } } });
+
+async function isLoginOnDisk(): Promise<boolean> {
+  const files = await Promise.all((await readdir(folder)).map((name) => readFile(join(folder, name))));
+  return files.some((bytes) => bytes.includes(login));
+}
+
+test("stores no registry login, and leaves a task that may still pull to the leader", async () => {
+  const state = await LevelState.open(folder);
+  const status = TaskStatus.fromPartial({ state: TaskState.READY });
+  await state.write([
+    ...["new", "pulling", "ready"].map((id) => ({ kind: "assignment", assignment: withLogin(id) }) as const),
+    { kind: "status", taskId: "pulling", status: TaskStatus.fromPartial({ state: TaskState.PREPARING }) },
+    { kind: "status", taskId: "ready", status },
+  ]);
+  expect(await isLoginOnDisk()).toBe(false);
+  expect((await state.load()).tasks).toEqual([{ assignment: withLogin("ready", ""), status }]);
+  await state.close();
+});
+
+test.each([false, true])(
+  "loads the logins of an older release, and erases them (compacted: %s)",
+  async (isCompacted) => {
+    const db = new Level<string, Uint8Array>(folder, { valueEncoding: "view" });
+    const status = TaskStatus.fromPartial({ state: TaskState.RUNNING });
+    for (const id of ["gone", "kept"]) await db.put(`assignment/${id}`, TaskAssignment.encode(withLogin(id)).finish());
+    await db.put("status/kept", TaskStatus.encode(status).finish());
+    await db.del("assignment/gone");
+    if (isCompacted)
+      await (db as unknown as { compactRange(a: string, b: string): Promise<void> }).compactRange("a", "z");
+    await db.close();
+    expect(await isLoginOnDisk()).toBe(true);
+    const state = await LevelState.open(folder);
+    expect((await state.load()).tasks).toEqual([{ assignment: withLogin("kept"), status }]);
+    expect(await isLoginOnDisk()).toBe(false);
+    expect((await state.load()).tasks).toEqual([{ assignment: withLogin("kept", ""), status }]);
+    await state.close();
+  },
+);
 
 test("refuses what a newer version wrote", async () => {
   const db = new Level(folder);
