@@ -216,27 +216,38 @@ export class LocalNode implements SwarmNode {
   }
 
   /**
-   * inactive → active, as a member of the token's swarm. The node is a member as soon as it has its certificate, even
-   * if its first session takes longer than the caller waits.
+   * inactive → pending → active, as a member of the token's swarm. The node is a member as soon as it has its
+   * certificate. If that or its first session takes longer than the caller waits, the attempt continues.
    */
   async join(options: JoinOptions): Promise<void> {
     this.#becomePending(options.advertiseAddr);
-    const { starter, clock, log } = this.#modules;
+    const { clock, log } = this.#modules;
+    const { signal } = this.#attempt;
+    let isLate = false;
+    const joined = this.#join(options, () => isLate);
+    const late = sleep(clock, joinWaitMs, signal).then(() => {
+      isLate = true;
+      throw new SwarmError("Unavailable", joinTimeout);
+    });
+    joined.catch((error: unknown) => {
+      if (isLate && !signal.aborted) log.error("joining the swarm failed", { error: messageOf(error) });
+    });
+    await Promise.race([joined, late]);
+  }
+
+  async #join(options: JoinOptions, isInBackground: () => boolean): Promise<void> {
+    const { starter, log } = this.#modules;
     const { signal } = this.#attempt;
     let member: Member;
     try {
-      member = await this.#comeUp((signal) => starter.join(options, signal));
+      member = await this.#comeUp((signal) => starter.join(options, signal, isInBackground));
     } catch (error) {
       if (!signal.aborted) await this.#becomeInactive();
       throw error;
     }
     this.#becomeActive(member);
     log.info("swarm joined", { nodeId: member.membership.nodeId, clusterId: member.membership.clusterId });
-    const late = sleep(clock, joinWaitMs, this.#attempt.signal).then(() => {
-      throw new SwarmError("Unavailable", joinTimeout);
-    });
-    const joined = Promise.all([member.untilConnected(), member.part.untilReady(this.#attempt.signal)]);
-    await Promise.race([joined, late]);
+    await Promise.all([member.untilConnected(), member.part.untilReady(signal)]);
   }
 
   /**

@@ -33,8 +33,6 @@ import { settledWithin } from "./within.js";
 const initMs = 20_000;
 /** A silent engine delays the creation of a swarm by this time at most. */
 const initReadyMs = 5_000;
-/** How long a joining node asks for its certificate, as in Docker. */
-const joinMs = 20_000;
 
 export interface MemberStarterOptions {
   readonly name: string;
@@ -163,10 +161,9 @@ export class MemberStarter {
   }
 
   /** Gets a certificate with the token. Resolves when the node is a member, before its first session. */
-  async join(options: JoinOptions, signal: AbortSignal): Promise<Member> {
+  async join(options: JoinOptions, signal: AbortSignal, isInBackground: () => boolean): Promise<Member> {
     const { remoteAddrs, joinToken: token, availability, listenAddr, advertiseAddr, dataPathAddr } = options;
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(joinMs)]);
-    const asked = { remoteAddrs, token, availability, hostname: this.#options.name, signal: bounded };
+    const asked = { remoteAddrs, token, availability, hostname: this.#options.name, signal, isInBackground };
     const ring = this.#newRing();
     const { identity, managerAddr } = await joinSwarm(asked, { ...this.#modules, keyAtRest: ring });
     const record = this.#recordOf({

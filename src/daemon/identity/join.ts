@@ -13,6 +13,8 @@ import { NodeIdentity } from "./identity.js";
 /** Each address is tried this many times, a second apart: a manager may be starting, or have no leader yet. */
 const roundsMax = 5;
 const roundDelayMs = 1_000;
+/** Time between two rounds after the user was told that the attempt continues in the background. */
+const backgroundDelayMs = 5_000;
 /** The maximum number of addresses that a user may give. */
 const addressesMax = 64;
 
@@ -22,7 +24,8 @@ export interface JoinOptions {
   readonly token: string;
   readonly availability: NodeAvailability;
   readonly hostname: string;
-  /** The bound for everything: Docker's daemon waits 20 s. */
+  /** Once this is true, only a manager's answer or the signal ends the attempt. */
+  readonly isInBackground?: () => boolean;
   readonly signal: AbortSignal;
 }
 
@@ -38,8 +41,9 @@ export async function joinSwarm(options: JoinOptions, modules: IdentityModules):
   const addrs = checkedAddresses(options.remoteAddrs);
   const request = await modules.pki.createRequest();
   let worst: unknown;
-  for (let round = 1; round <= roundsMax; round += 1) {
-    if (round > 1) await sleep(modules.clock, roundDelayMs, options.signal);
+  const { isInBackground = () => false } = options;
+  for (let round = 1; round <= roundsMax || isInBackground(); round += 1) {
+    if (round > 1) await sleep(modules.clock, round > roundsMax ? backgroundDelayMs : roundDelayMs, options.signal);
     for (const addr of addrs) {
       try {
         return await joinAt(addr, { token, request, options, modules });
