@@ -2,10 +2,12 @@
 
 import { SwarmError } from "../base/index.js";
 import type { ServiceSpec as ServiceModel, TaskSpec as TaskModel } from "../gen/skep/v1/specs.js";
+import { deepEqual } from "../model/index.js";
 import { annotations } from "./annotations.js";
 import {
   count,
   duration,
+  made,
   object,
   objects,
   ours,
@@ -13,7 +15,6 @@ import {
   special,
   text,
   unshownText,
-  unused,
   word,
 } from "./fields.js";
 import type { Reader } from "./json/reader.js";
@@ -100,19 +101,35 @@ export const serviceSpec = table("swarm.ServiceSpec", {
   Mode: special("mode", "swarm.ServiceMode", decodeMode, encodeMode),
   UpdateConfig: object("update", updateConfig, { isWhole: true }),
   RollbackConfig: object("rollback", updateConfig, { since: "1.28" }),
-  /** Docker's former place for the networks of tasks. It is still accepted. */
-  Networks: unused<readonly NetworkAttachmentConfig[] | null>("[]swarm.NetworkAttachmentConfig"),
+  /** Docker's former place for the networks of tasks. It is shown if the client used it. */
+  Networks: made("[]swarm.NetworkAttachmentConfig", encodeTopLevelNetworks),
   EndpointSpec: object("endpoint", endpointSpec),
 });
 export type ServiceSpec = JsonOf<typeof serviceSpec>;
 
-export const decodeService = (from: Reader): ServiceModel => decode(serviceSpec, from);
+export function decodeService(from: Reader): ServiceModel {
+  const spec = decode(serviceSpec, from);
+  const networks = decodeTopLevelNetworks(from);
+  return networks.length > 0 && deepEqual(networks, spec.task?.networks)
+    ? { ...spec, showsTopLevelNetworks: true }
+    : spec;
+}
+
 export const encodeServiceSpec = (spec: ServiceModel): ServiceSpec => encode(serviceSpec, spec);
 
 function decodeTemplate(from: Reader, name: string): TaskModel | undefined {
   const task = decode(taskSpec, from.object(name) ?? from.none(name));
   if (task.networks.length > 0) return task;
-  return { ...task, networks: from.objects("Networks").map((network) => decode(networkAttachment, network)) };
+  return { ...task, networks: decodeTopLevelNetworks(from) };
+}
+
+export function decodeTopLevelNetworks(from: Reader): TaskModel["networks"] {
+  return from.objects("Networks").map((network) => decode(networkAttachment, network));
+}
+
+function encodeTopLevelNetworks(spec: ServiceModel): readonly NetworkAttachmentConfig[] | undefined {
+  if (!spec.showsTopLevelNetworks || !spec.task?.networks.length) return undefined;
+  return spec.task.networks.map((network) => encode(networkAttachment, network));
 }
 
 function encodeTemplate(task: TaskModel | undefined): TaskSpec {

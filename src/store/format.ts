@@ -28,6 +28,7 @@ export const additions = {
   "revision.spec.task.container.secrets": 2,
   "revision.spec.task.container.configs": 2,
   "revision.spec.endpoint.ports.hostIp": 2,
+  "revision.spec.showsTopLevelNetworks": 3,
   "task.status.ports.hostIp": 2,
   "network.spec": 2,
   "network.allocation": 2,

@@ -15,6 +15,7 @@ import { type ApiResponse, done, jsonText } from "../http.js";
 import { listResponse, objectResponse } from "../list.js";
 import { byNetworkName, withNetworkNames } from "../local-networks.js";
 import { refuseNewerService } from "../older-leader.js";
+import { refuseTopLevelChange } from "../top-level-networks.js";
 
 const filterKeys = ["id", "label", "mode", "name", "runtime"];
 
@@ -69,7 +70,9 @@ function inspect({ control, id, query, shared }: LeaderCall): ApiResponse {
 
 async function update({ control, id, query, request, version, shared }: LeaderCall): Promise<ApiResponse> {
   const asked = specOfRequest(request, version);
-  const spec = keepService(asked, specOf(control.view, findService(control.view, id)), version);
+  const stored = specOf(control.view, findService(control.view, id));
+  refuseTopLevelChange(readBody(request, "ServiceSpec"), asked, stored);
+  const spec = keepService(asked, stored, version);
   const options = updateOptions(query, shared.modules.clock.now());
   await control.services.update(request.id, id, query.version("service"), spec, options);
   return jsonText(JSON.stringify({ Warnings: warningsOf(spec) }));

@@ -1,7 +1,7 @@
 // /_ping, /version, /info, /events and Skep's own status. The engine's answer comes with the cluster's part added.
 
 import { SwarmError } from "../../base/index.js";
-import { encodeClusterInfo, type Peer, type SwarmInfo, toJson, versionMin } from "../../docker/index.js";
+import { encodeClusterInfo, isBelow, type Peer, type SwarmInfo, toJson, versionMin } from "../../docker/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { Control } from "../../manager/control/index.js";
 import type { Quorum } from "../../model/index.js";
@@ -63,9 +63,14 @@ async function version(call: Call): Promise<ApiResponse> {
       ...engine,
       Components: [...(Array.isArray(components) ? (components as readonly unknown[]) : []), ours],
       ApiVersion: shared.probe.advertised,
-      MinAPIVersion: versionMin,
+      MinAPIVersion: oldestVersion(engine?.["MinAPIVersion"]),
     }),
   );
+}
+
+/** A client that chooses this version also asks for containers and images. So the engine must accept it, too. */
+function oldestVersion(ofEngine: unknown): string {
+  return typeof ofEngine === "string" && isBelow(versionMin, ofEngine) ? ofEngine : versionMin;
 }
 
 async function info(call: Call): Promise<ApiResponse> {

@@ -7,7 +7,9 @@ export function hasOlderManagers({ cluster }: View): boolean {
   return (cluster?.level || newestLevel) < newestLevel;
 }
 
-export function requireStorableSpec(view: View, spec: ServiceSpec): void {
+export function requireStorableSpec(view: View, asked: ServiceSpec): void {
+  // The networks are stored in any case. Only their place in an answer is lost.
+  const { showsTopLevelNetworks: _, ...spec } = asked;
   requireWhole(view, "revision", { id: "", meta: undefined, serviceId: "", number: 0, spec });
 }
 

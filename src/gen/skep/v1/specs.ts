@@ -161,7 +161,11 @@ export interface ServiceSpec {
     | undefined;
   readonly update: UpdateConfig | undefined;
   readonly rollback: UpdateConfig | undefined;
-  readonly endpoint: EndpointSpec | undefined;
+  readonly endpoint:
+    | EndpointSpec
+    | undefined;
+  /** The client named the networks in Docker's older field `Networks`, so answers show them there too. */
+  readonly showsTopLevelNetworks?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -966,6 +970,7 @@ function createBaseServiceSpec(): ServiceSpec {
     update: undefined,
     rollback: undefined,
     endpoint: undefined,
+    showsTopLevelNetworks: undefined,
   };
 }
 
@@ -999,6 +1004,9 @@ export const ServiceSpec = {
     }
     if (message.endpoint !== undefined) {
       EndpointSpec.encode(message.endpoint, writer.uint32(74).fork()).ldelim();
+    }
+    if (message.showsTopLevelNetworks !== undefined) {
+      writer.uint32(160).bool(message.showsTopLevelNetworks);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1074,6 +1082,13 @@ export const ServiceSpec = {
 
           message.endpoint = EndpointSpec.decode(reader, reader.uint32());
           continue;
+        case 20:
+          if (tag !== 160) {
+            break;
+          }
+
+          message.showsTopLevelNetworks = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1114,6 +1129,7 @@ export const ServiceSpec = {
     message.endpoint = (object.endpoint !== undefined && object.endpoint !== null)
       ? EndpointSpec.fromPartial(object.endpoint)
       : undefined;
+    message.showsTopLevelNetworks = object.showsTopLevelNetworks ?? undefined;
     return message;
   },
 };

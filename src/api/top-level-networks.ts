@@ -1,0 +1,13 @@
+// A service that was created with the older field `Networks` shows its networks there and in `TaskTemplate`.
+
+import { rpcError } from "../base/index.js";
+import { decodeTopLevelNetworks, type Reader } from "../docker/index.js";
+import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import { deepEqual } from "../model/index.js";
+
+/** Refuses an update that changes only the older field, as Docker does. It would otherwise have no effect. */
+export function refuseTopLevelChange(body: Reader, asked: ServiceSpec, stored: ServiceSpec): void {
+  if (!stored.showsTopLevelNetworks || asked.showsTopLevelNetworks) return;
+  if (decodeTopLevelNetworks(body).length === 0 || !deepEqual(asked.task?.networks, stored.task?.networks)) return;
+  throw rpcError("Unimplemented", "networks must be migrated to TaskSpec before being changed");
+}

@@ -1,0 +1,60 @@
+// Fields and versions that older clients use.
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { apiFixture, type Fixture, serviceBody } from "./fixture.js";
+
+let api: Fixture;
+let engineMin = "1.12";
+const ids: string[] = [];
+
+beforeAll(async () => {
+  const handle = async ({ path }: { path: string }) =>
+    path.endsWith("/version")
+      ? { status: 200, headers: {}, body: JSON.stringify({ MinAPIVersion: engineMin }) }
+      : { status: 404, headers: {}, body: "{}" };
+  api = await apiFixture({ engine: { kind: "handler", address: "fake:", handle } });
+  for (const Name of ["one", "two"]) {
+    ids.push((await api.ask("POST", "/networks/create", { Name, Driver: "overlay" })).at("Id") as string);
+  }
+});
+afterAll(() => api.close());
+
+const specOf = async (name: string) => (await api.ask("GET", `/services/${name}`)).at("Spec") as Record<string, object>;
+
+async function update(name: string, change: (spec: Record<string, object>) => object) {
+  const version = (await api.ask("GET", `/services/${name}`)).at("Version.Index");
+  return api.ask("POST", `/services/${name}/update?version=${version}`, change(await specOf(name)));
+}
+
+test("the top-level Networks come back there, until an update moves them", async () => {
+  await api.ask("POST", "/services/create", serviceBody("old", { Networks: [{ Target: "one", Aliases: ["db"] }] }));
+  const Networks = [{ Target: ids[0], Aliases: ["db"] }];
+  expect(await specOf("old")).toMatchObject({ Networks, TaskTemplate: { Networks } });
+  expect((await update("old", (spec) => ({ ...spec, Labels: { a: "b" } }))).status).toBe(200);
+  expect(await specOf("old")).toMatchObject({ Networks, TaskTemplate: { Networks } });
+
+  const other = [{ Target: ids[1] }];
+  const refused = await update("old", (spec) => ({ ...spec, Networks: other }));
+  expect(refused).toMatchObject({
+    status: 501,
+    text: expect.stringContaining("networks must be migrated to TaskSpec"),
+  });
+  await update("old", (spec) => ({ ...spec, TaskTemplate: { ...spec["TaskTemplate"], Networks: other } }));
+  expect(await specOf("old")).toMatchObject({ TaskTemplate: { Networks: other } });
+  expect(await specOf("old")).not.toHaveProperty("Networks");
+});
+
+test("a swarm with older managers still takes the top-level Networks", async () => {
+  await api.writer.update((tx) => tx.put("cluster", { ...(tx.cluster as NonNullable<typeof tx.cluster>), level: 2 }));
+  const body = serviceBody("mixed", { Networks: [{ Target: "one" }] });
+  expect((await api.ask("POST", "/services/create", body)).status).toBe(201);
+  expect(await specOf("mixed")).toMatchObject({ TaskTemplate: { Networks: [{ Target: ids[0] }] } });
+});
+
+test.each([
+  ["1.12", "1.24"],
+  ["1.44", "1.44"],
+])("with an engine that takes API %s, /version offers %s", async (ofEngine, offered) => {
+  engineMin = ofEngine;
+  expect((await api.ask("GET", "/version")).at("MinAPIVersion")).toBe(offered);
+});
