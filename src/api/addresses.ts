@@ -57,7 +57,8 @@ export function dataPathAddress(text: string, interfaces: Interfaces): string {
 }
 
 function onlyAddress(interfaces: Interfaces): string {
-  const choices = interfaces.flatMap(({ name, addresses }) =>
+  const outside = interfaces.filter(({ isLoopback }) => !isLoopback);
+  const choices = outside.flatMap(({ name, addresses }) =>
     addresses.filter((address) => !address.startsWith("fe80:")).map((address) => ({ name, address })),
   );
   const v4 = choices.filter(({ address }) => isV4(address));

@@ -42,8 +42,10 @@ export interface ApiModules {
 
 export interface NetworkInterface {
   readonly name: string;
-  /** Without a mask, IPv4 first. Loopback is left out. */
+  /** Without a mask, IPv4 first. */
   readonly addresses: readonly string[];
+  /** Such an interface is used only if the user names it. */
+  readonly isLoopback?: boolean;
 }
 
 /** Explains why a service is not as asked, and what a change would do. It only reads the applied state. */

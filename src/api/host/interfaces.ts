@@ -5,10 +5,9 @@ import type { NetworkInterface } from "../index.js";
 
 export function systemInterfaces(): readonly NetworkInterface[] {
   return Object.entries(networkInterfaces()).flatMap(([name, all]) => {
-    const outside = (all ?? []).filter((address) => !address.internal);
-    const addresses = outside
-      .sort((one, other) => Number(one.family === "IPv6") - Number(other.family === "IPv6"))
+    const addresses = (all ?? [])
+      .toSorted((one, other) => Number(one.family === "IPv6") - Number(other.family === "IPv6"))
       .map(({ address }) => address);
-    return addresses.length === 0 ? [] : [{ name, addresses }];
+    return addresses.length === 0 ? [] : [{ name, addresses, isLoopback: all?.[0]?.internal === true }];
   });
 }
