@@ -4,6 +4,7 @@ import { type Histogram, httpStatusOf, InvariantError, messageOf, SwarmError } f
 import { type ApiVersion, refuseUnsupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { Answer, Call, Handler, Shared } from "./call.js";
+import { describesContainers, withSwarmNetworks } from "./container-networks.js";
 import { Query } from "./decode/query.js";
 import { distributionAuth } from "./engine-logins.js";
 import { enginePath } from "./engine-path.js";
@@ -12,6 +13,7 @@ import { SwarmEvents } from "./events/log.js";
 import { type ApiRequest, type ApiResponse, bytesOf, done, errorResponse } from "./http.js";
 import { LeaderWatch } from "./leader-watch.js";
 import type { ApiModules, ApiOptions, NotLeading } from "./modules.js";
+import { NetworkAliases } from "./network-aliases.js";
 import { type Destination, Router } from "./router.js";
 import { routes } from "./routes/index.js";
 import { Rows } from "./rows.js";
@@ -49,6 +51,7 @@ export class Api {
       options,
       modules,
       probe,
+      aliases: new NetworkAliases(modules),
       search,
       handedOn,
       insight: async () => (typeof modules.insight === "function" ? modules.insight() : modules.insight),
@@ -70,6 +73,12 @@ export class Api {
   /** The swarm's login for a request to the engine, if it needs a login. */
   engineAuth(path: string): string | undefined {
     return distributionAuth(path, this.#modules.node);
+  }
+
+  /** The change that the engine's answer needs, if the engine answers with 200. */
+  engineRewrite(method: string, path: string): ((text: string) => Promise<string>) | undefined {
+    if (!describesContainers(method, splitVersion(path).rest)) return undefined;
+    return (text) => withSwarmNetworks(text, this.#shared.aliases);
   }
 
   /** The headers of every answer except "page not found". */

@@ -8,6 +8,7 @@ import type { SwarmEvents } from "./events/log.js";
 import type { ApiRequest, ApiResponse } from "./http.js";
 import type { LeaderWatch } from "./leader-watch.js";
 import type { ApiModules, ApiOptions, Insight } from "./modules.js";
+import type { NetworkAliases } from "./network-aliases.js";
 import type { Rows } from "./rows.js";
 
 export interface Shared {
@@ -16,6 +17,7 @@ export interface Shared {
   readonly insight: () => Promise<Insight>;
   readonly rows: Rows;
   readonly probe: EngineProbe;
+  readonly aliases: NetworkAliases;
   /** For calls that look for a leader, and `handedOn` for those that wait for a leader's answer. */
   readonly search: LeaderWatch;
   readonly handedOn: LeaderWatch;

@@ -6,7 +6,7 @@ import { nodeLocalLabel } from "../model/index.js";
 import { askEngine } from "./ask-engine.js";
 import type { Call } from "./call.js";
 import { collect } from "./collect.js";
-import { type ApiResponse, errorResponse } from "./http.js";
+import { type ApiResponse, errorResponse, jsonHeaders, textBody } from "./http.js";
 import { within } from "./within.js";
 
 /** The label that the worker puts on the bridge of an overlay network; its value is that network's id. */
@@ -18,17 +18,19 @@ const bridgeOption = "com.docker.network.bridge.name";
 const engineMs = 5_000;
 /** Longer, because the engine takes a fraction of a second for each network it removes. */
 const pruneMs = 60_000;
+/** The bound for creating a container, or for changing a network. */
+const changeMs = 120_000;
 
 /** The engine's answer, or its refusal. */
-type Asked<T> = { readonly found: T } | { readonly refusal: ApiResponse };
+type Asked<T> = { readonly found: T } | { readonly refusal: ApiResponse; readonly message: string };
 
 export function engineNetworks(call: Call, query: string): Promise<Asked<readonly Network[]>> {
-  return ask(call, "GET", "/networks", query);
+  return askEngineFor(call, "GET", "/networks", query);
 }
 
 /** Finds a network by any name or id that the engine accepts. */
 export function engineNetwork(call: Call, input: string, query = ""): Promise<Asked<Network>> {
-  return ask(call, "GET", `/networks/${encodeURIComponent(input)}`, query);
+  return askEngineFor(call, "GET", `/networks/${encodeURIComponent(input)}`, query);
 }
 
 export interface PruneReport {
@@ -36,7 +38,7 @@ export interface PruneReport {
 }
 
 export function pruneEngine(call: Call, query: string): Promise<Asked<PruneReport>> {
-  return ask(call, "POST", "/networks/prune", query, pruneMs);
+  return askEngineFor(call, "POST", "/networks/prune", query, pruneMs);
 }
 
 /** The engine's side of a swarm network, with its containers; undefined if this node takes no part in the network. */
@@ -48,19 +50,17 @@ export async function bridgeOf(call: Call, networkId: string, label = overlayLab
   return bridge && "found" in bridge ? bridge.found : undefined;
 }
 
-/** The bridge of the overlay network with this name, id or id prefix; undefined for any other network. */
+/** The engine's side of the swarm's network with this name, id or id prefix; undefined for any other network. */
 export async function namedBridge(call: Call, input: string): Promise<Network | undefined> {
   const named = await engineNetwork(call, input);
-  if ("found" in named) return overlayIdOf(named.found) ? named.found : undefined;
+  if ("found" in named) return swarmIdOf(named.found) ? named.found : undefined;
   const all = await engineNetworks(call, "");
-  const matches = "found" in all ? all.found.filter((bridge) => overlayIdOf(bridge)?.startsWith(input)) : [];
-  return matches.length === 1 ? matches[0] : undefined;
-}
-
-export async function isTaskContainer(call: Call, idOrName: string): Promise<boolean> {
-  const path = `/containers/${encodeURIComponent(idOrName)}/json`;
-  const asked = await ask<{ readonly Config?: { readonly Labels: object | null } }>(call, "GET", path, "");
-  return "found" in asked && taskLabel in (asked.found.Config?.Labels ?? {});
+  const ours = ("found" in all ? all.found : []).filter((network) => swarmIdOf(network) !== undefined);
+  const byName = ours.filter((network) => asSwarmNetwork(network).Name === input);
+  const [match, other] = byName.length > 0 ? byName : ours.filter((network) => swarmIdOf(network)?.startsWith(input));
+  // A list has no containers.
+  const whole = match && !other ? await engineNetwork(call, match.Id) : undefined;
+  return whole && "found" in whole ? whole.found : undefined;
 }
 
 /** The id of the overlay network to which a bridge of the engine belongs. */
@@ -73,16 +73,24 @@ export function swarmIdOf(network: Network): string | undefined {
   return overlayIdOf(network) ?? network.Labels?.[nodeLocalLabel];
 }
 
-/** The overlay network as far as its bridge shows it. A node without the managers' rows has nothing else. */
-export function asOverlay(bridge: Network): Network {
-  const id = overlayIdOf(bridge);
+/** If the engine has another network of an overlay network's name, the bridge's name ends in the id. */
+export function withoutIdSuffix(name: string, id: string): string {
+  return name.endsWith(`.${id}`) ? name.slice(0, -id.length - 1) : name;
+}
+
+/** The swarm's network as far as the engine shows it. A node without the managers' rows has nothing else. */
+export function asSwarmNetwork(bridge: Network): Network {
+  const id = swarmIdOf(bridge);
   if (id === undefined) return bridge;
+  if (overlayIdOf(bridge) === undefined) {
+    const { [nodeLocalLabel]: _, ...labels } = bridge.Labels ?? {};
+    return { ...bridge, Id: id, Scope: "swarm", Labels: labels };
+  }
   const vxlanId = bridge.Options?.[bridgeOption]?.replace(/^\D+/, "") ?? "";
   const configs = bridge.IPAM.Config ?? [];
   return {
     ...bridge,
-    // If the engine has another network of that name, the bridge's name ends in the id.
-    Name: bridge.Name.replace(`.${id}`, ""),
+    Name: withoutIdSuffix(bridge.Name, id),
     Id: id,
     Scope: "swarm",
     Driver: "overlay",
@@ -92,7 +100,13 @@ export function asOverlay(bridge: Network): Network {
   };
 }
 
-async function ask<T>(call: Call, method: string, path: string, query: string, limitMs = engineMs): Promise<Asked<T>> {
+export async function askEngineFor<T>(
+  call: Call,
+  method: string,
+  path: string,
+  query: string,
+  limitMs = engineMs,
+): Promise<Asked<T>> {
   const { clock } = call.shared.modules;
   return within(
     clock,
@@ -100,10 +114,21 @@ async function ask<T>(call: Call, method: string, path: string, query: string, l
     async (signal) => {
       const { status, body } = await askEngine(call, { method, path, query, signal });
       const text = await collect({ kind: "stream", stream: body });
-      return status === 200 ? { found: JSON.parse(text) as T } : { refusal: errorResponse(status, messageIn(text)) };
+      if (status === 200) return { found: JSON.parse(text) as T };
+      return { refusal: errorResponse(status, messageIn(text)), message: messageIn(text) };
     },
     call.request.closed(),
   );
+}
+
+/** The engine's answer to a change. The call continues when the client leaves, because it may have had its effect. */
+export function relayToEngine(call: Call, method: string, path: string, json?: string): Promise<ApiResponse> {
+  return within(call.shared.modules.clock, changeMs, async (signal) => {
+    const request = { method, path, query: call.request.query, signal, ...(json !== undefined && { json }) };
+    const { status, body } = await askEngine(call, request);
+    const text = await collect({ kind: "stream", stream: body });
+    return { status, headers: text === "" ? {} : jsonHeaders, body: textBody(text) };
+  });
 }
 
 function messageIn(text: string): string {

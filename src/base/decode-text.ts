@@ -28,11 +28,19 @@ export function decodePem(bytes: Uint8Array): string {
 
 export type PemKind = "certificate" | "private key";
 
-/** Refuses a file without such a block. With an empty CA file, Node would trust all public roots instead. */
+/** Refuses a file without such a block, or with half a block.
+ * With an empty CA file, Node would trust all public roots instead. */
 export function decodePemWith(kind: PemKind, bytes: Uint8Array): string {
   const text = decodePem(bytes);
   if (!text.includes(` ${kind.toUpperCase()}-----`)) throw new TextError(`it has no PEM ${kind}`);
+  if (isCutOff(text)) throw new TextError("it is cut off: a PEM block has no END line");
   return text;
+}
+
+/** Node ignores an incomplete block, and would then trust fewer authorities than the file names, or none. */
+function isCutOff(text: string): boolean {
+  const rest = text.replace(/-----BEGIN ([A-Z0-9 ]+)-----(?:[^-]|-(?!----))*-----END \1-----/g, "");
+  return /-----(BEGIN|END)|\n-{1,5}(B|BE|BEG|BEGI)?$/.test(rest);
 }
 
 /**

@@ -31,7 +31,7 @@ export interface DaemonOptions {
 export type ListenAddress =
   | { readonly kind: "unix"; readonly path: string }
   /** A socket that listens already, passed on by systemd. */
-  | { readonly kind: "fd"; readonly fd: number }
+  | { readonly kind: "fd"; readonly fd: number; readonly tls: TlsFiles | undefined }
   | { readonly kind: "tcp"; readonly host: string; readonly port: number; readonly tls: TlsFiles | undefined };
 
 /** PEM files, the same as for dockerd. Clients must show a certificate of `ca`. */
@@ -84,7 +84,9 @@ export function parseDaemonFlags(argv: readonly string[], inherited: readonly nu
   const raw = parseRaw(argv);
   const tls = tlsFiles(raw);
   const asked = raw.host ?? [inherited.length > 0 ? handedOver : defaults.host];
-  const hosts = asked.flatMap((each) => (each === handedOver ? inheritedHosts(inherited) : [parseHost(each, tls)]));
+  const hosts = asked.flatMap((each) =>
+    each === handedOver ? inheritedHosts(inherited, tls) : [parseHost(each, tls)],
+  );
   if (raw.name.trim() === "" || raw.name.length > 253) {
     throw new SwarmError("InvalidArgument", `--name "${raw.name}": must be 1 to 253 characters`);
   }
@@ -169,7 +171,7 @@ function daemonCommand(): Command {
       "address at which other nodes reach this node, if it changed after init or join",
     )
     .option("--swarm-default-advertise-addr <ip|interface>", "default advertised address for swarm init and join")
-    .option("--tlsverify", "require client certificates on tcp:// addresses")
+    .option("--tlsverify", "require client certificates on TCP sockets")
     .option("--tlscacert <file>", "trust only client certificates signed by this CA")
     .option("--tlscert <file>", "certificate of the API server")
     .option("--tlskey <file>", "key of the API server")
@@ -193,8 +195,8 @@ function tlsFiles(raw: RawFlags): TlsFiles | undefined {
 /** dockerd's name for such sockets. */
 const handedOver = "fd://";
 
-function inheritedHosts(inherited: readonly number[]): readonly ListenAddress[] {
-  if (inherited.length > 0) return inherited.map((fd) => ({ kind: "fd", fd }));
+function inheritedHosts(inherited: readonly number[], tls: TlsFiles | undefined): readonly ListenAddress[] {
+  if (inherited.length > 0) return inherited.map((fd) => ({ kind: "fd", fd, tls }));
   throw new SwarmError(
     "InvalidArgument",
     `--host "${handedOver}": no socket was handed to this process; use a systemd socket unit such as packaging/skep.socket`,

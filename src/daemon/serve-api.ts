@@ -85,8 +85,7 @@ async function apiEngine(text: string, address: EngineAddress, engine: DockerEng
 
 /** Reads the files in the flags, because the API takes their contents. */
 function withTlsTexts(address: ListenAddress): ApiAddress {
-  if (address.kind === "unix" || address.kind === "fd") return address;
-  const { kind, host, port, tls } = address;
-  if (tls === undefined) return { kind, host, port };
-  return { kind, host, port, tls: readTlsFiles(tls) };
+  if (address.kind === "unix") return address;
+  const { tls, ...rest } = address;
+  return tls === undefined ? rest : { ...rest, tls: readTlsFiles(tls) };
 }

@@ -88,7 +88,7 @@ export interface NetworkPeer {
 
 /** Only shown with `verbose`. */
 export interface NetworkServiceInfo {
-  /** Without a mask; "<nil>" if the service has none. */
+  /** Without a mask; empty if the service has none. */
   readonly VIP: string;
   readonly Ports: readonly string[];
   readonly LocalLBIndex: number;

@@ -24,6 +24,8 @@ export function notAttachable(name: string): SwarmError {
 
 /** The interface that the worker provides to its node's API. */
 export interface NetworkAttacher {
+  /** The id of the overlay network by the engine's id of its bridge. It includes recently removed bridges. */
+  readonly bridges: ReadonlyMap<string, string>;
   /** Resolves when this node has the network and the address. NotFound: the swarm has no such network. */
   reserve(asked: AddressRequest, signal: AbortSignal): Promise<Reservation>;
   /** Reads a container's networks from the engine again, and notifies the leader. */

@@ -39,3 +39,13 @@ export function targetPath(kind: PayloadKind, { name }: FileTarget): string {
   }
   return `/${parts.join("/")}`;
 }
+
+/** The start of the name of the folder in which a node keeps the secrets and configs of its tasks. */
+export const payloadFolderPrefix = "skep-secrets-";
+
+const payloadFile = new RegExp(`/${payloadFolderPrefix}[^/]+/[^/]+/\\d+$`);
+
+/** Whether a path on the host is a secret or config of a task: `FOLDER/TASK ID/NUMBER`. */
+export function isPayloadFile(path: string): boolean {
+  return payloadFile.test(path);
+}

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { readTlsFiles } from "../../src/daemon/tls-files.js";
-import { testCertificate } from "../api/certificate.js";
+import { pki } from "../support/pki.js";
 
 const folder = mkdtempSync(join(tmpdir(), "skep-tls-files-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -13,14 +13,34 @@ function file(name: string, content: string | Buffer): string {
   return join(folder, name);
 }
 
+const selfSigned = () => pki.createRoot({ notBeforeMs: 0, notAfterMs: 1_000_000 });
+const { certificate: testCertificate, key } = await selfSigned();
 const cert = file("cert", testCertificate);
-const good = { ca: cert, cert, key: file("key", "-----BEGIN EC PRIVATE KEY-----\n") };
+const good = { ca: cert, cert, key: file("key", key) };
 
 test.each(["", "\ufeff", "\n", "404 Not Found"])("a file with only %j is refused", (content) => {
   const bad = file("bad", content);
   expect(() => readTlsFiles({ ...good, ca: bad })).toThrow(`--tlscacert ${bad}: it has no PEM certificate`);
   expect(() => readTlsFiles({ ...good, cert: bad })).toThrow(`--tlscert ${bad}: it has no PEM certificate`);
   expect(() => readTlsFiles({ ...good, key: bad })).toThrow(`--tlskey ${bad}: it has no PEM private key`);
+});
+
+test("a CA file that is cut off anywhere in its first or second certificate is refused", () => {
+  const one = testCertificate.trimEnd();
+  for (const before of ["", `${one}\n`]) {
+    for (let length = 1; length < one.length; length += 1) {
+      const ca = file("cut", before + one.slice(0, length));
+      expect(() => readTlsFiles({ ...good, ca }), `${length}`).toThrow(/--tlscacert .*(cut off|no PEM certificate)/);
+    }
+  }
+});
+
+test("a certificate with a missing line, a cut key and the key of another certificate are refused", async () => {
+  const ca = file("gap", `${testCertificate}\n${testCertificate.split("\n").toSpliced(2, 1).join("\n")}`);
+  expect(() => readTlsFiles({ ...good, ca })).toThrow("certificate 2 is damaged");
+  expect(() => readTlsFiles({ ...good, key: file("half", key.slice(0, 80)) })).toThrow(/--tlskey .*cut off/);
+  const other = file("other", (await selfSigned()).key);
+  expect(() => readTlsFiles({ ...good, key: other })).toThrow("is not the key of --tlscert");
 });
 
 test("a key in place of the CA is refused", () => {

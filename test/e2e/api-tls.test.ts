@@ -15,7 +15,17 @@ const certificates = `
   signed -subj /CN=client -out cert.pem -keyout key.pem
   signed -subj /CN=server -out server.pem -keyout server-key.pem -addext "subjectAltName=IP:$1,DNS:localhost"`;
 
-onRealHosts(...needs(["openssl"], "the API over TLS"), () => {
+const withSocket = [
+  "/usr/bin/python3",
+  "-c",
+  `import os, socket, sys
+listening = socket.create_server(("127.0.0.1", 2376))
+os.dup2(listening.fileno(), 3)
+os.set_inheritable(3, True)
+os.execvpe(sys.argv[1], sys.argv[1:], {**os.environ, "LISTEN_FDS": "1", "LISTEN_PID": str(os.getpid())})`,
+];
+
+onRealHosts(...needs(["openssl", "python3-docker"], "the API over TLS"), () => {
   test("both CLIs reach it, and each side verifies the other", async () => {
     await using hosts = await startHosts(2);
     const [h1, h2] = [hosts.host(1), hosts.host(2)];
@@ -39,5 +49,12 @@ onRealHosts(...needs(["openssl"], "the API over TLS"), () => {
     );
     await expect(h2.skep(["--tlscacert", pem("stranger"), "node", "ls"], { env })).rejects.toThrow("certificate");
     await expect(h2.skep([...as("stranger"), "node", "ls"], { env })).rejects.toThrow("error during connect");
+
+    // As with systemd, the daemon gets a listening socket on loopback.
+    await h1.killDaemon("SIGTERM");
+    await h1.daemon.start(["-H", "fd://", "--tlsverify", ...as("server"), "--tlscacert", pem("ca")], withSocket);
+    expect((await h1.skep(["-H", "tcp://localhost", "service", "ls"], { env })).stdout).toContain("web");
+    await expect(h1.skep(["-H", "tcp://localhost", ...as("stranger"), "node", "ls"], { env })).rejects.toThrow();
+    await expect(h1.skep(["-H", "tcp://127.0.0.1:2376", "node", "ls"])).rejects.toThrow();
   });
 });

@@ -4,12 +4,18 @@ import { SwarmError } from "../../base/index.js";
 import type { JsonObject } from "../../docker/index.js";
 import { notAttachable } from "../../model/index.js";
 import type { Call } from "../call.js";
-import { bridgeOf, engineNetwork, overlayIdOf } from "../engine-networks.js";
+import { bridgeOf, engineNetwork, namedBridge, overlayIdOf } from "../engine-networks.js";
 import { swarmNetwork } from "../swarm-network.js";
 import { addressRequestOf, type ReservedAddress } from "./bodies.js";
 
 /** No network has a longer name. */
 const nameLengthMax = 255;
+
+/** The network's id if this node has its bridge. Containers share a fixed address only under the id. */
+async function idOfName(call: Call, input: string): Promise<string> {
+  const bridge = await namedBridge(call, input);
+  return (bridge && overlayIdOf(bridge)) ?? input;
+}
 
 /** Undefined: the swarm has no such network, so the engine decides. The caller releases the address. */
 export async function reserveAddress(
@@ -20,7 +26,7 @@ export async function reserveAddress(
   const { node } = call.shared.modules;
   if (node.state().local === "inactive" || input.length > nameLengthMax) return undefined;
   const local = await engineNetwork(call, input);
-  const network = "found" in local ? overlayIdOf(local.found) : input;
+  const network = "found" in local ? overlayIdOf(local.found) : await idOfName(call, input);
   if (network === undefined) return undefined;
   const known = swarmNetwork(call, network);
   if (known?.nodeLocal) {

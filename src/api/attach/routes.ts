@@ -1,15 +1,16 @@
 // Lets plain containers join attachable networks. The engine gets the client's request with an address from the leader.
 
 import { SwarmError } from "../../base/index.js";
-import { earlier, JsonObject, objectAt, parseJson, printJson, withFields } from "../../docker/index.js";
-import { askEngine } from "../ask-engine.js";
+import { earlier, JsonObject, type Network, objectAt, parseJson, printJson, withFields } from "../../docker/index.js";
 import { type Answer, type Call, here, passOn, type RouteSpec } from "../call.js";
 import { collect } from "../collect.js";
-import { asOverlay, isTaskContainer, namedBridge } from "../engine-networks.js";
-import { type ApiResponse, jsonHeaders, textBody } from "../http.js";
+import { type EngineContainer, type EngineEndpoint, engineContainer, isTask } from "../engine-container.js";
+import { asSwarmNetwork, namedBridge, relayToEngine } from "../engine-networks.js";
+import { type ApiResponse, textBody } from "../http.js";
 import { within } from "../within.js";
 import { containerWithAddresses, endpointsOf, endpointWithAddress, type ReservedAddress } from "./bodies.js";
 import { reserveAddress } from "./reserve.js";
+import { withoutInheritedPayloads } from "./volumes-from.js";
 
 export const attachRoutes: readonly RouteSpec[] = [
   here("POST", "/containers/create", create),
@@ -17,20 +18,23 @@ export const attachRoutes: readonly RouteSpec[] = [
   here("POST", "/networks/{id}/disconnect", disconnect),
 ];
 
-/** The bound for the engine's work. It continues when the client leaves, because the container may then exist. */
-const engineMs = 120_000;
+/** The bound for reading a changed container again. */
+const refreshMs = 120_000;
 /** From this API version on, each endpoint has its own MAC address. */
 const endpointMacSince = "1.44";
 
 async function create(call: Call): Promise<Answer> {
-  const body = bodyOf(call);
+  const asked = bodyOf(call);
+  const body = await withoutInheritedPayloads(call, asked);
   const addresses = new Map<string, ReservedAddress>();
   try {
     for (const [name, endpoint] of endpointsOf(body)) {
       const address = await reserveAddress(call, name, endpoint);
       if (address) addresses.set(name, address);
     }
-    if (addresses.size === 0) return passOn;
+    if (addresses.size === 0) {
+      return body === asked ? passOn : await relayToEngine(call, "POST", "/containers/create", printJson(body));
+    }
     const { apiVersion } = await call.shared.probe.known();
     const hasOneMac = hasEndpointMac(apiVersion) && !hasEndpointMac(call.version);
     return await send(call, "/containers/create", containerWithAddresses(body, addresses, hasOneMac));
@@ -41,19 +45,56 @@ async function create(call: Call): Promise<Answer> {
 
 async function connect(call: Call): Promise<Answer> {
   const body = bodyOf(call);
-  const endpoint = objectAt(body, "EndpointConfig");
-  const container = containerIn(body);
+  const name = containerIn(body);
+  const container = await engineContainer(call, name);
+  const bridge = container && (await namedBridge(call, call.id));
+  const before = bridge && endpointIn(container, bridge);
+  if (before && container.State?.Running && !isTask(container)) {
+    const [shown, network] = [container.Name?.slice(1) ?? name, asSwarmNetwork(bridge).Name];
+    throw new SwarmError("AlreadyExists", `${shown} is already attached to network ${network}`);
+  }
+  const endpoint = withAddressOf(before, objectAt(body, "EndpointConfig"));
   const address = await reserveAddress(call, call.id, endpoint);
   if (!address) return passOn;
   try {
-    if (await isTaskContainer(call, container)) {
-      throw new SwarmError("PermissionDenied", `${container} belongs to a service: use service update --network-add`);
+    if (isTask(container)) {
+      throw new SwarmError("PermissionDenied", `${name} belongs to a service: use service update --network-add`);
     }
+    const path = `/networks/${encodeURIComponent(address.bridge)}`;
     const rewritten = withFields(body, { EndpointConfig: endpointWithAddress(endpoint, address) });
-    return await send(call, `/networks/${encodeURIComponent(address.bridge)}/connect`, rewritten, container);
+    if (!before) return await send(call, `${path}/connect`, rewritten, name);
+    return await replaceEndpoint(call, path, rewritten, before);
   } finally {
     address.release();
   }
+}
+
+function endpointIn({ NetworkSettings: settings }: EngineContainer, bridge: Network): EngineEndpoint | undefined {
+  return Object.entries(settings?.Networks ?? {}).find(([key]) => key === bridge.Name || key === bridge.Id)?.[1];
+}
+
+/** A stopped container keeps its address, unless the client asks for another address. */
+function withAddressOf(before: EngineEndpoint | undefined, endpoint: JsonObject): JsonObject {
+  const ipam = objectAt(endpoint, "IPAMConfig");
+  if (!before || ipam.field("IPv4Address") || ipam.field("IPv6Address")) return endpoint;
+  return withFields(endpoint, { IPAMConfig: withFields(ipam, { IPv4Address: before.IPAMConfig?.IPv4Address }) });
+}
+
+/** The engine ignores new settings for a network that a stopped container has. After a refusal the old settings return. */
+async function replaceEndpoint(
+  call: Call,
+  path: string,
+  body: JsonObject,
+  before: EngineEndpoint,
+): Promise<ApiResponse> {
+  const Container = containerIn(body);
+  const left = await relayToEngine(call, "POST", `${path}/disconnect`, JSON.stringify({ Container }));
+  if (left.status >= 300) return left;
+  const answer = await send(call, `${path}/connect`, body, Container);
+  if (answer.status >= 300) {
+    await relayToEngine(call, "POST", `${path}/connect`, JSON.stringify({ Container, EndpointConfig: before }));
+  }
+  return answer;
 }
 
 async function disconnect(call: Call): Promise<Answer> {
@@ -61,23 +102,25 @@ async function disconnect(call: Call): Promise<Answer> {
   if (!bridge) return passOn;
   const body = bodyOf(call);
   const container = containerIn(body);
-  if (await isTaskContainer(call, container)) {
-    const stays = `containers of services stay in network ${asOverlay(bridge).Name}`;
+  if (isTask(await engineContainer(call, container))) {
+    const stays = `containers of services stay in network ${asSwarmNetwork(bridge).Name}`;
     throw new SwarmError("PermissionDenied", `${stays}: use service update --network-rm`);
   }
   return send(call, `/networks/${encodeURIComponent(bridge.Name)}/disconnect`, body, container);
 }
 
 /** Answers once this node knows the container's new networks. Without `container`, the engine's answer names it. */
-function send(call: Call, path: string, body: JsonObject, container?: string): Promise<ApiResponse> {
-  const { clock, node } = call.shared.modules;
-  return within(clock, engineMs, async (signal) => {
-    const request = { method: "POST", path, query: call.request.query, json: printJson(body), signal };
-    const { status, body: stream } = await askEngine(call, request);
-    const text = await collect({ kind: "stream", stream });
-    if (status < 300) await node.attacher?.()?.refresh(container ?? (JSON.parse(text) as { Id: string }).Id, signal);
-    return { status, headers: text === "" ? {} : jsonHeaders, body: textBody(text) };
-  });
+async function send(call: Call, path: string, body: JsonObject, container?: string): Promise<ApiResponse> {
+  const { modules, aliases } = call.shared;
+  const answer = await relayToEngine(call, "POST", path, printJson(body));
+  const text = await collect(answer.body);
+  if (answer.status >= 300) {
+    await aliases.refresh().catch(() => undefined);
+    return { ...answer, body: textBody(text.replace(/[\w.-]+/g, (word) => aliases.nameOf(word))) };
+  }
+  const id = container ?? (JSON.parse(text) as { readonly Id: string }).Id;
+  await within(modules.clock, refreshMs, async (signal) => modules.node.attacher?.()?.refresh(id, signal));
+  return { ...answer, body: textBody(text) };
 }
 
 /** Empty for a malformed body, which the engine refuses in its own words. */

@@ -136,7 +136,7 @@ function servicesOf(
   const names = [...new Set([...tasks.keys(), ...vips.keys()])].sort();
   return Object.fromEntries(
     names.map((name) => {
-      const info = { VIP: vips.get(name) ?? "<nil>", Ports: [], LocalLBIndex: 0, Tasks: tasks.get(name) ?? [] };
+      const info = { VIP: vips.get(name) ?? "", Ports: [], LocalLBIndex: 0, Tasks: tasks.get(name) ?? [] };
       return [name, info] as const;
     }),
   );

@@ -12,6 +12,7 @@ import { within } from "../within.js";
 import { byLine } from "./lines.js";
 import { eventResponse } from "./media-type.js";
 import { merge } from "./merge.js";
+import { withoutNetworkFilter, withSwarmNetworkEvents } from "./networks.js";
 import { byTime } from "./order.js";
 import { isWithin, type Period, readPeriod } from "./period.js";
 import type { SwarmEvent } from "./swarm.js";
@@ -55,7 +56,7 @@ export async function swarmEventStream(call: Call): Promise<Answer> {
   const ours = control && swarmLines(shared.eventsOf(control).read(reading), filters, period, nanoseconds(clock.now()));
   endAt(clock, period.until, over, end, signal);
   const sources = [
-    ...(engine ? [byLine(engine.body)] : []),
+    ...(engine ? [withSwarmNetworkEvents(byLine(engine.body), filters, shared.aliases)] : []),
     ...(ours ? [endingAll(ours, clock, over.signal, end)] : []),
   ];
   const isHistory = period.since !== undefined || period.until !== undefined;
@@ -102,7 +103,12 @@ async function engineEvents(call: Call, filters: Filters, signal: AbortSignal): 
   if (!filters.some("scope", (scope) => scope === "local")) return undefined;
   try {
     return await within(modules.clock, engineLimitMs, () =>
-      askEngine(call, { method: "GET", path: "/events", query: call.request.query, signal }),
+      askEngine(call, {
+        method: "GET",
+        path: "/events",
+        query: withoutNetworkFilter(call.request.query, filters),
+        signal,
+      }),
     );
   } catch (error) {
     modules.log.debug("the engine's events are missing", { error: messageOf(error) });

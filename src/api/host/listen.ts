@@ -1,13 +1,13 @@
 // The sockets of the API: unix sockets for the docker group, and TCP on loopback or with TLS.
 
 import { chmodSync, chownSync, readFileSync } from "node:fs";
-import type { Server } from "node:net";
+import { createServer, type Server } from "node:net";
 import { SwarmError } from "../../base/index.js";
 
 export type ListenAddress =
   | { readonly kind: "unix"; readonly path: string }
-  /** The socket is already listening. Its creator has set its mode and owner. */
-  | { readonly kind: "fd"; readonly fd: number }
+  /** The socket is already listening. Its creator has set its mode and owner. `tls` applies if it is TCP. */
+  | { readonly kind: "fd"; readonly fd: number; readonly tls?: TlsFiles }
   | { readonly kind: "tcp"; readonly host: string; readonly port: number; readonly tls?: TlsFiles };
 
 /** PEM texts, from the files of dockerd's --tlscacert, --tlscert and --tlskey. */
@@ -20,33 +20,46 @@ export interface TlsFiles {
 const socketMode = 0o660;
 const socketGroup = "docker";
 
+/** Returns the server for a socket. It asks clients for a certificate if it gets `tls`. */
+export type ServerFor = (tls: TlsFiles | undefined) => Server;
+
 /** Resolves with the address as clients write it, including the real port. */
-export async function listenOn(server: Server, address: ListenAddress): Promise<string> {
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    const ready = (): void => {
-      server.off("error", reject);
-      resolve();
-    };
-    if (address.kind === "unix") server.listen(address.path, ready);
-    else if (address.kind === "fd") server.listen({ fd: address.fd }, ready);
-    else server.listen(address.port, address.host, ready);
-  });
-  if (address.kind === "tcp") return `tcp://${address.host}:${portOf(server)}`;
-  if (address.kind === "fd") return handedOver(server, address.fd);
+export async function listenOn(serverFor: ServerFor, address: ListenAddress): Promise<string> {
+  if (address.kind === "fd") return takeOver(serverFor, address);
+  if (address.kind === "tcp") {
+    const server = await listening(serverFor(address.tls), { host: address.host, port: address.port });
+    return `tcp://${address.host}:${portOf(server)}`;
+  }
+  await listening(serverFor(undefined), { path: address.path });
   openToGroup(address.path);
   return `unix://${address.path}`;
 }
 
 /** The same check as for --host: anyone who can reach the API controls this host. */
-function handedOver(server: Server, fd: number): string {
-  const at = server.address();
+async function takeOver(serverFor: ServerFor, { fd, tls }: ListenAddress & { readonly kind: "fd" }): Promise<string> {
+  // Only a listening server shows the socket's family. The API's server takes its handle before any connection.
+  const probe = await listening(createServer(), { fd });
+  const at = probe.address();
   const host = typeof at === "object" && at !== null ? at.address : undefined;
-  if (host === undefined || host === "::1" || host.startsWith("127.")) return `fd://${fd}`;
-  throw new SwarmError(
-    "InvalidArgument",
-    `the socket that was handed over listens on ${host}: anyone who reaches it would control this host; use a unix socket, or --host tcp:// with --tlsverify`,
-  );
+  if (host !== undefined && tls === undefined && host !== "::1" && !host.startsWith("127.")) {
+    probe.close();
+    throw new SwarmError(
+      "InvalidArgument",
+      `the socket that was handed over listens on ${host}: anyone who reaches it would control this host; use a unix socket, or --tlsverify`,
+    );
+  }
+  await listening(serverFor(host === undefined ? undefined : tls), probe);
+  return `fd://${fd}`;
+}
+
+function listening(server: Server, where: object): Promise<Server> {
+  return new Promise((resolve, reject) => {
+    server.once("error", reject);
+    server.listen(where, () => {
+      server.off("error", reject);
+      resolve(server);
+    });
+  });
 }
 
 /** Like dockerd's socket, it is open to root, and to the docker group if there is one. */

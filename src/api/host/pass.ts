@@ -1,8 +1,9 @@
-// Passes a request to the engine and its answer back, unchanged. Any size and any stream works, with back-pressure on
+// Passes a request to the engine and its answer back. Any size and any stream works, with back-pressure on
 // both sides.
 
 import { request as httpRequest, type IncomingMessage, type ServerResponse } from "node:http";
 import { pipeline } from "node:stream";
+import { text as textOf } from "node:stream/consumers";
 import { type Connection, connectPatiently } from "../../engine/docker/index.js";
 import { errorResponse } from "../index.js";
 import { engineGone } from "./engine.js";
@@ -28,6 +29,8 @@ export interface Passage {
   readonly body?: Uint8Array;
   /** Replaces the message's X-Registry-Auth. */
   readonly registryAuth: string | undefined;
+  /** Changes the text of an answer with status 200. Such an answer is read completely first. */
+  readonly rewrite?: ((text: string) => Promise<string>) | undefined;
 }
 
 /** Resolves when the answer was sent, or either side is gone. */
@@ -39,7 +42,15 @@ export function passThrough(message: IncomingMessage, response: ServerResponse, 
       path: passage.url,
       headers: requestHeaders(message, passage),
     });
+    const fail = (error: unknown): void => {
+      if (response.headersSent || response.destroyed) response.destroy();
+      else void refuse(response, engineGone(passage.engine, error).message);
+      resolve();
+    };
     outgoing.on("response", (incoming) => {
+      if (passage.rewrite && incoming.statusCode === 200) {
+        return void sendRewritten(incoming, response, passage.rewrite).catch(fail).then(resolve);
+      }
       response.writeHead(incoming.statusCode ?? 502, incoming.statusMessage, endToEnd(incoming.rawHeaders));
       response.flushHeaders();
       pipeline(incoming, response, () => resolve());
@@ -47,11 +58,7 @@ export function passThrough(message: IncomingMessage, response: ServerResponse, 
     // The engine may answer before it has read everything. But some clients read the answer only after sending
     // everything. So the rest is read and dropped.
     outgoing.on("close", () => message.unpipe(outgoing).resume());
-    outgoing.on("error", (error) => {
-      if (response.headersSent || response.destroyed) response.destroy();
-      else void refuse(response, engineGone(passage.engine, error).message);
-      resolve();
-    });
+    outgoing.on("error", fail);
     response.on("close", () => {
       outgoing.destroy();
       resolve();
@@ -59,6 +66,16 @@ export function passThrough(message: IncomingMessage, response: ServerResponse, 
     if (passage.body) outgoing.end(passage.body);
     else message.pipe(outgoing);
   });
+}
+
+async function sendRewritten(
+  incoming: IncomingMessage,
+  response: ServerResponse,
+  rewrite: NonNullable<Passage["rewrite"]>,
+): Promise<void> {
+  const body = Buffer.from(await rewrite(await textOf(incoming)));
+  const headers = without(endToEnd(incoming.rawHeaders), ["content-length", "transfer-encoding"]);
+  response.writeHead(200, [...headers, "Content-Length", String(body.length)]).end(body);
 }
 
 function refuse(response: ServerResponse, text: string): Promise<void> {

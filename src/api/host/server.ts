@@ -16,7 +16,7 @@ import {
 import { connectionTo, type EngineAddress, engineHttp, nameOf } from "./engine.js";
 import { answerFromHandler } from "./handler.js";
 import { systemInterfaces } from "./interfaces.js";
-import { type ListenAddress, listenOn } from "./listen.js";
+import { type ListenAddress, listenOn, type TlsFiles } from "./listen.js";
 import { passThrough } from "./pass.js";
 import {
   apiRequest,
@@ -68,9 +68,14 @@ export function createApiServer(options: ApiServerOptions, modules: ApiServerMod
   const api = new Api(options, { ...modules, engine, interfaces: modules.interfaces ?? systemInterfaces });
   const { waits = { idleMs, bodyMs } } = options;
   const front = new Front({ engine: modules.engine, waits }, { api, ...modules });
-  const servers = options.listen.map((address) => ({ address, server: front.serverFor(address) }));
+  const servers: Server[] = [];
+  const serverFor = (tls: TlsFiles | undefined): Server => {
+    const server = front.serverFor(tls);
+    servers.push(server);
+    return server;
+  };
   const close = async (): Promise<void> => {
-    await Promise.all(servers.map(({ server }) => closeServer(server)));
+    await Promise.all(servers.map(closeServer));
   };
   return {
     close,
@@ -78,7 +83,7 @@ export function createApiServer(options: ApiServerOptions, modules: ApiServerMod
     listen: async () => {
       try {
         const addresses: string[] = [];
-        for (const { server, address } of servers) addresses.push(await listenOn(server, address));
+        for (const address of options.listen) addresses.push(await listenOn(serverFor, address));
         return addresses;
       } catch (error) {
         await close();
@@ -119,7 +124,7 @@ class Front {
     });
   }
 
-  serverFor(address: ListenAddress): Server {
+  serverFor(tls: TlsFiles | undefined): Server {
     const options: ServerOptions = {
       maxHeaderSize: headerBytesMax,
       keepAliveTimeout: this.#waits.idleMs,
@@ -128,7 +133,6 @@ class Front {
       requestTimeout: 0,
       connectionsCheckingInterval: Math.min(looksMs, this.#waits.idleMs),
     };
-    const tls = address.kind === "tcp" ? address.tls : undefined;
     const server = tls
       ? createTlsServer({ ...options, ...tls, requestCert: true, rejectUnauthorized: true, minVersion: "TLSv1.2" })
       : createServer(options);
@@ -195,6 +199,7 @@ class Front {
       engine: nameOf(this.#engine),
       url: urlOf(path, target.query),
       registryAuth: this.#api.engineAuth(target.path),
+      rewrite: this.#api.engineRewrite(message.method ?? "GET", target.path),
       ...(body && { body }),
     });
   }

@@ -1,7 +1,9 @@
-// Filters the engine's containers by whether they are tasks. The engine cannot, because it is in no swarm.
+// Filters the engine's containers by whether they are tasks, and by the swarm's networks. The engine cannot, because it
+// is in no swarm.
 
 import { type Answer, type Call, here, passOn, type RouteSpec } from "../call.js";
 import { collect } from "../collect.js";
+import { engineNetworkFilter, withSwarmNetworks } from "../container-networks.js";
 import { taskLabel } from "../engine-networks.js";
 import { enginePath } from "../engine-path.js";
 import { readFilters } from "../filters.js";
@@ -11,17 +13,23 @@ export const containerRoutes: readonly RouteSpec[] = [here("GET", "/containers/j
 
 type Filters = ReturnType<typeof readFilters>;
 
-function list(call: Call): Answer | Promise<Answer> {
+async function list(call: Call): Promise<Answer> {
   const asked = call.query.get("filters");
-  if (!asked.includes("is-task")) return passOn;
-  const { "is-task": words = [], ...others } = readFilters(asked);
+  if (!asked.includes("is-task") && !asked.includes('"network"')) return passOn;
+  const given = readFilters(asked);
+  const { network } = given;
+  const filters: Filters = network
+    ? { ...given, network: await engineNetworkFilter(network, call.shared.aliases) }
+    : given;
+  const { "is-task": words = [], ...others } = filters;
   const [word, ...more] = words;
+  const byEngine = { passOn: true, query: queryWith(call, filters) } as const;
   // The engine refuses values that are not a single clear word.
-  if (more.length > 0) return passOn;
+  if (more.length > 0) return byEngine;
   if (word === "true" || word === "1") {
     return { passOn: true, query: queryWith(call, { ...others, label: [...(others["label"] ?? []), taskLabel] }) };
   }
-  return word === "false" || word === "0" ? withoutTasks(call, others) : passOn;
+  return word === "false" || word === "0" ? withoutTasks(call, others) : byEngine;
 }
 
 /** The engine has no filter that leaves out a label. So its list is filtered here. */
@@ -35,7 +43,9 @@ async function withoutTasks(call: Call, filters: Filters): Promise<Answer> {
   const { status, body } = await shared.modules.engine.fetch(asked);
   const text = await collect({ kind: "stream", stream: body });
   if (status !== 200) return errorResponse(status, (JSON.parse(text) as { readonly message: string }).message);
-  const rows = JSON.parse(text) as readonly { readonly Labels: Readonly<Record<string, string>> | null }[];
+  const rows = JSON.parse(await withSwarmNetworks(text, shared.aliases)) as readonly {
+    readonly Labels: Readonly<Record<string, string>> | null;
+  }[];
   const left = rows.filter(({ Labels: labels }) => !Object.hasOwn(labels ?? {}, taskLabel));
   return jsonText(JSON.stringify(limit > 0 ? left.slice(0, limit) : left));
 }

@@ -9,18 +9,20 @@ import { collect } from "../collect.js";
 import { readBody } from "../decode/body.js";
 import { Query } from "../decode/query.js";
 import {
-  asOverlay,
+  asSwarmNetwork,
   bridgeOf,
   engineNetwork,
   engineNetworks,
-  overlayIdOf,
+  namedBridge,
   overlayLabel,
   type PruneReport,
   pruneEngine,
+  relayToEngine,
   swarmIdOf,
 } from "../engine-networks.js";
 import { Filters, readFilters } from "../filters.js";
 import { type ApiResponse, jsonText } from "../http.js";
+import { createUnlessGlobal, mayBeLegacyPlugin, refuseLegacyPlugin } from "../legacy-plugins.js";
 import { swarmNameOf } from "../local-networks.js";
 import { isAskedFor, networkFilterKeys } from "../network-filters.js";
 import { swarmNetwork } from "../swarm-network.js";
@@ -45,9 +47,8 @@ async function list(call: Call): Promise<Answer> {
     throw error;
   });
   if ("refusal" in engines) return engines.refusal;
-  const swarms = (await listAtLeader(call)) ?? (await overlaysHere(call, filters));
-  const listed = new Set(swarms.map(({ Id: id }) => id));
-  const own = engines.found.filter((network) => !overlayIdOf(network) && !listed.has(swarmIdOf(network) ?? ""));
+  const swarms = (await listAtLeader(call)) ?? (await swarmNetworksHere(call, filters));
+  const own = engines.found.filter((network) => swarmIdOf(network) === undefined);
   return jsonText(toJson([...swarms, ...own]));
 }
 
@@ -64,15 +65,15 @@ async function listAtLeader(call: Call): Promise<readonly Network[] | undefined>
   }
 }
 
-/** The overlay networks of this node, from its engine's bridges. */
-async function overlaysHere(call: Call, filters: Filters): Promise<readonly Network[]> {
-  const ours = `filters=${encodeURIComponent(JSON.stringify({ label: [overlayLabel] }))}`;
-  const bridges = await engineNetworks(call, ours);
-  if ("refusal" in bridges) return [];
-  return bridges.found
-    .map(asOverlay)
-    .filter(({ Id: id, Name: name }) =>
-      isAskedFor({ id, name, driver: "overlay", labels: {}, isUsed: () => true }, filters),
+/** The swarm's networks that this node's engine has. */
+async function swarmNetworksHere(call: Call, filters: Filters): Promise<readonly Network[]> {
+  const all = await engineNetworks(call, "");
+  if ("refusal" in all) return [];
+  return all.found
+    .filter((network) => swarmIdOf(network) !== undefined)
+    .map(asSwarmNetwork)
+    .filter(({ Id: id, Name: name, Driver: driver, Labels: labels }) =>
+      isAskedFor({ id, name, driver, labels: labels ?? {}, isUsed: () => true }, filters),
     );
 }
 
@@ -87,7 +88,7 @@ async function inspect(call: Call): Promise<Answer> {
   if (scope !== "") throw notFound(call.id);
   return isManager(call) || bridge === undefined
     ? inspectAtLeader(call, id, isVerbose)
-    : jsonText(toJson(asOverlay(bridge)));
+    : jsonText(toJson(asSwarmNetwork(bridge)));
 }
 
 /** Adds the containers that this node's engine has in the network. */
@@ -97,7 +98,7 @@ async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Prom
   const query = `node=${nodeId}&verbose=${isVerbose}&status=${!isBelow(call.version, "1.52")}`;
   const answer = await atLeader(call, swarmNetworks.inspect, { id, query });
   if (answer.status !== 200) return answer;
-  const network = JSON.parse(await collect(answer.body)) as Network;
+  const network = JSON.parse(withEmptyVips(await collect(answer.body))) as Network;
   const label = network.Driver === "overlay" ? overlayLabel : nodeLocalLabel;
   const bridge = await bridgeOf(call, network.Id, label).catch(() => undefined);
   const containers = bridge && { ...bridge.Containers, ...network.Containers };
@@ -107,19 +108,26 @@ async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Prom
   };
 }
 
+/** A leader of an older release writes "<nil>", which the docker CLI 29 cannot read. */
+function withEmptyVips(text: string): string {
+  return text.replaceAll('"VIP":"<nil>"', '"VIP":""');
+}
+
 async function create(call: Call): Promise<Answer> {
   const { name, driver, scope, spec, configOnly } = decodeNetwork(readBody(call.request, "CreateRequest"));
   const isOverlay = driver === "overlay";
   if (configOnly || (!isOverlay && scope !== "swarm" && !spec.ingress)) {
     // The engine does not know all networks of the swarm.
     if (swarmNetwork(call, name)?.name === name) throw nameTaken(name);
-    return passOn;
+    const mayBeGlobal = !configOnly && isInSwarm(call) && (await mayBeLegacyPlugin(call, driver));
+    return mayBeGlobal ? createUnlessGlobal(call, driver) : passOn;
   }
   if (isOverlay && scope === "local") {
     throw new SwarmError("PermissionDenied", "cannot downgrade network scope for overlay networks");
   }
   // Only this call has that status in Docker.
   if (!isManager(call)) throw new SwarmError("PermissionDenied", notInSwarm);
+  await refuseLegacyPlugin(call, driver);
   const taken = await engineNetwork(call, name).catch(() => undefined);
   if (taken && "found" in taken && taken.found.Name === name && swarmIdOf(taken.found) === undefined) {
     throw nameTaken(name);
@@ -130,7 +138,9 @@ async function create(call: Call): Promise<Answer> {
 }
 
 async function remove(call: Call): Promise<Answer> {
-  const { id } = await whose(call);
+  const { id, bridge } = await whose(call);
+  // The network remained when the node left its swarm.
+  if (bridge && !isInSwarm(call)) return relayToEngine(call, "DELETE", `/networks/${bridge.Id}`);
   return id === undefined ? passOn : atLeader(call, swarmNetworks.remove, { id });
 }
 
@@ -147,15 +157,15 @@ async function whose(call: Call): Promise<Whose> {
   const known = swarmNetwork(call, input);
   const asked = await engineNetwork(call, input).catch(() => undefined);
   const found = asked && "found" in asked ? asked.found : undefined;
-  const overlayId = found && overlayIdOf(found);
+  const swarmId = found && swarmIdOf(found);
   if (found && !swarmIdOf(found) && found.Name === known?.name) throw ambiguous(call);
   if (known) return { id: known.id };
-  if (found) return overlayId ? { id: overlayId, bridge: found } : { id: undefined };
+  if (found) return swarmId ? { id: swarmId, bridge: found } : { id: undefined };
   const isUnknown = asked !== undefined && "refusal" in asked && asked.refusal.status === 404;
   if (!isUnknown) return { id: undefined };
   if (isManager(call)) return { id: input };
-  const bridge = (await overlaysHere(call, Filters.empty)).find(({ Id: id }) => id.startsWith(input));
-  return bridge ? { id: bridge.Id, bridge } : { id: undefined };
+  const bridge = await namedBridge(call, input);
+  return bridge ? { id: swarmIdOf(bridge), bridge } : { id: undefined };
 }
 
 /** Removes the swarm's unused networks, then the engine's. */
@@ -169,7 +179,8 @@ async function prune(call: Call): Promise<Answer> {
   }
   // Keeps bridges of overlay networks, even without containers. Several values of `label!` exclude a network only if it
   // has all of them.
-  const others = "label!" in filters ? query : queryWith(query, { ...filters, "label!": [overlayLabel] });
+  const others =
+    "label!" in filters || !isInSwarm(call) ? query : queryWith(query, { ...filters, "label!": [overlayLabel] });
   const engines = await pruneEngine(call, others);
   if ("refusal" in engines && names.length === 0) return engines.refusal;
   const all = [...names, ...(("found" in engines && engines.found.NetworksDeleted) || [])];
@@ -184,6 +195,10 @@ function queryWith(query: string, filters: Readonly<Record<string, readonly stri
   const changed = new URLSearchParams(query);
   changed.set("filters", JSON.stringify(filters));
   return changed.toString();
+}
+
+function isInSwarm({ shared }: Call): boolean {
+  return shared.modules.node.state().local !== "inactive";
 }
 
 function isManager({ shared }: Call): boolean {

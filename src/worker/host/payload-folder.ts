@@ -15,6 +15,7 @@ import {
 } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf, SwarmError } from "../../base/index.js";
+import { payloadFolderPrefix } from "../../model/index.js";
 import { execute } from "../network/host/programs.js";
 import type { PayloadFolder, TaskFile } from "../payloads/folder.js";
 
@@ -73,7 +74,7 @@ export class TmpfsFolder implements PayloadFolder {
   async #root(): Promise<string> {
     const { name, place } = this.#options;
     const places = place === undefined ? usualPlaces : [place];
-    for (const each of places) if (await isWritableMemory(each)) return join(each, `skep-secrets-${name}`);
+    for (const each of places) if (await isWritableMemory(each)) return join(each, `${payloadFolderPrefix}${name}`);
     throw new Error(`no writable tmpfs at ${places.join(" or ")}: name one with 'skep daemon --secrets-dir'`);
   }
 }

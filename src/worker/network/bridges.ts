@@ -9,6 +9,9 @@ import { bridgeName } from "./kernel.js";
 /** Marks each of Skep's bridges in the engine, with the id of its overlay network. */
 export const networkLabel = "skep.network";
 
+/** The maximum number of present and removed bridges that are remembered. */
+const seenMax = 5_000;
+
 export interface WantedBridge {
   readonly id: string;
   readonly head: NetworkHead;
@@ -39,6 +42,7 @@ export class Bridges {
   readonly #log: Log;
   /** Overlay network → the engine's id for its bridge. */
   #known = new Map<string, string>();
+  readonly #seen = new Map<string, string>();
   #isSure = false;
   readonly #refusals = new Map<string, string>();
 
@@ -50,6 +54,11 @@ export class Bridges {
   /** The engine's id for a network's bridge. */
   idOf(networkId: string): string | undefined {
     return this.#known.get(networkId);
+  }
+
+  /** The overlay network by the engine's id of its bridge, also after the bridge was removed. */
+  get seen(): ReadonlyMap<string, string> {
+    return this.#seen;
   }
 
   /** The engine's reason for not making the bridge. */
@@ -94,13 +103,22 @@ export class Bridges {
   async #look(signal: AbortSignal): Promise<void> {
     const networks = await this.#engine.networks({ [networkLabel]: "" }, signal);
     this.#known = new Map(networks.map(({ id, labels }) => [labels[networkLabel] ?? "", id]));
+    for (const [id, bridge] of this.#known) this.#see(bridge, id);
     this.#refusals.clear();
     this.#isSure = true;
   }
 
+  #see(bridge: string, id: string): void {
+    this.#seen.set(bridge, id);
+    const [oldest = ""] = this.#seen.keys();
+    if (this.#seen.size > seenMax) this.#seen.delete(oldest);
+  }
+
   async #make(wanted: WantedBridge, signal: AbortSignal): Promise<boolean> {
     try {
-      this.#known.set(wanted.id, await this.#create(wanted, signal));
+      const bridge = await this.#create(wanted, signal);
+      this.#known.set(wanted.id, bridge);
+      this.#see(bridge, wanted.id);
       this.#refusals.delete(wanted.id);
       return true;
     } catch (error) {

@@ -140,6 +140,10 @@ export class Networks {
     return this.#held;
   }
 
+  get bridges(): ReadonlyMap<string, string> {
+    return this.#bridges.seen;
+  }
+
   /** The networks that this node has, for a new session. */
   get held(): readonly HeldNetwork[] {
     return [...this.#held.values()].map(({ id, digest }) => ({ id, digest }));

@@ -166,6 +166,7 @@ export class FuzzedSwarm {
 const daemonParts = {
   logs: () => ({ subscribe: nothing }),
   attacher: () => ({
+    bridges: new Map<string, string>(),
     reserve: () => Promise.reject(new SwarmError("NotFound", "no such network")),
     refresh: async () => undefined,
   }),

@@ -2,6 +2,7 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { has, programPath } from "../../support/programs.js";
 import { Daemon, skepProgram } from "./daemon.js";
 import { whichAll } from "./detect.js";
 import { Engine } from "./engine.js";
@@ -177,10 +178,10 @@ interface ListedContainer {
   readonly Image: string;
 }
 
-/** The docker commands of this machine with path and version. They are in the order of PATH, one for each version. */
+/** The docker commands of this machine with path and version. There is one for each version: those in PATH, then 29. */
 export async function dockerClis(): Promise<readonly { readonly path: string; readonly version: string }[]> {
   const found = new Map<string, string>();
-  for (const path of whichAll("docker")) {
+  for (const path of [...whichAll("docker"), ...(has("docker-29") ? [programPath("docker-29")] : [])]) {
     const { stdout } = await run([path, "--version"], { mayFail: true });
     const version = /version ([\d.]+)/.exec(stdout)?.[1];
     if (version !== undefined && !found.has(version)) found.set(version, path);

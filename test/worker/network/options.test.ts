@@ -105,7 +105,7 @@ describe("the report of plain containers", () => {
     const world = { clock: new VirtualClock(), random: new SeededRandom(1), log: silentLog };
     const engine = Object.assign(new EmbeddedEngine({}, world), { attached });
     const unused = (): Promise<never> => Promise.reject(new Error("no address was given"));
-    const networks = { rows: new Map(), joining: unused, dnsForPlain: unused };
+    const networks = { rows: new Map(), bridges: new Map(), joining: unused, dnsForPlain: unused };
     const attachments = new Attachments({ nodeId: "w1" }, { ...world, engine, networks, reportChanged: () => {} });
     void attachments.run(signal);
     return { ...world, attachments };

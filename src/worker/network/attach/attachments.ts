@@ -38,7 +38,7 @@ const pollMs = 10;
 
 export interface AttachmentsModules {
   readonly engine: Engine;
-  readonly networks: Pick<Networks, "rows" | "joining" | "dnsForPlain">;
+  readonly networks: Pick<Networks, "rows" | "bridges" | "joining" | "dnsForPlain">;
   readonly containers?: ContainerHost;
   readonly clock: Clock;
   readonly random: Random;
@@ -73,6 +73,10 @@ export class Attachments implements NetworkAttacher {
   /** Undefined until the engine has listed its containers: an empty report would end their addresses. */
   get report(): AttachmentReport | undefined {
     return this.#report;
+  }
+
+  get bridges(): ReadonlyMap<string, string> {
+    return this.#modules.networks.bridges;
   }
 
   async run(signal: AbortSignal): Promise<void> {

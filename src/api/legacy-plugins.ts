@@ -1,0 +1,49 @@
+// Refuses networks of the swarm whose driver is a legacy plugin, as Docker does. The engine is in no swarm, so it would
+// make a network with a global driver on this node alone.
+
+import { SwarmError } from "../base/index.js";
+import type { Call } from "./call.js";
+import { collect } from "./collect.js";
+import { printable } from "./decode/body.js";
+import { askEngineFor, engineNetwork, relayToEngine } from "./engine-networks.js";
+import { type ApiResponse, textBody } from "./http.js";
+
+const builtIn: ReadonlySet<string> = new Set(["", "bridge", "host", "ipvlan", "macvlan", "null", "overlay"]);
+
+/** Whether the driver is neither built in nor installed with `docker plugin`. It may also be unknown. */
+export async function mayBeLegacyPlugin(call: Call, driver: string): Promise<boolean> {
+  if (builtIn.has(driver)) return false;
+  const asked = await askEngineFor(call, "GET", `/plugins/${encodeURIComponent(driver)}/json`, "").catch(
+    () => undefined,
+  );
+  return asked !== undefined && "refusal" in asked && asked.refusal.status === 404;
+}
+
+/** For a network with the scope `swarm`. */
+export async function refuseLegacyPlugin(call: Call, driver: string): Promise<void> {
+  if (!(await mayBeLegacyPlugin(call, driver))) return;
+  const info = await askEngineFor<{ readonly Plugins?: { readonly Network?: string[] } }>(call, "GET", "/info", "");
+  if ("found" in info && info.found.Plugins?.Network?.includes(driver)) throw unsupported(driver);
+}
+
+/** Only a network shows the scope of its plugin. So the engine makes the network, and removes it if it is global. */
+export async function createUnlessGlobal(call: Call, driver: string): Promise<ApiResponse> {
+  const answer = await relayToEngine(call, "POST", "/networks/create", Buffer.from(call.request.body).toString());
+  // Some engines hand a global network to their own swarm mode, which is off.
+  if (answer.status === 503) throw unsupported(driver);
+  const text = await collect(answer.body);
+  if (answer.status === 201) {
+    const { Id: id } = JSON.parse(text) as { readonly Id: string };
+    const made = await engineNetwork(call, id);
+    if ("found" in made && made.found.Scope !== "local") {
+      await relayToEngine(call, "DELETE", `/networks/${id}`);
+      throw unsupported(driver);
+    }
+  }
+  return { ...answer, body: textBody(text) };
+}
+
+function unsupported(driver: string): SwarmError {
+  const why = `legacy plugin ${printable(driver)} of type NetworkDriver is not supported in swarm mode`;
+  return new SwarmError("InvalidArgument", `rpc error: code = InvalidArgument desc = ${why}`);
+}

@@ -1,0 +1,87 @@
+// The engine gives its own id to each network that the worker makes for the swarm, and sometimes its own name. This
+// index finds the swarm's id and name behind them, so that clients see one id and one name.
+
+import { SwarmError } from "../base/index.js";
+import type { Network } from "../docker/index.js";
+import { collect } from "./collect.js";
+import { overlayIdOf, swarmIdOf, withoutIdSuffix } from "./engine-networks.js";
+import type { ApiModules } from "./modules.js";
+import { within } from "./within.js";
+
+/** The maximum number of engine ids that are kept. Stopped containers and past events name removed networks. */
+const keptMax = 10_000;
+/** The bound for the engine's list. */
+const engineMs = 30_000;
+
+export interface NetworkAlias {
+  readonly engineId: string;
+  /** Undefined: the network was removed before this index saw it. */
+  readonly engineName: string | undefined;
+  /** The swarm's id. */
+  readonly id: string;
+  readonly isOverlay: boolean;
+}
+
+type Modules = Pick<ApiModules, "engine" | "clock" | "node">;
+
+/** An engine never gives an id to another network, so no entry becomes wrong. */
+export class NetworkAliases {
+  readonly #modules: Modules;
+  /** By the engine's id. Undefined: the network belongs to the engine alone. */
+  readonly #known = new Map<string, NetworkAlias | undefined>();
+
+  constructor(modules: Modules) {
+    this.#modules = modules;
+  }
+
+  get(engineId: string): NetworkAlias | undefined {
+    return this.#known.get(engineId);
+  }
+
+  get all(): readonly NetworkAlias[] {
+    return [...this.#known.values()].filter((alias) => alias !== undefined);
+  }
+
+  /** The swarm's name for a name or id of the engine. Any other text stays. */
+  nameOf(text: string): string {
+    const alias = this.get(text);
+    if (alias) return withoutIdSuffix(alias.engineName ?? alias.id, alias.id);
+    const id = /\.([0-9a-z]{25})$/.exec(text)?.[1];
+    return id !== undefined && this.all.some((each) => each.id === id) ? withoutIdSuffix(text, id) : text;
+  }
+
+  /** Asks the engine only if an id is new. */
+  async learn(engineIds: readonly string[]): Promise<void> {
+    if (engineIds.every((id) => this.#known.has(id))) return;
+    await this.refresh();
+    for (const id of engineIds) if (!this.#known.has(id)) this.#keep(id, undefined);
+  }
+
+  async refresh(): Promise<void> {
+    for (const network of await this.#list()) {
+      const { Id: engineId, Name: engineName } = network;
+      const [id, isOverlay] = [swarmIdOf(network), overlayIdOf(network) !== undefined];
+      this.#keep(engineId, id === undefined ? undefined : { engineId, engineName, id, isOverlay });
+    }
+    for (const [engineId, id] of this.#modules.node.attacher?.()?.bridges ?? []) {
+      if (!this.get(engineId)) this.#keep(engineId, { engineId, engineName: undefined, id, isOverlay: true });
+    }
+  }
+
+  #keep(engineId: string, alias: NetworkAlias | undefined): void {
+    this.#known.delete(engineId);
+    this.#known.set(engineId, alias);
+    const [oldest = ""] = this.#known.keys();
+    if (this.#known.size > keptMax) this.#known.delete(oldest);
+  }
+
+  #list(): Promise<readonly Network[]> {
+    const { clock, engine } = this.#modules;
+    return within(clock, engineMs, async (signal) => {
+      const { status, body } = await engine.fetch({ method: "GET", path: "/networks", query: "", signal });
+      const text = await collect({ kind: "stream", stream: body });
+      if (status !== 200) throw new SwarmError("Unavailable", `the engine answered ${status} to /networks`);
+      return JSON.parse(text) as readonly Network[];
+    });
+  }
+}
