@@ -128,6 +128,7 @@ export function newTask(task: NewTask): Task {
     desiredState: task.desired ?? TaskState.RUNNING,
     restart: task.restart,
     wait: undefined,
+    outage: undefined,
     assignedGeneric: [],
     jobIteration: task.jobIteration,
     networkIds: [],

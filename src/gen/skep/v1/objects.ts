@@ -229,6 +229,8 @@ export interface NodeStatus {
     | undefined;
   /** READY, but it gets no new tasks: the daemon restarts or the engine is silent, and `message` says which. */
   readonly suspended: boolean;
+  /** DOWN, because the node said that it shuts down or leaves. Absent: its containers may still run. */
+  readonly hasLeft?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -324,7 +326,20 @@ export interface Task {
   /** Ids of the networks the task joins, predefined ones included. */
   readonly networkIds: readonly string[];
   /** Why the orchestrator told it to stop, if users should know. It is shown as the task's error. */
-  readonly stopReason?: string | undefined;
+  readonly stopReason?:
+    | string
+    | undefined;
+  /** The last time that the task's node was DOWN while the task stayed wanted. */
+  readonly outage: TaskOutage | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TaskOutage {
+  readonly startedAt:
+    | Timestamp
+    | undefined;
+  /** Absent: the node has not returned. */
+  readonly endedAt: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1465,7 +1480,14 @@ export const TlsInfo = {
 };
 
 function createBaseNodeStatus(): NodeStatus {
-  return { state: 0, message: "", addr: "", since: undefined, suspended: false };
+  return {
+    state: 0,
+    message: "",
+    addr: "",
+    since: undefined,
+    suspended: false,
+    hasLeft: undefined,
+  };
 }
 
 export const NodeStatus = {
@@ -1484,6 +1506,9 @@ export const NodeStatus = {
     }
     if (message.suspended !== false) {
       writer.uint32(40).bool(message.suspended);
+    }
+    if (message.hasLeft !== undefined) {
+      writer.uint32(48).bool(message.hasLeft);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1531,6 +1556,13 @@ export const NodeStatus = {
 
           message.suspended = reader.bool();
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.hasLeft = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1553,6 +1585,7 @@ export const NodeStatus = {
       ? Timestamp.fromPartial(object.since)
       : undefined;
     message.suspended = object.suspended ?? false;
+    message.hasLeft = object.hasLeft ?? undefined;
     return message;
   },
 };
@@ -2203,6 +2236,7 @@ function createBaseTask(): Task {
     jobIteration: undefined,
     networkIds: [],
     stopReason: undefined,
+    outage: undefined,
   };
 }
 
@@ -2249,6 +2283,9 @@ export const Task = {
     }
     if (message.stopReason !== undefined) {
       writer.uint32(114).string(message.stopReason);
+    }
+    if (message.outage !== undefined) {
+      TaskOutage.encode(message.outage, writer.uint32(122).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2359,6 +2396,13 @@ export const Task = {
 
           message.stopReason = reader.string();
           continue;
+        case 15:
+          if (tag !== 122) {
+            break;
+          }
+
+          message.outage = TaskOutage.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2392,6 +2436,71 @@ export const Task = {
     message.jobIteration = object.jobIteration ?? undefined;
     message.networkIds = object.networkIds?.map((e) => e) || [];
     message.stopReason = object.stopReason ?? undefined;
+    message.outage = (object.outage !== undefined && object.outage !== null)
+      ? TaskOutage.fromPartial(object.outage)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseTaskOutage(): TaskOutage {
+  return { startedAt: undefined, endedAt: undefined };
+}
+
+export const TaskOutage = {
+  encode(message: TaskOutage, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.startedAt !== undefined) {
+      Timestamp.encode(message.startedAt, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.endedAt !== undefined) {
+      Timestamp.encode(message.endedAt, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TaskOutage {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTaskOutage() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.startedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.endedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TaskOutage>, I>>(base?: I): TaskOutage {
+    return TaskOutage.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TaskOutage>, I>>(object: I): TaskOutage {
+    const message = createBaseTaskOutage() as any;
+    copyUnknown(object, message);
+    message.startedAt = (object.startedAt !== undefined && object.startedAt !== null)
+      ? Timestamp.fromPartial(object.startedAt)
+      : undefined;
+    message.endedAt = (object.endedAt !== undefined && object.endedAt !== null)
+      ? Timestamp.fromPartial(object.endedAt)
+      : undefined;
     return message;
   },
 };
