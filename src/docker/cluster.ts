@@ -1,15 +1,14 @@
 // The cluster itself: its spec and tokens, and the requests that make a node part of it.
 
-import { SwarmError } from "../base/index.js";
+import { millis, SwarmError, wallTime } from "../base/index.js";
 import type { Cluster, RootCa } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec } from "../gen/skep/v1/specs.js";
 import {
   clusterName,
   defaultAddressPool,
   defaultDataPathPort,
-  defaultHeartbeatPeriod,
   defaultSubnetSize,
-  nanosecondsOf,
+  heartbeatMsOf,
 } from "../model/index.js";
 import { issuerOf } from "./certificate.js";
 import {
@@ -30,7 +29,7 @@ import {
 } from "./fields.js";
 import { encodeBase64 } from "./json/base64.js";
 import { Reader } from "./json/reader.js";
-import { allOfMap, type Nanoseconds, nanoseconds } from "./json/write.js";
+import { allOfMap } from "./json/write.js";
 import { meta, type TLSInfo, tlsInfo } from "./meta.js";
 import type { NodeAvailability } from "./node.js";
 import { decode, encode, type JsonOf, table } from "./table.js";
@@ -53,18 +52,7 @@ const raftConfig = table("swarm.RaftConfig", {
   HeartbeatTick: smallCount("heartbeatTick", { shown: true }),
 });
 
-/** While no user has set a period, clients see Docker's 5 s and send that back. So 5 s does not count as a setting. */
-const dispatcherConfig = table("swarm.DispatcherConfig", {
-  HeartbeatPeriod: special(
-    "heartbeatPeriod",
-    "duration",
-    (from, name) => {
-      const period = from.duration(name);
-      return nanosecondsOf(period) === nanosecondsOf(defaultHeartbeatPeriod) ? undefined : period;
-    },
-    (period): Nanoseconds | undefined => nanoseconds(period ?? defaultHeartbeatPeriod),
-  ),
-});
+const dispatcherConfig = table("swarm.DispatcherConfig", { HeartbeatPeriod: duration("heartbeatPeriod") });
 
 const externalCa = table("swarm.ExternalCA", {
   Protocol: special("protocol", "string", decodeProtocol, (protocol) => protocol),
@@ -121,22 +109,43 @@ export const swarmSpec = table("swarm.Spec", {
 });
 export type SwarmSpec = JsonOf<typeof swarmSpec>;
 
-/** What a missing number means: the default in an init, and zero in an update. */
-export type Absence = "default" | "zero";
+/** `present`: the swarm that is updated; absent in an init. */
+export function decodeSwarmSpec(from: Reader | undefined, present?: PresentSwarm): ClusterSpec {
+  return present ? decodeUpdate(from ?? Reader.none, present) : decode(swarmSpec, from ?? Reader.none);
+}
 
-export function decodeSwarmSpec(from: Reader | undefined, absence: Absence): ClusterSpec {
-  const spec = decode(swarmSpec, from ?? Reader.none);
-  if (absence === "default") return spec;
-  const { orchestration, raft } = spec;
+interface PresentSwarm {
+  readonly stored: ClusterSpec | undefined;
+  readonly nodes: number;
+}
+
+/**
+ * Ansible and the Python SDK send only the settings that their user named. So a missing number or duration keeps its
+ * stored value, and so do a missing CAConfig and missing TaskDefaults. Docker resets them.
+ */
+function decodeUpdate(from: Reader, { stored, nodes }: PresentSwarm): ClusterSpec {
+  const asked = decode(swarmSpec, from);
+  const { orchestration, raft, dispatcher, ca } = asked;
+  const periodMs = heartbeatMsOf(stored, nodes);
+  // Other clients send the period back as it was shown. The default must stay unset then, so that it grows with the swarm.
+  const isKept = dispatcher.heartbeatPeriod === undefined || millis(dispatcher.heartbeatPeriod) === periodMs;
+  const keptPeriod = stored?.dispatcher?.heartbeatPeriod && wallTime(periodMs);
   return {
-    ...spec,
-    orchestration: { taskHistoryRetentionLimit: orchestration.taskHistoryRetentionLimit ?? 0 },
-    raft: {
-      ...raft,
-      snapshotInterval: raft.snapshotInterval ?? 0,
-      keepOldSnapshots: raft.keepOldSnapshots ?? 0,
-      logEntriesForSlowFollowers: raft.logEntriesForSlowFollowers ?? 0,
+    ...asked,
+    orchestration: {
+      taskHistoryRetentionLimit:
+        orchestration.taskHistoryRetentionLimit ?? stored?.orchestration?.taskHistoryRetentionLimit,
     },
+    raft: {
+      snapshotInterval: raft.snapshotInterval ?? stored?.raft?.snapshotInterval,
+      keepOldSnapshots: raft.keepOldSnapshots ?? stored?.raft?.keepOldSnapshots,
+      logEntriesForSlowFollowers: raft.logEntriesForSlowFollowers ?? stored?.raft?.logEntriesForSlowFollowers,
+      electionTick: raft.electionTick || (stored?.raft?.electionTick ?? 0),
+      heartbeatTick: raft.heartbeatTick || (stored?.raft?.heartbeatTick ?? 0),
+    },
+    dispatcher: isKept ? { heartbeatPeriod: keptPeriod } : dispatcher,
+    ca: from.has("CAConfig") ? { ...ca, nodeCertExpiry: ca.nodeCertExpiry ?? stored?.ca?.nodeCertExpiry } : stored?.ca,
+    taskDefaults: from.has("TaskDefaults") ? asked.taskDefaults : stored?.taskDefaults,
   };
 }
 
@@ -166,13 +175,17 @@ export interface JoinTokens {
   readonly Manager: string;
 }
 
-export const encodeClusterInfo = (cluster: Cluster): ClusterInfo => encode(clusterInfo, cluster);
+/** It shows the heartbeat period that is in effect with this many nodes. */
+export function encodeClusterInfo(cluster: Cluster, nodes: number): ClusterInfo {
+  const dispatcher = { heartbeatPeriod: wallTime(heartbeatMsOf(cluster.spec, nodes)) };
+  return encode(clusterInfo, { ...cluster, spec: cluster.spec && { ...cluster.spec, dispatcher } });
+}
 
 /** Tokens included. */
-export function encodeSwarm(cluster: Cluster): Swarm {
+export function encodeSwarm(cluster: Cluster, nodes: number): Swarm {
   const tokens = cluster.rootCa?.joinTokens;
   return {
-    ...encodeClusterInfo(cluster),
+    ...encodeClusterInfo(cluster, nodes),
     JoinTokens: { Worker: tokens?.worker ?? "", Manager: tokens?.manager ?? "" },
   };
 }

@@ -5,8 +5,6 @@ import { seconds } from "./duration.js";
 import { clusterName } from "./validation/cluster.js";
 
 export const defaultHistoryLimit = 5;
-/** The heartbeat period that clients see while no user has set one. The real one is then 1 s (R-1003). */
-export const defaultHeartbeatPeriod = seconds(5);
 /** 90 days. */
 export const defaultCertExpiry = seconds(90 * 24 * 3600);
 export const defaultAddressPool: readonly string[] = ["10.0.0.0/8"];

@@ -33,6 +33,7 @@ export {
   execPiecesMax,
 } from "./exec.js";
 export { crashesEngine, validateHealthTest } from "./health.js";
+export { heartbeatMsOf } from "./heartbeat.js";
 export { type Held, heldBy, heldByPredecessor, nodeName, type Predecessor, stopWaitOf } from "./held.js";
 export * from "./image.js";
 export { type LevelNeed, levelNeedOf, nodeLocalNeed } from "./level-needs.js";
@@ -40,6 +41,7 @@ export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
+export { endedInOutage, isAnswering, isStranded } from "./outage.js";
 export { expandPayload, type PayloadSources } from "./payload-template.js";
 export * from "./payloads.js";
 export { architectureOf, runsAny } from "./platform.js";
@@ -69,7 +71,7 @@ export {
   overlayMtuOf,
 } from "./underlay.js";
 export { usagePeriodMs, usageTasksMax } from "./usage.js";
-export { clusterName, heartbeatMaxMs, heartbeatMinMs, validateCluster } from "./validation/cluster.js";
+export { clusterName, validateCluster } from "./validation/cluster.js";
 export { attemptsMax, refuseExcess, replicasMax, tasksMax } from "./validation/excess.js";
 export { splitSecurityOption } from "./validation/host-access.js";
 export {

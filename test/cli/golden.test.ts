@@ -9,6 +9,11 @@ import { runCli } from "../../src/cli/index.js";
 import { asSkep, recordings, replay } from "./support/replay.js";
 import { answer, daemon, fakeWorld } from "./support/world.js";
 
+/** Skep's default heartbeat is shorter, and its help says so. */
+function withOwnHeartbeat(help: string): string {
+  return help.replace(/(--dispatcher-heartbeat [^-]*\(default\s+)5s/, "$11s");
+}
+
 describe("the same calls, the same output as docker", () => {
   it.each(recordings())("%s", async (_, recording) => {
     const { transport, missing } = replay(recording.exchanges);
@@ -21,7 +26,7 @@ describe("the same calls, the same output as docker", () => {
     const exit = await runCli(recording.args, world);
     expect({ exit, out: world.out(), err: world.err() }).toEqual({
       exit: recording.exit,
-      out: asSkep(recording.stdout),
+      out: withOwnHeartbeat(asSkep(recording.stdout)),
       err: asSkep(recording.stderr),
     });
     expect(missing()).toEqual([]);
@@ -80,7 +85,7 @@ describe("help pages read as docker's", () => {
   it.each(Object.entries(pages))("%s", async (command, page) => {
     const world = fakeWorld({ transport: daemon(() => answer(404, {})) });
     expect(await runCli([...command.split(" "), "--help"], world)).toBe(0);
-    const theirs = page.replaceAll("docker", "skep").replaceAll("docs.skep.com", "docs.docker.com");
+    const theirs = withOwnHeartbeat(page).replaceAll("docker", "skep").replaceAll("docs.skep.com", "docs.docker.com");
     const own = ours[command] ?? [];
     if (own.length === 0) expect(withoutNewFlags(world.out())).toBe(theirs);
     // Skep's own line may be the longest, and then it moves the columns of all lines.

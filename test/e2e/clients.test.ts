@@ -33,6 +33,15 @@ onRealHosts("clients", () => {
         await untilServed("web 1");
       });
 
+      test("Ansible changes one setting of the swarm, and the others stay", async () => {
+        expect(await ansible("--tags", "settings")).toContain("changed=1");
+        expect(((await h1.daemon.http.ok("GET", "/swarm")).json as { Spec: object }).Spec).toMatchObject({
+          Raft: { SnapshotInterval: 5_000, ElectionTick: 10 },
+          Orchestration: { TaskHistoryRetentionLimit: 3 },
+          Dispatcher: { HeartbeatPeriod: 5e9 },
+        });
+      });
+
       test("Prometheus discovers nodes, services and tasks", async () => {
         const targets = await discover();
         const addresses = (job: string, label: string, value: string) =>

@@ -36,7 +36,7 @@ export const swarmRoutes: readonly RouteSpec[] = [
 function inspect({ control }: LeaderCall): ApiResponse {
   const { cluster } = control.view;
   if (cluster === undefined) throw new SwarmError("NotFound", "no such cluster");
-  return jsonText(toJson(encodeSwarm(cluster)));
+  return jsonText(toJson(encodeSwarm(cluster, control.view.table("node").size)));
 }
 
 async function update({ control, query, request, version: clientVersion }: LeaderCall): Promise<ApiResponse> {
@@ -46,8 +46,8 @@ async function update({ control, query, request, version: clientVersion }: Leade
     manager: rotation(query, "rotateManagerToken"),
     unlockKey: rotation(query, "rotateManagerUnlockKey"),
   };
-  const asked = decodeSwarmSpec(readBody(request, "Spec"), "zero");
   const stored = control.view.cluster?.spec;
+  const asked = decodeSwarmSpec(readBody(request, "Spec"), { stored, nodes: control.view.table("node").size });
   const spec = stored === undefined ? asked : keepCluster(asked, stored, clientVersion);
   await control.cluster.update(request.id, version, spec, rotate);
   return done();
@@ -108,7 +108,7 @@ function optionsOf(
   call: Call,
   addresses: Pick<InitOptions, "listenAddr" | "advertiseAddr">,
 ): InitOptions {
-  const asked = initialClusterSpec(decodeSwarmSpec(body.object("Spec"), "default"));
+  const asked = initialClusterSpec(decodeSwarmSpec(body.object("Spec")));
   const autoLockManagers = asked.encryption?.autoLockManagers || body.flag("AutoLockManagers");
   const spec = { ...asked, encryption: { autoLockManagers } };
   validateCluster(spec);

@@ -168,7 +168,7 @@ function clusterPart({ view }: Control): ClusterPart {
   return {
     Nodes: view.table("node").size,
     Managers: managers,
-    ...(view.cluster && { Cluster: encodeClusterInfo(view.cluster) }),
+    ...(view.cluster && { Cluster: encodeClusterInfo(view.cluster, view.table("node").size) }),
   };
 }
 

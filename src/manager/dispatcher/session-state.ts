@@ -1,25 +1,17 @@
 // The cluster's state as agents get it. It is made once per change, so an equal object means that there is nothing to
 // send.
 
-import { millis, type WallTime, wallTime } from "../../base/index.js";
+import { type WallTime, wallTime } from "../../base/index.js";
 import type { ManagerPeer, SessionState } from "../../gen/skep/v1/dispatcher.js";
-import { deepEqual, heartbeatMaxMs, heartbeatMinMs, trustedRoots } from "../../model/index.js";
+import { deepEqual, heartbeatMsOf, trustedRoots } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 
-/** The heartbeat period while no user has set one (R-1003). */
-const defaultPeriodMs = 1_000;
-/** The default period is multiplied in larger swarms. Otherwise heartbeats alone would fill the leader's processor. */
-const nodesPerPeriod = 1_000;
 /** The mean time between two renewals after a new root. So the leader has time for heartbeats in a large swarm. */
 const renewalGapMs = 50;
 
-/**
- * The time between two heartbeats. An earlier release stored any period: one that is out of bounds counts as the bound.
- */
+/** The time between two heartbeats. */
 export function heartbeatPeriodMs(view: View): number {
-  const askedMs = millis(view.cluster?.spec?.dispatcher?.heartbeatPeriod);
-  if (askedMs > 0) return Math.min(heartbeatMaxMs, Math.max(heartbeatMinMs, askedMs));
-  return defaultPeriodMs * Math.max(1, Math.round(view.table("node").size / nodesPerPeriod));
+  return heartbeatMsOf(view.cluster?.spec, view.table("node").size);
 }
 
 type Shared = Omit<SessionState, "node">;

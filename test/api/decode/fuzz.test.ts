@@ -115,7 +115,7 @@ describe("whatever comes in", () => {
         const body = (): Reader => Reader.of(parseJson(JSON.stringify(value)), "Body");
         refusedAtMost(() => validateService(decodeService(body())));
         refusedAtMost(() => decodeNodeSpec(body()));
-        refusedAtMost(() => validateCluster(decodeSwarmSpec(body(), "zero")));
+        refusedAtMost(() => validateCluster(decodeSwarmSpec(body(), { stored: undefined, nodes: 1 })));
       }),
       { numRuns: 1_000 },
     );

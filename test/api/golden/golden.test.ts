@@ -26,7 +26,9 @@ if (recordFrom) {
 } else {
   describe("as Docker 20.10 answered", () => {
     let fixture: Fixture;
-    const recorded = JSON.parse(readFileSync(file, "utf8")) as Readonly<Record<string, Answer>>;
+    // Skep's default heartbeat is 1 s.
+    const text = readFileSync(file, "utf8").replace('"HeartbeatPeriod": 5000000000', '"HeartbeatPeriod": 1000000000');
+    const recorded = JSON.parse(text) as Readonly<Record<string, Answer>>;
 
     beforeAll(async () => {
       fixture = await apiFixture();

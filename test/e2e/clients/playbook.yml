@@ -10,8 +10,12 @@
       community.docker.docker_swarm:
         advertise_addr: "{{ nodes[0].address }}"
         task_history_retention_limit: 3
-        dispatcher_heartbeat_period: 4000000000
+        dispatcher_heartbeat_period: 5000000000
       register: swarm
+
+    - name: Change one setting
+      tags: [never, settings]
+      community.docker.docker_swarm: { snapshot_interval: 5000 }
 
     - name: Join the workers
       community.docker.docker_swarm:

@@ -18,8 +18,7 @@ export async function startSwarm(
 
 /**
  * Sets how often nodes send a heartbeat; after three missing ones a node is down. With a longer period, a daemon that
- * starts on a busy machine does not count as dead. It takes effect with a node's next heartbeat. (Docker shows 5 s
- * while none is set.)
+ * starts on a busy machine does not count as dead. It takes effect with a node's next heartbeat.
  */
 export async function setHeartbeat(manager: Host, period: "1s" | "4s"): Promise<void> {
   await manager.skep(["swarm", "update", "--dispatcher-heartbeat", period]);

@@ -11,7 +11,7 @@ import type { World } from "../../world.js";
 
 export const specFlags = {
   "cert-expiry": duration("Validity period for node certificates (ns|us|ms|s|m|h)", { shown: "2160h0m0s" }),
-  "dispatcher-heartbeat": duration("Dispatcher heartbeat period (ns|us|ms|s|m|h)", { shown: "5s" }),
+  "dispatcher-heartbeat": duration("Dispatcher heartbeat period (ns|us|ms|s|m|h)", { shown: "1s" }),
   "external-ca": externalCas(),
   "max-snapshots": uint("Number of additional Raft snapshots to retain"),
   "snapshot-interval": uint("Number of log entries between Raft snapshots", { shown: "10000" }),

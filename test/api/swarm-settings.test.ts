@@ -1,0 +1,59 @@
+// The swarm's settings mean what they say, and an update changes only those that it names.
+
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { encodeClusterInfo } from "../../src/docker/index.js";
+import { Cluster } from "../../src/gen/skep/v1/objects.js";
+import { heartbeatPeriodMs } from "../../src/manager/dispatcher/session-state.js";
+import { initialClusterSpec } from "../../src/model/index.js";
+import { apiFixture, type Fixture } from "./fixture.js";
+
+let fixture: Fixture;
+
+beforeEach(async () => {
+  fixture = await apiFixture();
+});
+afterEach(() => fixture.close());
+
+const shown = async () => (await fixture.ask("GET", "/swarm")).at("Spec") as object;
+
+async function update(spec: object): Promise<void> {
+  const version = String((await fixture.ask("GET", "/swarm")).at("Version.Index"));
+  expect(await fixture.ask("POST", `/swarm/update?version=${version}`, spec)).toMatchObject({ status: 200 });
+}
+
+test.each([5_000, 1_000, 700, 10_000])("a heartbeat of %i ms is used and shown", async (ms) => {
+  await update({ Dispatcher: { HeartbeatPeriod: 2e9 } });
+  await update({ Dispatcher: { HeartbeatPeriod: ms * 1e6 } });
+  expect(heartbeatPeriodMs(fixture.store)).toBe(ms);
+  expect(await shown()).toMatchObject({ Dispatcher: { HeartbeatPeriod: ms * 1e6 } });
+});
+
+test("the default heartbeat is shown as it is, and stays the default when a client sends it back", async () => {
+  expect((await fixture.ask("GET", "/info")).at("Swarm.Cluster.Spec.Dispatcher.HeartbeatPeriod")).toBe(1e9);
+  await update(await shown());
+  expect(fixture.store.cluster?.spec?.dispatcher?.heartbeatPeriod).toBeUndefined();
+});
+
+test("a swarm of 3,000 nodes shows its longer default", () => {
+  const cluster = Cluster.fromPartial({ spec: initialClusterSpec() });
+  expect(Number(encodeClusterInfo(cluster, 3_000).Spec.Dispatcher.HeartbeatPeriod)).toBe(3e9);
+});
+
+test("an update as Ansible sends it keeps the settings that it does not name", async () => {
+  await update({
+    Orchestration: { TaskHistoryRetentionLimit: 3 },
+    Raft: {
+      SnapshotInterval: 500,
+      KeepOldSnapshots: 2,
+      LogEntriesForSlowFollowers: 50,
+      ElectionTick: 20,
+      HeartbeatTick: 2,
+    },
+    Dispatcher: { HeartbeatPeriod: 10e9 },
+    CAConfig: { NodeCertExpiry: 7_200e9 },
+    TaskDefaults: { LogDriver: { Name: "local" } },
+  });
+  const before = (await shown()) as { Raft: object };
+  await update({ Raft: { SnapshotInterval: 900, KeepOldSnapshots: null, ElectionTick: null }, Labels: { a: "b" } });
+  expect(await shown()).toEqual({ ...before, Raft: { ...before.Raft, SnapshotInterval: 900 }, Labels: { a: "b" } });
+});
