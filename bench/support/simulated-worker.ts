@@ -34,6 +34,7 @@ export class SimulatedWorker {
       attachments: { report: undefined, refused: () => {} },
       assigned: (assignments) => this.#apply(assignments),
       exec: () => {},
+      listCopies: ({ number }, answer) => answer({ number, copies: [], error: "" }),
       pruneVolumes: () => {},
     });
   }

@@ -74,6 +74,12 @@ export class Client {
     return JSON.parse(await textOf(response)) as T;
   }
 
+  async deleteOwn<T>(path: string, options: CallOptions = {}): Promise<T> {
+    const response = await this.send("DELETE", path, options);
+    await this.refuseFailure(response);
+    return parseAnswer(await textOf(response)) as T;
+  }
+
   async postOwn<T>(path: string, options: CallOptions = {}): Promise<T> {
     const response = await this.send("POST", path, options);
     await this.refuseFailure(response);

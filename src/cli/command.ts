@@ -54,8 +54,6 @@ export interface Noun {
   readonly name: string;
   readonly about: string;
   readonly verbs: readonly Verb[];
-  /** The text for a verb that is not built yet. */
-  readonly missing?: string;
 }
 
 type Declared<F extends FlagTable> = Omit<Verb, "flags" | "run"> & {

@@ -77,7 +77,6 @@ function parseGlobal(argv: readonly string[]): ReturnType<typeof parseLine<typeo
 }
 
 async function runNoun(noun: Noun, argv: readonly string[], globals: Globals, world: World): Promise<number> {
-  if (noun.missing !== undefined) throw new CliError(noun.missing);
   const path = [program, noun.name];
   const { args } = withUsage({ path: path.join(" "), use: "" }, () => parseLine({}, argv, { stopAtArgument: true }));
   const [first, ...rest] = args;

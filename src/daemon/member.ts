@@ -13,6 +13,7 @@ import { newestLevel } from "../store/index.js";
 import {
   type ApiSocket,
   type DataPath,
+  type HostFiles,
   type HostNetwork,
   type LocalState,
   type PayloadFolder,
@@ -52,6 +53,7 @@ export interface MemberModules {
   readonly engine: Engine;
   readonly network?: HostNetwork;
   readonly payloadFolder?: PayloadFolder | undefined;
+  readonly files?: HostFiles | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly workerState: LocalState & { close(): Promise<void> };
   readonly clock: Clock;
@@ -236,6 +238,7 @@ export class Member {
         metrics,
         ...network,
         payloadFolder: this.#modules.payloadFolder,
+        files: this.#modules.files,
         apiSocket: this.#modules.apiSocket?.(),
         dataPath: () => this.#dataPath,
         connect: (signal, patience) => connector.connect(signal, patience),

@@ -15,7 +15,7 @@ import {
 import { type Log, messageOf } from "../base/index.js";
 import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
 import { createPki } from "../manager/ca/host/index.js";
-import { openHostNetwork } from "../worker/host/index.js";
+import { openHostNetwork, RealFiles, remoteFiles } from "../worker/host/index.js";
 import { findApiSocket } from "./api-socket.js";
 import { type DaemonOptions, parseDaemonFlags, UsageExit } from "./flags.js";
 import { type HealthResult, serveHealth } from "./health.js";
@@ -169,6 +169,7 @@ class Daemon {
           metrics,
           // An engine behind a TCP address may belong to another host.
           ...(address.kind === "unix" && { network: openHostNetwork(), apiSocket: () => findApiSocket(options) }),
+          ...(address.kind !== "embedded" && { files: address.kind === "unix" ? new RealFiles() : remoteFiles }),
           payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),
           onManagerStart: startOptimizer,

@@ -16,7 +16,7 @@ import type { Engine } from "../engine/index.js";
 import { type Pki, parseUnlockKey } from "../manager/ca/index.js";
 import type { ForwardHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
-import type { ApiSocket, HostNetwork, PayloadFolder } from "../worker/index.js";
+import type { ApiSocket, HostFiles, HostNetwork, PayloadFolder } from "../worker/index.js";
 import { hostOf } from "./address.js";
 import { Connector } from "./connector.js";
 import { sha256 } from "./digest.js";
@@ -53,6 +53,7 @@ export interface MemberStarterModules {
   readonly network?: HostNetwork;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
+  readonly files?: HostFiles | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly pki: Pki;
   readonly askCredentialHelper?: AskCredentialHelper;

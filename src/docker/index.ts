@@ -50,4 +50,6 @@ export type * from "./system.js";
 export * from "./task.js";
 export * from "./task-spec.js";
 export type * from "./usage.js";
+export * from "./volume.js";
+export * from "./volume-record.js";
 export * from "./words.js";

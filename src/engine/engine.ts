@@ -5,6 +5,7 @@
 
 import type { AttachedContainer } from "./attached.js";
 import type { ExecConfig, ExecProcess } from "./exec.js";
+import type { EngineVolume } from "./volumes.js";
 
 /** Body of `POST /containers/create`. It uses Docker's own field names, so the real client sends it unchanged. */
 export interface CreateContainer {
@@ -316,6 +317,8 @@ export interface Engine {
   exec?(config: ExecConfig, signal: AbortSignal): Promise<ExecProcess>;
   /** The names of the volumes that have all these labels ("" = any value). */
   volumes(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly string[]>;
+  /** All volumes, each with the containers that mount it. */
+  describeVolumes(signal: AbortSignal): Promise<readonly EngineVolume[]>;
   /** A missing volume is no error. FailedPrecondition while a container uses the volume. */
   removeVolume(name: string, signal: AbortSignal): Promise<void>;
   /** Makes a network of this host and returns its id. AlreadyExists when the name is taken. */

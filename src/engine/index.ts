@@ -11,3 +11,4 @@ export * from "./embedded/index.js";
 export type * from "./engine.js";
 export type { ExecProcess } from "./exec.js";
 export { openEngine } from "./open.js";
+export type { EngineVolume } from "./volumes.js";

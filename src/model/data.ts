@@ -56,7 +56,12 @@ export function isLocalMount({ type, source, volume }: Mount): boolean {
   if (type === MountType.BIND) return true;
   if (type !== MountType.VOLUME || source === "") return false;
   const { name = "", options = {} } = volume?.driver ?? {};
-  return (name === "" || name === "local") && !isElsewhere(options);
+  return isLocalVolume(name, options);
+}
+
+/** Whether a volume with this driver and these options keeps its data on the node's own disk. */
+export function isLocalVolume(driver: string, options: Readonly<Record<string, string>>): boolean {
+  return (driver === "" || driver === "local") && !isElsewhere(options);
 }
 
 /** The local driver can also mount a network file system, or memory. */

@@ -59,7 +59,7 @@ export * from "./subnet6.js";
 export type { LogPart, LogSelector, SwarmLine } from "./swarm-logs.js";
 export * from "./task.js";
 export * from "./task-names.js";
-export { expandContainer, type TemplateFacts } from "./templates.js";
+export { expandContainer, expandSource, type TemplateFacts } from "./templates.js";
 export {
   addressesWithin,
   encryptionBytes,
@@ -86,4 +86,5 @@ export { ipv6MtuMin } from "./validation/network-ipv6.js";
 export { validatePayload } from "./validation/payload.js";
 export { validateService } from "./validation/service.js";
 export type { CopyOrder, CopyProgress, VolumeCopier } from "./volume-copier.js";
-export type { NodeVolumes, PrunedNode } from "./volumes.js";
+export * from "./volume-copies.js";
+export type * from "./volumes.js";

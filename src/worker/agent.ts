@@ -1,6 +1,7 @@
 // The agent: keeps a session with the leader for as long as the daemon runs, and opens a new one whenever it breaks.
 
 import { type Clock, LastingTrouble, type Log, messageOf, type Random, sleep, Wake } from "../base/index.js";
+import type { CopiesAnswer, CopiesRequest } from "../gen/skep/v1/copies.js";
 import {
   type AgentOpen,
   type Assignments,
@@ -50,6 +51,7 @@ export interface AgentModules {
   readonly logs: LogReadings;
   /** Runs a command that the leader offers. It may outlive the session. */
   readonly exec: (execId: string, attach: AttachExec) => void;
+  readonly listCopies: (request: CopiesRequest, answer: (copies: CopiesAnswer) => void) => void;
   readonly pruneVolumes: (request: VolumePrune, answer: (pruned: VolumesPruned) => void) => void;
   /** Another manager leads; empty: none is known. */
   readonly leaderIs: (addr: string) => void;
@@ -189,6 +191,7 @@ export class Agent {
       stateChanged,
       pruneAsked: (request) =>
         this.#modules.pruneVolumes(request, (value) => session.say({ $case: "volumesPruned", value })),
+      copiesAsked: (request) => this.#modules.listCopies(request, (value) => session.say({ $case: "copies", value })),
       execOffered: (execId) => {
         if (connection.attach) this.#modules.exec(execId, connection.attach);
       },

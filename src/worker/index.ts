@@ -18,6 +18,7 @@
  */
 
 export type { ApiSocket } from "./container/api-socket.js";
+export type { HostFiles } from "./copies.js";
 export type { DaemonFacts } from "./description.js";
 export type { Balancer, BalancerChange, BalancerRules, Leg } from "./network/balancer/tables.js";
 export type { Change, DataPath, Fence, Guard, Kernel, NetworkTable, Tables, VxlanPort } from "./network/kernel.js";

@@ -2,6 +2,7 @@
 // statuses, and sends a heartbeat every period.
 
 import { type Clock, millis, SwarmError, type Timer } from "../base/index.js";
+import type { CopiesRequest } from "../gen/skep/v1/copies.js";
 import {
   type AgentMessage,
   type Assignments,
@@ -59,6 +60,7 @@ export interface SessionEvents {
   readonly acknowledged: (reportNumber: number) => void;
   readonly stateChanged: (state: SessionState) => void;
   readonly pruneAsked: (request: VolumePrune) => void;
+  readonly copiesAsked: (request: CopiesRequest) => void;
   readonly execOffered: (execId: string) => void;
   readonly logsWanted: (wanted: LogSubscriptions) => void;
 }
@@ -161,6 +163,8 @@ export class AgentSession {
         return this.#learn(message.value);
       case "pruneVolumes":
         return this.#events.pruneAsked(message.value);
+      case "listCopies":
+        return this.#events.copiesAsked(message.value);
       case "exec":
         return this.#events.execOffered(message.value.execId);
       case "logs":

@@ -7,6 +7,7 @@ import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import type { NetworkAttacher } from "../model/index.js";
 import { Agent } from "./agent.js";
 import type { ApiSocket } from "./container/api-socket.js";
+import { type HostFiles, listCopies } from "./copies.js";
 import { type DaemonFacts, describeNode } from "./description.js";
 import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
@@ -58,6 +59,7 @@ export interface WorkerModules {
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
+  readonly files?: HostFiles | undefined;
   readonly apiSocket?: ApiSocket | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -137,6 +139,9 @@ export class Worker {
       logs: this.#logs,
       pruneVolumes: (request, answer) => {
         if (this.#life) void pruneVolumes(request, modules, this.#life).then(answer);
+      },
+      listCopies: (request, answer) => {
+        if (this.#life) void listCopies(request, modules, this.#life).then(answer);
       },
       exec: (execId, attach) => {
         if (this.#life) void new ExecRun(execId, modules).run(attach, this.#life);

@@ -30,13 +30,12 @@ async function offered(words: readonly string[], transport = cluster): Promise<r
 const words = (lines: readonly string[]): readonly string[] => lines.map((line) => line.split("\t")[0] ?? "");
 
 describe("commands and flags are those of the command tree", () => {
-  it("the nouns that are built, the verbs that stand alone, and help", async () => {
-    const built = nouns.filter(({ missing }) => missing === undefined);
-    const expected = [...built, ...topVerbs].map(({ name, about }) => `${name}\t${about}`);
+  it("the nouns, the verbs that stand alone, and help", async () => {
+    const expected = [...nouns, ...topVerbs].map(({ name, about }) => `${name}\t${about}`);
     expect(await offered([""])).toEqual([...expected, "help\tHelp about any command"]);
   });
 
-  it.each(nouns.filter(({ missing }) => missing === undefined))("$name", async ({ name, verbs }) => {
+  it.each(nouns)("$name", async ({ name, verbs }) => {
     expect(words(await offered([name, ""]))).toEqual(verbs.map((verb) => verb.name));
     expect(words(await offered(["help", name, ""]))).toEqual(verbs.map((verb) => verb.name));
     for (const verb of verbs) {
@@ -93,7 +92,6 @@ describe("what comes next", () => {
     ["service ps --constructor ", ["web"]],
     ["servce ", []],
     ["service foo ", []],
-    ["volume ", []],
   ])("%s", async (line, expected) => {
     expect(words(await offered(line.split(" ")))).toEqual(expected);
   });

@@ -46,16 +46,6 @@ describe("only Skep", () => {
   });
 });
 
-describe("what is not there yet says so, and what works meanwhile", () => {
-  it.each(["volume"])("%s", async (noun) => {
-    for (const argv of [[noun], [noun, "ls"], [noun, "deploy", "-c", "x", "y"]]) {
-      const { exit, out, err } = await run(argv);
-      expect({ exit, out }).toEqual({ exit: 1, out: "" });
-      expect(err).toMatch(/not built yet.*(Meanwhile|work)/);
-    }
-  });
-});
-
 describe("a command or flag that is not there", () => {
   const docker = (command: string) => `Use the docker CLI: docker -H unix:///run/skep/skep.sock ${command}`;
 

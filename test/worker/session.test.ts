@@ -15,6 +15,7 @@ const silentEvents = {
   acknowledged: () => {},
   stateChanged: () => {},
   logsWanted: () => {},
+  copiesAsked: () => {},
   pruneAsked: () => {},
   execOffered: () => {},
   attachmentsRefused: () => {},

@@ -18,6 +18,7 @@ import { serviceRoutes } from "./services.js";
 import { stackRoutes } from "./stacks.js";
 import { swarmRoutes } from "./swarm.js";
 import { swarmNetworkRoutes } from "./swarm-networks.js";
+import { swarmVolumeRoutes } from "./swarm-volumes.js";
 import { systemRoutes } from "./system.js";
 import { taskRoutes } from "./tasks.js";
 import { usageRoutes } from "./usage.js";
@@ -38,6 +39,7 @@ export const routes: readonly RouteSpec[] = [
   ...attachRoutes,
   ...swarmNetworkRoutes,
   ...volumeRoutes,
+  ...swarmVolumeRoutes,
   ...stackRoutes,
   ...insightRoutes,
   ...overviewRoutes,

@@ -3,7 +3,6 @@
 import type { Noun, Verb } from "../command.js";
 import { completion } from "./completion.js";
 import { daemon } from "./daemon.js";
-import { laterNouns } from "./later.js";
 import { network } from "./network/index.js";
 import { node } from "./node/index.js";
 import { config, secret } from "./payload/index.js";
@@ -16,6 +15,7 @@ import { info } from "./system/info.js";
 import { version } from "./system/version.js";
 import { top } from "./top.js";
 import { ui } from "./ui.js";
+import { volume } from "./volume/index.js";
 
 export const nouns: readonly Noun[] = [
   completion,
@@ -28,7 +28,7 @@ export const nouns: readonly Noun[] = [
   stack,
   swarm,
   system,
-  ...laterNouns,
+  volume,
 ];
 
 export const topVerbs: readonly Verb[] = [daemon, info, top, ui, version];

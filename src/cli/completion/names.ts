@@ -1,5 +1,5 @@
 // The names for tab completion. The daemon is asked while the user waits.
-import { type Node, type Service, stackLabel, type Task } from "../../docker/index.js";
+import { type Node, type Service, stackLabel, type Task, type VolumeRecord } from "../../docker/index.js";
 import type { Client } from "../client.js";
 import { familiarImage } from "../commands/image.js";
 import type { NamedKind } from "../flags/flag.js";
@@ -63,6 +63,11 @@ const sources: Readonly<Record<NamedKind, (get: Get) => Promise<readonly Candida
   },
   task: async (get) =>
     tasks(...(await Promise.all([get<readonly Task[]>("/tasks"), get<readonly Service[]>("/services")]))),
+  volume: async (get) =>
+    (await get<readonly VolumeRecord[]>("/skep/v1/volume-records")).map(({ Name, Home }) => ({
+      word: Name,
+      about: Home?.Hostname ?? "",
+    })),
 };
 
 interface Named {

@@ -58,7 +58,7 @@ function nextOfVerb(verbs: readonly Verb[], [name = "", ...words]: readonly stri
 }
 
 function commandsIn(commands: readonly (Noun | Verb)[]): readonly Candidate[] {
-  return commands.filter((command) => !("missing" in command)).map(({ name, about }) => ({ word: name, about }));
+  return commands.map(({ name, about }) => ({ word: name, about }));
 }
 
 /**

@@ -19,6 +19,7 @@ export type NamedKind =
   | "secret"
   | "service"
   | "stack"
+  | "volume"
   | "task";
 
 /**

@@ -21,6 +21,7 @@ import type {
   PullProgress,
 } from "../engine.js";
 import type { ExecConfig, ExecProcess } from "../exec.js";
+import type { EngineVolume } from "../volumes.js";
 import { attachedOf, candidatesIn } from "./attached.js";
 import { withCreatingBinds } from "./binds.js";
 import { containerOf, eventNames, eventOf, summaryOf } from "./container.js";
@@ -39,6 +40,7 @@ import { followPull } from "./pull.js";
 import { lookupName, pullParts } from "./reference.js";
 import { statsOf } from "./stats.js";
 import { negotiated } from "./version.js";
+import { volumesOf } from "./volumes.js";
 
 type Request = Omit<Call, "quick"> & { readonly quick?: boolean };
 
@@ -191,6 +193,13 @@ export class DockerEngine implements Engine {
     const query = { filters: JSON.stringify({ label: labelFilter(labels) }) };
     const answer = await this.#send("GET", "/volumes", { what: "list volumes", signal, query, boundMs: bounds.workMs });
     return items(object(parseJson(answer.body))["Volumes"]).map((volume) => text(object(volume)["Name"]));
+  }
+
+  async describeVolumes(signal: AbortSignal): Promise<readonly EngineVolume[]> {
+    const request = { what: "list volumes", signal, boundMs: bounds.workMs };
+    const volumes = await this.#send("GET", "/volumes", request);
+    const containers = await this.#send("GET", "/containers/json", { ...request, query: { all: "1" } });
+    return volumesOf(parseJson(volumes.body), parseJson(containers.body));
   }
 
   async removeVolume(name: string, signal: AbortSignal): Promise<void> {

@@ -19,6 +19,7 @@ import type {
   Outage,
   PullProgress,
 } from "../engine.js";
+import type { EngineVolume } from "../volumes.js";
 import { type EngineEvent, hintOf, matchesLabels } from "./events.js";
 import { familiarName, type Image, Images, type PullFault } from "./images.js";
 import { embeddedInfo } from "./info.js";
@@ -28,12 +29,14 @@ import { type LocalNetwork, LocalNetworks } from "./networks.js";
 import type { EmbeddedOptions } from "./options.js";
 import { Power } from "./power.js";
 import { signalNumber } from "./signals.js";
+import { NamedVolumes } from "./volumes.js";
 import { Yard } from "./yard.js";
 
 export class EmbeddedEngine implements Engine {
   readonly id: string;
   readonly options: EmbeddedOptions;
   readonly clock: Clock;
+  readonly namedVolumes = new NamedVolumes();
   readonly #random: Random;
   readonly #power: Power;
   readonly #yard: Yard;
@@ -90,6 +93,7 @@ export class EmbeddedEngine implements Engine {
     await life.sleep((this.options.createMs ?? 0) + (machine.script.pullMs ?? 0), signal);
     await life.answering(signal);
     this.#yard.add(machine);
+    this.namedVolumes.addFor(config, this.clock.now());
     this.#answer();
     return machine.id;
   }
@@ -185,14 +189,19 @@ export class EmbeddedEngine implements Engine {
     yield* linesOf(this.#yard.get(id).log, options, life, signal);
   }
 
-  /** Its containers have no files, so it has no volumes. */
-  async volumes(_labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly string[]> {
-    await this.#power.enter(signal);
-    return [];
+  async volumes(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly string[]> {
+    const volumes = await this.describeVolumes(signal);
+    return volumes.filter((volume) => matchesLabels(volume.labels, labels)).map(({ name }) => name);
   }
 
-  async removeVolume(_name: string, signal: AbortSignal): Promise<void> {
+  async describeVolumes(signal: AbortSignal): Promise<readonly EngineVolume[]> {
     await this.#power.enter(signal);
+    return this.namedVolumes.describe(this.#yard.machines);
+  }
+
+  async removeVolume(name: string, signal: AbortSignal): Promise<void> {
+    await this.#power.enter(signal);
+    this.namedVolumes.remove(name, this.#yard.machines);
   }
 
   async createNetwork(config: CreateNetwork, signal: AbortSignal): Promise<string> {

@@ -11,6 +11,7 @@ import { Nodes } from "./nodes.js";
 import { Payloads } from "./payloads/payloads.js";
 import { Rotations } from "./payloads/rotations.js";
 import { Services } from "./services.js";
+import { VolumeRecords } from "./volumes/records.js";
 import { confirmingRefusals, Writes } from "./write.js";
 
 export interface ControlOptions {
@@ -37,6 +38,7 @@ export class Control {
   readonly networks: Networks;
   readonly payloads: Payloads;
   readonly rotations: Rotations;
+  readonly volumeRecords: VolumeRecords;
   readonly cluster: ClusterControl;
   readonly managerStatuses: ManagerStatuses;
   /** Aborts when this leadership ends, and everything made for this control ends with it. */
@@ -57,6 +59,7 @@ export class Control {
     this.networks = new Networks({}, { writes, random, clock: modules.clock });
     this.payloads = new Payloads({}, { writes, random });
     this.rotations = new Rotations({}, { store, writes, random, clock: modules.clock });
+    this.volumeRecords = new VolumeRecords({}, { writes });
     this.cluster = new ClusterControl({}, { store, writes, ca: modules.ca });
     this.#store = store;
     this.#random = random;

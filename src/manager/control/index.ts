@@ -34,4 +34,6 @@ export { specChanges } from "./spec-changes.js";
 export { countTasks, runs, type ServiceCounts } from "./status.js";
 export { hasOlderManagers, requireStorableNode, requireStorableSpec } from "./storable.js";
 export type { UpdateOptions } from "./update.js";
+export { forgettable, type GoneCopy } from "./volumes/records.js";
+export { type VolumeUser, volumeUsers } from "./volumes/users.js";
 export { lostLeadership, noLeaderMessage } from "./write.js";

@@ -27,7 +27,7 @@ import { heartbeatPeriodMs, SessionStates } from "./session-state.js";
 import { Sessions } from "./sessions.js";
 import { StatusReports } from "./status-reports.js";
 import { isAssigned, versionOf } from "./task-assignment.js";
-import { VolumePrunes } from "./volume-prunes.js";
+import { VolumeRequests } from "./volume-requests.js";
 
 /** The longest wait between two judgements, and so the precision with which a stall of this process is noticed. */
 const pulseMs = 250;
@@ -57,7 +57,7 @@ export interface DispatcherModules {
 }
 
 export class Dispatcher {
-  readonly volumes: VolumePrunes;
+  readonly volumes: VolumeRequests;
   readonly #modules: DispatcherModules;
   readonly #bell = new Wake();
   readonly #liveness = new Liveness();
@@ -88,10 +88,7 @@ export class Dispatcher {
       ask: (nodeId, round) => this.#sessions.of(nodeId)?.askNetworks(round),
       release: ({ id, nodeId }) => this.#sessions.of(nodeId)?.touch(id),
     });
-    this.volumes = new VolumePrunes({
-      ...modules,
-      ask: (nodeId, value) => this.#sessions.of(nodeId)?.request({ $case: "pruneVolumes", value }) ?? false,
-    });
+    this.volumes = new VolumeRequests({ ...modules, sessionOf: (nodeId) => this.#sessions.of(nodeId) });
     this.#sessions = new Sessions({
       ...modules,
       volumes: this.volumes,

@@ -35,7 +35,7 @@ import { nodeRefusal, notLeading, refusalFor, superseded } from "./refusals.js";
 import { Session } from "./session.js";
 import { heartbeatPeriodMs, type SessionStates } from "./session-state.js";
 import type { StatusReports } from "./status-reports.js";
-import type { VolumePrunes } from "./volume-prunes.js";
+import type { VolumeRequests } from "./volume-requests.js";
 
 /** The first message of an agent must come within this time. */
 const openMs = 5_000;
@@ -54,7 +54,7 @@ export interface SessionsModules {
   readonly states: SessionStates;
   readonly logs: LogRequests;
   readonly usageReported?: (nodeId: string, report: UsageReport) => void;
-  readonly volumes: VolumePrunes;
+  readonly volumes: VolumeRequests;
   readonly feeds: NetworkFeeds;
   readonly attachments: AttachmentReports;
   readonly detach: Detach;
@@ -253,6 +253,7 @@ export class Sessions {
       case "engine":
         this.#modules.liveness.engine(session.nodeId, this.#modules.clock.monotonic(), message.value);
         return this.#store(session, {});
+      case "copies":
       case "volumesPruned":
         return this.#modules.volumes.answered(session.nodeId, message.value);
       case "networksDone":

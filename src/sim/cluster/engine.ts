@@ -33,6 +33,7 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
     events: (labels, signal) => program.stream(engine.events(labels, signal)),
     logs: (id, options, signal) => program.stream(engine.logs(id, options, signal)),
     volumes: (labels, signal) => program.call(() => engine.volumes(labels, signal)),
+    describeVolumes: (signal) => program.call(() => engine.describeVolumes(signal)),
     removeVolume: (name, signal) => program.call(() => engine.removeVolume(name, signal)),
     createNetwork: (config, signal) => program.call(() => engine.createNetwork(config, signal)),
     removeNetwork: (id, signal) => program.call(() => engine.removeNetwork(id, signal)),

@@ -95,6 +95,8 @@ function agentText(message: AgentSays): string | undefined {
       return `attachments: ${Object.keys(message.value.attachments).length}`;
     case "usage":
       return `usage of ${message.value.tasks.length} tasks`;
+    case "copies":
+      return `${message.value.copies.length} copies of volumes`;
     case "volumesPruned":
       return "volumes pruned";
     case "goodbye":
@@ -124,6 +126,8 @@ function managerText(message: ManagerSays): string | undefined {
       return `report ${message.value.number} is committed`;
     case "state":
       return "the cluster's state";
+    case "listCopies":
+      return "list volumes";
     case "pruneVolumes":
       return "prune volumes";
     case "exec":

@@ -1,4 +1,5 @@
-/** The node's memory on a real disk, and the host's part in overlay networks. */
+/** The node's memory on a real disk, the files of its volumes, and the host's part in overlay networks. */
 export { openHostNetwork } from "../network/host/index.js";
+export { RealFiles, remoteFiles } from "./files.js";
 export { LevelState } from "./level.js";
 export { isWritableMemory, TmpfsFolder } from "./payload-folder.js";

@@ -11,6 +11,7 @@ import { answer, fakeWorld } from "./world.js";
 export interface CommandOptions {
   /** The names are relative to the working folder. */
   readonly files?: Readonly<Record<string, string>>;
+  readonly stdin?: string;
   readonly interruptAtMs?: number;
 }
 
@@ -19,9 +20,9 @@ const commandMaxMs = 30 * 60_000;
 export function commandLineOf(cluster: SimCluster) {
   const { clock } = cluster;
   const transport = transportOf(cluster);
-  return async (line: string, { files = {}, interruptAtMs }: CommandOptions = {}) => {
+  return async (line: string, { files = {}, stdin = "", interruptAtMs }: CommandOptions = {}) => {
     const named = Object.entries(files).map(([name, text]) => [resolve(name), text] as const);
-    const fake = fakeWorld({ transport, files: Object.fromEntries(named) });
+    const fake = fakeWorld({ transport, stdin, files: Object.fromEntries(named) });
     const opened = new Wake();
     const world: World = {
       ...fake,

@@ -8,6 +8,7 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Duration } from "../../google/protobuf/duration.js";
+import { CopiesAnswer, CopiesRequest } from "./copies.js";
 import { ExecOffer } from "./exec.js";
 import { LogSubscriptions } from "./logs.js";
 import {
@@ -91,6 +92,7 @@ export interface AgentMessage {
     | { readonly $case: "engine"; readonly value: EngineHealth }
     | { readonly $case: "networksDone"; readonly value: NetworksDone }
     | { readonly $case: "volumesPruned"; readonly value: VolumesPruned }
+    | { readonly $case: "copies"; readonly value: CopiesAnswer }
     | { readonly $case: "attachments"; readonly value: AttachmentReport }
     | { readonly $case: "usage"; readonly value: UsageReport }
     | undefined;
@@ -185,6 +187,7 @@ export interface ManagerMessage {
     | { readonly $case: "logs"; readonly value: LogSubscriptions }
     | { readonly $case: "networks"; readonly value: NetworkChange }
     | { readonly $case: "pruneVolumes"; readonly value: VolumePrune }
+    | { readonly $case: "listCopies"; readonly value: CopiesRequest }
     | { readonly $case: "exec"; readonly value: ExecOffer }
     | { readonly $case: "attachments"; readonly value: AttachmentRefusals }
     | undefined;
@@ -307,6 +310,8 @@ export interface VolumePrune {
   readonly number: number;
   readonly label: string;
   readonly value: string;
+  /** With an empty value: remove the volumes with these names instead. */
+  readonly names: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -485,6 +490,9 @@ export const AgentMessage = {
       case "volumesPruned":
         VolumesPruned.encode(message.message.value, writer.uint32(114).fork()).ldelim();
         break;
+      case "copies":
+        CopiesAnswer.encode(message.message.value, writer.uint32(122).fork()).ldelim();
+        break;
       case "attachments":
         AttachmentReport.encode(message.message.value, writer.uint32(162).fork()).ldelim();
         break;
@@ -559,6 +567,13 @@ export const AgentMessage = {
 
           message.message = { $case: "volumesPruned", value: VolumesPruned.decode(reader, reader.uint32()) };
           continue;
+        case 15:
+          if (tag !== 122) {
+            break;
+          }
+
+          message.message = { $case: "copies", value: CopiesAnswer.decode(reader, reader.uint32()) };
+          continue;
         case 20:
           if (tag !== 162) {
             break;
@@ -619,6 +634,9 @@ export const AgentMessage = {
       object.message?.$case === "volumesPruned" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "volumesPruned", value: VolumesPruned.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "copies" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "copies", value: CopiesAnswer.fromPartial(object.message.value) };
     }
     if (
       object.message?.$case === "attachments" && object.message?.value !== undefined && object.message?.value !== null
@@ -1316,6 +1334,9 @@ export const ManagerMessage = {
       case "pruneVolumes":
         VolumePrune.encode(message.message.value, writer.uint32(114).fork()).ldelim();
         break;
+      case "listCopies":
+        CopiesRequest.encode(message.message.value, writer.uint32(122).fork()).ldelim();
+        break;
       case "exec":
         ExecOffer.encode(message.message.value, writer.uint32(242).fork()).ldelim();
         break;
@@ -1397,6 +1418,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "pruneVolumes", value: VolumePrune.decode(reader, reader.uint32()) };
           continue;
+        case 15:
+          if (tag !== 122) {
+            break;
+          }
+
+          message.message = { $case: "listCopies", value: CopiesRequest.decode(reader, reader.uint32()) };
+          continue;
         case 30:
           if (tag !== 242) {
             break;
@@ -1458,6 +1486,11 @@ export const ManagerMessage = {
       object.message?.$case === "pruneVolumes" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "pruneVolumes", value: VolumePrune.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "listCopies" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "listCopies", value: CopiesRequest.fromPartial(object.message.value) };
     }
     if (object.message?.$case === "exec" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "exec", value: ExecOffer.fromPartial(object.message.value) };
@@ -2394,7 +2427,7 @@ export const StatusAck = {
 };
 
 function createBaseVolumePrune(): VolumePrune {
-  return { number: 0, label: "", value: "" };
+  return { number: 0, label: "", value: "", names: [] };
 }
 
 export const VolumePrune = {
@@ -2407,6 +2440,9 @@ export const VolumePrune = {
     }
     if (message.value !== "") {
       writer.uint32(26).string(message.value);
+    }
+    for (const v of message.names) {
+      writer.uint32(34).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2440,6 +2476,13 @@ export const VolumePrune = {
 
           message.value = reader.string();
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2458,6 +2501,7 @@ export const VolumePrune = {
     message.number = object.number ?? 0;
     message.label = object.label ?? "";
     message.value = object.value ?? "";
+    message.names = object.names?.map((e) => e) || [];
     return message;
   },
 };

@@ -1,0 +1,122 @@
+// /skep/v1/volumes: the volumes of all nodes. Docker has no such calls.
+
+import { SwarmError } from "../../base/index.js";
+import {
+  encodeVolumeRecord,
+  type SwarmVolume,
+  type SwarmVolumeCopy,
+  type SwarmVolumeList,
+  type VolumeRemoval,
+} from "../../docker/index.js";
+import { findNode, forgettable, volumeUsers } from "../../manager/control/index.js";
+import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { askerOf } from "../changes.js";
+import { printable, readBody } from "../decode/body.js";
+import { Filters } from "../filters.js";
+import { type ApiResponse, jsonText } from "../http.js";
+import { filtered, volumeFilterKeys } from "../volumes/filters.js";
+import { removeCopies, survey } from "../volumes/nodes.js";
+import { copiesToPrune, copiesToRemove } from "../volumes/removable.js";
+
+export const swarmVolumeRoutes: readonly RouteSpec[] = [
+  atLeader("GET", "/skep/v1/volumes", list),
+  atLeader("GET", "/skep/v1/volume-records", records),
+  atLeader("POST", "/skep/v1/volumes/prune", prune),
+  atLeader("GET", "/skep/v1/volumes/{id}", inspect),
+  atLeader("DELETE", "/skep/v1/volumes/{id}", remove),
+  atLeader("POST", "/skep/v1/volumes/{id}/forget", forget),
+];
+
+async function list(call: LeaderCall): Promise<ApiResponse> {
+  const filters = Filters.parse(call.query.get("filters"), volumeFilterKeys);
+  const keep = filtered(call.control.view, filters);
+  const { Volumes, Warnings } = await survey(call, { measure: call.query.flag("size") });
+  return json({ Volumes: keep(Volumes), Warnings } satisfies SwarmVolumeList);
+}
+
+/** Asks no node, so it answers at once. */
+function records({ control: { view } }: LeaderCall): ApiResponse {
+  const users = volumeUsers(view);
+  const namesOf = (id: string) => (users.get(id) ?? []).map(({ service }) => service.name).sort();
+  return json(
+    [...view.table("volume").all()].map((row) => encodeVolumeRecord(row, namesOf(row.id), view.table("node"))),
+  );
+}
+
+async function inspect(call: LeaderCall): Promise<ApiResponse> {
+  const { volume, warnings } = await find(call);
+  if (volume === undefined) throw notFound(call.id, warnings);
+  const names = [volume.Name, ...volume.Copies.map(({ Name }) => Name)];
+  const { Volumes } = await survey(call, { names, measure: true });
+  return json(Volumes.find(({ Name }) => Name === volume.Name) ?? volume);
+}
+
+async function remove(call: LeaderCall): Promise<ApiResponse> {
+  const { id: name, query, control } = call;
+  const [node, force] = [query.get("node"), query.flag("force")];
+  const nodeId = node === "" ? "" : findNode(control.view, node).id;
+  const { volume, warnings } = await find(call);
+  const copies = volume ? copiesToRemove(volume, { name, nodeId, force }) : [];
+  if (copies.length === 0) {
+    // A forgotten volume may have a row without any copy.
+    const hasRow = nodeId === "" && control.view.table("volume").get(name) !== undefined;
+    if (hasRow) await control.volumeRecords.dropCopies([{ name, nodeId }]);
+    else if (!force) throw notFound(nodeId === "" ? name : `${name} on ${node}`, warnings);
+  }
+  const report = await removeCopies(call, copies);
+  return json({
+    ...report,
+    Warnings: [...(nodeId === "" ? warnings : []), ...report.Warnings],
+  } satisfies VolumeRemoval);
+}
+
+/** The body's `Copies` limits the prune to the copies that a user has confirmed. */
+async function prune(call: LeaderCall): Promise<ApiResponse> {
+  const { query, request, control } = call;
+  const [all, isDryRun] = [query.flag("all"), query.flag("dryRun")];
+  const keep = filtered(control.view, Filters.parse(query.get("filters"), volumeFilterKeys));
+  const body = readBody(request, "VolumePrune");
+  const confirmed = new Set(body.objects("Copies").map((copy) => `${copy.text("NodeID")} ${copy.text("Name")}`));
+  const { Volumes, Warnings } = await survey(call, { measure: true });
+  const matching = new Set(keep(Volumes).flatMap(({ Copies }) => Copies));
+  const isWanted = (copy: SwarmVolumeCopy): boolean =>
+    matching.has(copy) && (!body.has("Copies") || confirmed.has(`${copy.Node.ID} ${copy.Name}`));
+  const judged = Volumes.filter(({ Copies }) => Copies.some(isWanted)).map((volume) => copiesToPrune(volume, all));
+  const copies = judged.flatMap(({ copies }) => copies).filter(isWanted);
+  const report = isDryRun ? { Removed: copies, Errors: [] } : await removeCopies(call, copies);
+  return json({ ...report, Warnings: [...Warnings, ...judged.flatMap(({ kept }) => kept)] } satisfies VolumeRemoval);
+}
+
+/** Answers with the record from before the change. */
+async function forget(call: LeaderCall): Promise<ApiResponse> {
+  const { id: name, query, control, request, shared } = call;
+  const { view } = control;
+  const options = { force: query.flag("force"), home: query.get("home") };
+  const row = forgettable(view, name, options);
+  const services = (volumeUsers(view).get(name) ?? []).map(({ service }) => service.name).sort();
+  const before = encodeVolumeRecord(row, services, view.table("node"));
+  if (query.flag("dryRun") || before.Home === undefined) return json(before);
+  await control.volumeRecords.forget(request.id, name, options);
+  shared.modules.log.info("volume forgotten", { name, node: before.Home.Hostname, ...askerOf(call) });
+  return json(before);
+}
+
+/** The path names a volume, or one of its set-aside copies. */
+async function find(call: LeaderCall): Promise<{ volume: SwarmVolume | undefined; warnings: readonly string[] }> {
+  const has = ({ Name, Copies }: SwarmVolume): boolean =>
+    Name === call.id || Copies.some(({ Name }) => Name === call.id);
+  const all = await survey(call, { measure: false });
+  // Only a question by name finds an anonymous volume, and reaches a node with too many volumes.
+  const isEnough = all.Warnings.length === 0 && all.Volumes.some(has);
+  const named = isEnough ? all : await survey(call, { names: [call.id], measure: false });
+  const best = named.Warnings.length < all.Warnings.length || !all.Volumes.some(has) ? named : all;
+  return { volume: best.Volumes.find(has), warnings: best.Warnings };
+}
+
+function notFound(name: string, notes: readonly string[]): SwarmError {
+  return new SwarmError("NotFound", [`get ${printable(name)}: no such volume`, ...notes].join("; "));
+}
+
+function json(value: object): ApiResponse {
+  return jsonText(JSON.stringify(value));
+}

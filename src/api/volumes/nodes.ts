@@ -1,0 +1,92 @@
+// Asks the nodes for their copies, and removes copies from nodes and rows.
+
+import { SwarmError } from "../../base/index.js";
+import type { SwarmVolumeCopy, SwarmVolumeList, VolumeRemoval } from "../../docker/index.js";
+import type { GoneCopy } from "../../manager/control/index.js";
+import { isBindFolder, type NodeCopies, type NodeVolumes } from "../../model/index.js";
+import type { LeaderCall } from "../call.js";
+import { askerOf } from "../changes.js";
+import { isReachable } from "./removable.js";
+import { surveyOf } from "./survey.js";
+
+export function nodeVolumesOf({ shared }: LeaderCall): NodeVolumes {
+  const volumes = shared.modules.node.volumes?.();
+  if (volumes === undefined) throw new SwarmError("Unavailable", "this manager no longer leads");
+  return volumes;
+}
+
+export interface SurveyWish {
+  /** Absent: all named volumes, and the bind folders that have a home. */
+  readonly names?: readonly string[];
+  readonly measure: boolean;
+}
+
+export async function survey(call: LeaderCall, { names, measure }: SurveyWish): Promise<SwarmVolumeList> {
+  const { view } = call.control;
+  const volumes = nodeVolumesOf(call);
+  const stored = () => view.table("volume");
+  const rows = () => (names ? [...new Set(names)].flatMap((name) => stored().get(name) ?? []) : [...stored().all()]);
+  const asked = rows();
+  const folders = asked.filter(({ id }) => isBindFolder(id));
+  const [named, bound] = await Promise.all([
+    volumes.list({ names: names?.filter((name) => !isBindFolder(name)), measure }),
+    volumes.list({
+      names: folders.map(({ id }) => id),
+      nodeIds: folders.flatMap(({ home, stale }) => [home, ...stale]),
+      measure,
+    }),
+  ]);
+  const ids = new Set(asked.map(({ id }) => id));
+  const rowsOf = (isFolder: boolean) => rows().filter(({ id }) => ids.has(id) && isBindFolder(id) === isFolder);
+  return {
+    Volumes: [...surveyOf(view, rowsOf(false), named), ...surveyOf(view, rowsOf(true), bound)],
+    Warnings: [...new Set([...named, ...bound].flatMap(warningOf))],
+  };
+}
+
+function warningOf({ node, unanswered }: NodeCopies): readonly string[] {
+  return unanswered
+    ? [`the volumes of ${node.description?.hostname || node.id} are unknown: ${unanswered.message}`]
+    : [];
+}
+
+/** A bind folder stays on its node, and leaves only its row. */
+export async function removeCopies(call: LeaderCall, copies: readonly SwarmVolumeCopy[]): Promise<VolumeRemoval> {
+  const folders = copies.filter(({ Name }) => isBindFolder(Name));
+  const volumes = copies.filter(({ Name }) => !isBindFolder(Name));
+  const present = volumes.filter(({ Presence }) => Presence === "present");
+  const nodeIds = new Set(present.map(({ Node }) => Node.ID));
+  const outcomes = await Promise.all([...nodeIds].map((nodeId) => removeOnNode(call, nodeId, present)));
+  const absent = volumes.filter((copy) => copy.Presence !== "present" && isReachable(copy));
+  const removed = [...outcomes.flatMap(({ Removed }) => Removed), ...absent, ...folders];
+  await call.control.volumeRecords.dropCopies(
+    removed.map(({ Name, Node }): GoneCopy => ({ name: Name, nodeId: Node.ID })),
+  );
+  for (const { Name, Node } of removed)
+    call.shared.modules.log.info("volume copy removed", { name: Name, node: Node.Hostname, ...askerOf(call) });
+  const silent = volumes.filter((copy) => !isReachable(copy));
+  return {
+    Removed: removed,
+    Warnings: folders
+      .filter(({ Presence }) => Presence !== "missing")
+      .map(({ Name, Node }) => `the folder ${Name} stays on ${Node.Hostname}: Skep deletes no bind folder`),
+    Errors: [
+      ...outcomes.flatMap(({ Errors }) => Errors),
+      ...silent.map(({ Name, Node }) => `${Node.Hostname}: remove ${Name}: the node does not answer`),
+    ],
+  };
+}
+
+async function removeOnNode(
+  call: LeaderCall,
+  nodeId: string,
+  all: readonly SwarmVolumeCopy[],
+): Promise<Pick<VolumeRemoval, "Removed" | "Errors">> {
+  const copies = all.filter(({ Node }) => Node.ID === nodeId);
+  const names = copies.map(({ Name }) => Name);
+  const { removed, errors } = await nodeVolumesOf(call).remove(nodeId, names);
+  return {
+    Removed: copies.filter(({ Name }) => errors.length === 0 || removed.includes(Name)),
+    Errors: errors.map((text) => `${copies[0]?.Node.Hostname}: ${text}`),
+  };
+}

@@ -1,0 +1,91 @@
+// Decides which copies `volume rm` and `volume prune` may delete.
+
+import { SwarmError } from "../../base/index.js";
+import type { SwarmVolume, SwarmVolumeCopy } from "../../docker/index.js";
+import { isBindFolder } from "../../model/index.js";
+
+export interface RemovalWish {
+  /** The name of the volume, or of one of its set-aside copies. */
+  readonly name: string;
+  /** Empty: all nodes. */
+  readonly nodeId: string;
+  /** Also removes an older copy while the home's copy cannot be seen. */
+  readonly force: boolean;
+}
+
+/** The copies to remove. Refuses the whole request if one of them must stay. */
+export function copiesToRemove(volume: SwarmVolume, { name, nodeId, force }: RemovalWish): readonly SwarmVolumeCopy[] {
+  const copies = volume.Copies.filter(({ Name, Node }) => Name === name && (nodeId === "" || Node.ID === nodeId));
+  const refuse = (text: string) => new SwarmError("FailedPrecondition", `remove ${name}: ${text}`);
+  if (volume.Move) throw refuse(`volume ${volume.Name} is moving to ${volume.Move.To.Hostname}`);
+  const isWhole = nodeId === "" && name === volume.Name;
+  if (volume.Services.length > 0 && (isWhole || !copies.every(isSpare))) {
+    const stale = copies.find(({ Role }) => Role === "stale");
+    const hint = stale ? `. 'skep volume rm --node ${stale.Node.Hostname} ${name}' removes only a stale copy` : "";
+    throw refuse(`volume is in use by service ${volume.Services.join(", ")}${hint}`);
+  }
+  const used = copies.find(({ Containers }) => Containers.length > 0);
+  if (used) throw refuse(`volume is in use by container ${used.Containers.join(", ")} on ${used.Node.Hostname}`);
+  const home = copies.find(({ Role }) => Role === "home");
+  if (home && !isReachable(home) && !isBindFolder(name)) {
+    const { Hostname } = home.Node;
+    throw refuse(`its home ${Hostname} does not answer. If that node is lost for good, run 'skep node rm ${Hostname}'`);
+  }
+  const risk = volume.Home && !home && !force && copies.some(isOlderCopy) ? homeTrouble(volume) : undefined;
+  if (risk) throw refuse(`${risk}, so this may be the last copy. --force removes it`);
+  return copies;
+}
+
+export interface Pruning {
+  readonly copies: readonly SwarmVolumeCopy[];
+  /** Why older copies stay. */
+  readonly kept: readonly string[];
+}
+
+/** `all`: also every copy of a volume that nothing uses. */
+export function copiesToPrune(volume: SwarmVolume, all: boolean): Pruning {
+  if (volume.Move || isBindFolder(volume.Name)) return { copies: [], kept: [] };
+  const free = volume.Copies.filter(
+    (copy) => isReachable(copy) && copy.Containers.length === 0 && copy.Role !== "remote",
+  );
+  if (all && volume.Services.length === 0 && free.length === volume.Copies.length) return { copies: free, kept: [] };
+  const judged = free.filter(isSpare).map((copy) => ({ copy, reason: reasonToKeep(volume, copy) }));
+  return {
+    copies: judged.filter(({ reason }) => reason === undefined).map(({ copy }) => copy),
+    kept: judged.flatMap(({ copy, reason }) =>
+      reason ? `${copy.Name} on ${copy.Node.Hostname} stays: ${reason}` : [],
+    ),
+  };
+}
+
+function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | undefined {
+  if (copy.Presence !== "present") return undefined;
+  const trouble = homeTrouble(volume);
+  if (trouble !== undefined || !isOlderCopy(copy)) return trouble;
+  const [own, home] = [copy.Usage, volume.Copies[0]?.Usage];
+  if (own?.LastWrite === undefined || home === undefined) return undefined;
+  if (home.LastWrite === undefined) return "the home's copy is empty";
+  return Date.parse(own.LastWrite) > Date.parse(home.LastWrite) ? "it was written after the home's copy" : undefined;
+}
+
+/** Undefined: the home has just reported its copy. */
+function homeTrouble({ Home, Copies }: SwarmVolume): string | undefined {
+  if (Home === undefined) return "the volume has no home";
+  const presence = Copies.find(({ Role }) => Role === "home")?.Presence;
+  if (presence === "present") return undefined;
+  if (Home.State === "removed") return "its home was removed from the swarm";
+  return `its home ${Home.Hostname} ${presence === "missing" ? "has no such volume" : "does not answer"}`;
+}
+
+function isSpare(copy: SwarmVolumeCopy): boolean {
+  return isOlderCopy(copy) || copy.Role === "unfinished";
+}
+
+function isOlderCopy({ Role }: SwarmVolumeCopy): boolean {
+  return Role === "set aside" || Role === "stale";
+}
+
+/** Only the row knows a copy on a removed node, so its removal needs no answer. */
+export function isReachable({ Presence, Node }: SwarmVolumeCopy): boolean {
+  return Presence !== "unknown" || Node.State === "removed";
+}

@@ -1,0 +1,111 @@
+// Joins the rows of volumes with the copies that the nodes report.
+
+import {
+  type CopyRole,
+  encodeVolumeNode,
+  encodeVolumeRecord,
+  type SwarmVolume,
+  type SwarmVolumeCopy,
+  timeText,
+  type VolumeNode,
+} from "../../docker/index.js";
+import { VolumeCopy } from "../../gen/skep/v1/copies.js";
+import { Volume } from "../../gen/skep/v1/volume.js";
+import { type View, type VolumeUser, volumeUsers } from "../../manager/control/index.js";
+import { isLocalVolume, type NodeCopies, parseCopyName } from "../../model/index.js";
+
+interface Found {
+  readonly nodeId: string;
+  readonly copy: VolumeCopy;
+  readonly presence: SwarmVolumeCopy["Presence"];
+}
+
+/**
+ * `rows`: those that the nodes were asked for. A copy that a row lists appears even if its node does not report it.
+ * Staging and set-aside copies appear with the volume that they belong to.
+ */
+export function surveyOf(view: View, rows: readonly Volume[], answers: readonly NodeCopies[]): readonly SwarmVolume[] {
+  const users = volumeUsers(view);
+  const nodes = view.table("node");
+  const isOwn = (name: string): boolean => users.has(name) || view.table("volume").get(name) !== undefined;
+  return [...copiesByVolume(rows, answers, isOwn)].map(([name, found]) => {
+    const stored = view.table("volume").get(name);
+    const named = users.get(name) ?? [];
+    const copies = found.map((each) =>
+      encodeCopy(
+        each,
+        encodeVolumeNode(each.nodeId, nodes),
+        each.copy.name === name ? roleOf(each, stored, named) : extraRoleOf(each, stored),
+      ),
+    );
+    const services = named.map(({ service }) => service.name).sort();
+    return {
+      ...encodeVolumeRecord(stored ?? Volume.fromPartial({ id: name }), services, nodes),
+      Copies: copies.sort((a, b) => Number(b.Role === "home") - Number(a.Role === "home")),
+    };
+  });
+}
+
+function copiesByVolume(
+  rows: readonly Volume[],
+  answers: readonly NodeCopies[],
+  isOwn: (name: string) => boolean,
+): ReadonlyMap<string, Found[]> {
+  const byVolume = new Map<string, Found[]>(rows.map(({ id }) => [id, []]));
+  for (const { node, copies = [] } of answers) {
+    for (const copy of copies) {
+      // A service may mount a set-aside copy. Then that copy is a volume of its own.
+      const name = isOwn(copy.name) ? copy.name : (parseCopyName(copy.name)?.volume ?? copy.name);
+      const found = byVolume.get(name) ?? [];
+      found.push({ nodeId: node.id, copy, presence: "present" });
+      byVolume.set(name, found);
+    }
+  }
+  const answered = new Set(answers.filter(({ copies }) => copies).map(({ node }) => node.id));
+  for (const { id: name, home, stale } of rows) {
+    const found = byVolume.get(name) ?? [];
+    for (const nodeId of new Set([home, ...stale])) {
+      if (nodeId === "" || found.some((each) => each.nodeId === nodeId && each.copy.name === name)) continue;
+      const presence = answered.has(nodeId) ? "missing" : "unknown";
+      found.push({ nodeId, copy: VolumeCopy.fromPartial({ name }), presence });
+    }
+  }
+  return byVolume;
+}
+
+function roleOf({ nodeId, copy }: Found, row: Volume | undefined, users: readonly VolumeUser[]): CopyRole {
+  if (!isLocalVolume(copy.driver, copy.options)) return "remote";
+  if (row?.home === nodeId) return "home";
+  // A service that has grown to several replicas writes the copy of each of its nodes.
+  const isShared = users.length > 0 && !users.some(({ isOnlyCopy }) => isOnlyCopy);
+  return row?.stale.includes(nodeId) && !isShared ? "stale" : "local";
+}
+
+function extraRoleOf({ nodeId, copy }: Found, row: Volume | undefined): CopyRole {
+  if (parseCopyName(copy.name)?.kind === "aside") return "set aside";
+  return row?.move?.to === nodeId ? "staging" : "unfinished";
+}
+
+function encodeCopy({ copy, presence }: Found, node: VolumeNode, role: CopyRole): SwarmVolumeCopy {
+  const { usage } = copy;
+  return {
+    Name: copy.name,
+    Node: node,
+    Role: role,
+    Presence: presence,
+    Driver: copy.driver,
+    Options: copy.options,
+    Labels: copy.labels,
+    Mountpoint: copy.mountpoint,
+    CreatedAt: copy.createdAt,
+    Containers: copy.containers.filter(({ hasEnded }) => !hasEnded).map(({ name }) => name),
+    ...(usage && {
+      Usage: {
+        Size: usage.bytes,
+        Files: usage.files,
+        ...(usage.lastWrite && { LastWrite: timeText(usage.lastWrite) }),
+        Partial: usage.isPartial,
+      },
+    }),
+  };
+}

@@ -1,0 +1,16 @@
+// The flag `--node` of the `volume` commands.
+import type { FilterSet } from "../../flags/filter.js";
+import { type Flag, flag } from "../../flags/flag.js";
+
+/** An empty value is refused: from an unset shell variable it would mean all nodes. */
+export function nodeFlag(usage: string): Flag<string> {
+  const parse = (text: string): string => {
+    if (text === "") throw new Error("name a node");
+    return text;
+  };
+  return flag({ label: "string", parse }, usage, { offers: { names: ["node"] } });
+}
+
+export function withNode(filters: FilterSet | undefined, node: string | undefined): FilterSet {
+  return { ...filters, ...(node !== undefined && { node: [...(filters?.["node"] ?? []), node] }) };
+}

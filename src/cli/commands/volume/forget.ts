@@ -1,0 +1,41 @@
+// `skep volume forget`: gives up the data on a lost node.
+import type { VolumeRecord } from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { someArguments, verb } from "../../command.js";
+import { CliError, forEach, needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { confirm } from "../confirm.js";
+
+export const forget = verb({
+  name: "forget",
+  use: "[OPTIONS] VOLUME [VOLUME...]",
+  about: "Give up the data on a lost node, so that its task starts empty",
+  args: someArguments,
+  offers: { names: ["volume"] },
+  flags: {
+    force: toggle("Give the data up even if its node is Ready"),
+    yes: toggle("Do not prompt for confirmation", { short: "y" }),
+  },
+  async run({ flags: { force, yes = false }, args, client, world }) {
+    await forEach(args, async (name) => {
+      const path = `/skep/v1/volumes/${segment(name)}/forget`;
+      const { Home, Services } = await client
+        .postOwn<VolumeRecord>(path, { query: { force, dryRun: true } })
+        .catch(needsNewerManagers("volume forget"));
+      if (Home !== undefined) {
+        const who = Services.length === 0 ? "The next task that names it" : `The next task of ${Services.join(", ")}`;
+        const question = [
+          `WARNING! This gives up the data of ${name} on ${Home.Hostname} (${Home.State}). ${who} starts empty.`,
+          ...(Home.State === "removed"
+            ? []
+            : [`The copy on ${Home.Hostname} is not deleted. It becomes a stale copy.`]),
+          "Are you sure you want to continue?",
+        ].join("\n");
+        if (!yes && !(await confirm(question, world))) throw new CliError(`${name} keeps its home`);
+        await client.postOwn(path, { query: { force, home: Home.ID } });
+      }
+      world.stdout.write(`${name}\n`);
+    });
+    return undefined;
+  },
+});

@@ -1,0 +1,29 @@
+// `skep volume inspect`
+import type { SwarmVolume } from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { someArguments, verb } from "../../command.js";
+import { needsNewerManagers } from "../../errors.js";
+import { inspectFormat } from "../../flags/shared.js";
+import { patiently } from "../../patience.js";
+import { inspectEach } from "../inspect.js";
+import { GoStruct } from "../typed.js";
+
+export const inspect = verb({
+  name: "inspect",
+  use: "[OPTIONS] VOLUME [VOLUME...]",
+  about: "Display the home and the copies of one or more volumes",
+  args: someArguments,
+  offers: { names: ["volume"] },
+  flags: { format: inspectFormat },
+  async run({ flags, args, client, world }) {
+    const fetch = (name: string): Promise<SwarmVolume> => {
+      const request = client.getOwn<SwarmVolume>(`/skep/v1/volumes/${segment(name)}`);
+      return patiently(`the nodes to measure ${name}`, request.catch(needsNewerManagers("volume inspect")), world);
+    };
+    // A template may ask for a part that is absent.
+    const typed = (volume: SwarmVolume) =>
+      new GoStruct("SwarmVolume", { Home: null, Move: null, Failure: null, ...volume });
+    await inspectEach({ names: args, format: flags.format, fetch, typed }, world.stdout);
+    return undefined;
+  },
+});

@@ -1,0 +1,108 @@
+// `skep volume ls`: one line for each copy.
+import { type SwarmVolume, type SwarmVolumeCopy, type SwarmVolumeList, stateOfCopy } from "../../../docker/index.js";
+import { filtersParam } from "../../client.js";
+import { noArguments, verb } from "../../command.js";
+import { needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { filter } from "../../flags/filter.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { patiently } from "../../patience.js";
+import { compareNatural } from "../../words.js";
+import { nodeFlag, withNode } from "./flags.js";
+import { lastWriteOf, sizeOf, warn } from "./words.js";
+
+interface Line {
+  readonly volume: SwarmVolume;
+  readonly copy: SwarmVolumeCopy;
+}
+
+export const ls = verb({
+  name: "ls",
+  aliases: ["list"],
+  use: "[OPTIONS]",
+  about: "List the volumes of all nodes",
+  args: noArguments,
+  flags: {
+    filter: filter('Provide filter values (e.g. "state=stale")'),
+    format: listFormat,
+    node: nodeFlag("Only list the copies on this node"),
+    quiet: toggle("Only display volume names", { short: "q" }),
+  },
+  async run({ flags: { filter, format, node, quiet = false }, client, world }) {
+    const filters = filtersParam(withNode(filter, node));
+    const showsSize = format === undefined || format === "table" ? !quiet : /Size|LastWrite|json|^raw$/.test(format);
+    const request = client
+      .getOwn<SwarmVolumeList>("/skep/v1/volumes", { query: { filters, size: showsSize } })
+      .catch(needsNewerManagers("volume ls"));
+    const { Volumes, Warnings } = await patiently("the nodes to list their volumes", request, world);
+    const lines = Volumes.toSorted((a, b) => compareNatural(a.Name, b.Name)).flatMap(linesOf);
+    const shown = quiet ? [...new Map(lines.map((line) => [line.copy.Name, line])).values()] : lines;
+    world.stdout.write(renderListing(listing(world.now()), shown, { format, quiet }));
+    warn(Warnings, world);
+    return undefined;
+  },
+});
+
+/** The home's line tells of a move, so the staging copy has no line. */
+function linesOf(volume: SwarmVolume): readonly Line[] {
+  return volume.Copies.filter(({ Role, Presence }) => Role !== "staging" && (Role === "home" || Presence !== "missing"))
+    .sort(
+      (a, b) =>
+        Number(b.Role === "home") - Number(a.Role === "home") ||
+        compareNatural(a.Name, b.Name) ||
+        compareNatural(a.Node.Hostname, b.Node.Hostname),
+    )
+    .map((copy) => ({ volume, copy }));
+}
+
+function listing(nowMs: number): Listing<Line> {
+  return {
+    typeName: "*formatter.volumeContext",
+    headers: {
+      Driver: "DRIVER",
+      Name: "VOLUME NAME",
+      Node: "NODE",
+      State: "STATE",
+      Size: "SIZE",
+      LastWrite: "LAST WRITE",
+      Users: "USED BY",
+      Error: "ERROR",
+      Labels: "LABELS",
+      Links: "LINKS",
+      Mountpoint: "MOUNTPOINT",
+    },
+    table: "{{.Driver}}\t{{.Name}}\t{{.Node}}\t{{.State}}\t{{.Size}}\t{{.LastWrite}}\t{{.Users}}\t{{.Error}}",
+    raw: "name: {{.Name}}\ndriver: {{.Driver}}\nnode: {{.Node}}\nstate: {{.State}}\nsize: {{.Size}}\n",
+    quiet: "{{.Name}}",
+    columns: ({ volume, copy }) => ({
+      Driver: () => (copy.Name.startsWith("/") ? "bind" : copy.Driver || "local"),
+      Name: () => copy.Name,
+      Node: () => copy.Node.Hostname,
+      State: () => stateText(volume, copy),
+      Size: () => sizeOf(copy),
+      LastWrite: () => lastWriteOf(copy, nowMs),
+      Users: () => usersOf(volume, copy).join(","),
+      Error: () => (copy.Role === "home" ? (volume.Failure?.Message ?? "") : ""),
+      Labels: () =>
+        Object.entries(copy.Labels)
+          .map(([key, value]) => `${key}=${value}`)
+          .sort()
+          .join(","),
+      Links: () => String(copy.Containers.length),
+      Mountpoint: () => copy.Mountpoint,
+    }),
+  };
+}
+
+function stateText(volume: SwarmVolume, copy: SwarmVolumeCopy): string {
+  const state = stateOfCopy(volume, copy);
+  if (state === "moving") return `moving to ${volume.Move?.To.Hostname}`;
+  return copy.Role === "home" || copy.Node.State === "ready" ? state : `${state}, node ${copy.Node.State}`;
+}
+
+/** No service uses an older copy. */
+function usersOf({ Services }: SwarmVolume, { Role, Containers }: SwarmVolumeCopy): readonly string[] {
+  const services = ["home", "local", "remote"].includes(Role) ? Services : [];
+  return [...services, ...Containers.filter((name) => !services.some((service) => name.startsWith(`${service}.`)))];
+}

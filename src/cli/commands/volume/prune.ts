@@ -1,0 +1,72 @@
+// `skep volume prune`: lists the copies, asks, and then removes only those.
+import type { SwarmVolumeCopy, VolumeRemoval } from "../../../docker/index.js";
+import { filtersParam } from "../../client.js";
+import { noArguments, verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { filter } from "../../flags/filter.js";
+import { patiently } from "../../patience.js";
+import { alignTable } from "../../table.js";
+import { compareNatural } from "../../words.js";
+import { confirm } from "../confirm.js";
+import { nodeFlag, withNode } from "./flags.js";
+import { humanSize, lastWriteOf, sizeOf, warn } from "./words.js";
+
+export const prune = verb({
+  name: "prune",
+  use: "[OPTIONS]",
+  about: "Remove stale and set-aside copies of volumes",
+  args: noArguments,
+  flags: {
+    all: toggle("Also remove the volumes that no service and no container uses, with their data", { short: "a" }),
+    "dry-run": toggle("Only list what would be removed"),
+    filter: filter('Provide filter values (e.g. "label=<label>")', {}),
+    force: toggle("Do not prompt for confirmation", { short: "f" }),
+    node: nodeFlag("Only remove copies on this node"),
+  },
+  async run({ flags, client, world }) {
+    const query = { all: flags.all, filters: filtersParam(withNode(flags.filter, flags.node)) };
+    const ask = (what: string, options: Parameters<typeof client.postOwn>[1]): Promise<VolumeRemoval> => {
+      const request = client.postOwn<VolumeRemoval>("/skep/v1/volumes/prune", options);
+      return patiently(`the nodes to ${what}`, request.catch(needsNewerManagers("volume prune")), world);
+    };
+    const planned = await ask("list their volumes", { query: { ...query, dryRun: true } });
+    warn(planned.Warnings, world);
+    if (planned.Removed.length === 0) {
+      world.stdout.write("Nothing to remove.\n");
+      return undefined;
+    }
+    const table = tableOf(planned.Removed, world.now());
+    if (flags["dry-run"] === true) {
+      world.stdout.write(`${table}Nothing was removed.\n`);
+      return undefined;
+    }
+    const question = `WARNING! This will delete these copies for good:\n${table}Are you sure you want to continue?`;
+    if (flags.force !== true && !(await confirm(question, world))) return undefined;
+    const Copies = planned.Removed.map(({ Name, Node }) => ({ Name, NodeID: Node.ID }));
+    const { Removed, Warnings, Errors } = await ask("remove the copies", { query, body: { Copies } });
+    warn(
+      Warnings.filter((warning) => !planned.Warnings.includes(warning)),
+      world,
+    );
+    const names = sorted(Removed).map(({ Name, Node }) => `${Name} on ${Node.Hostname}\n`);
+    if (names.length > 0) world.stdout.write(`Deleted Volumes:\n${names.join("")}\n`);
+    const bytes = Removed.reduce((sum, { Usage }) => sum + (Usage?.Size ?? 0), 0);
+    world.stdout.write(`Total reclaimed space: ${humanSize(bytes)}\n`);
+    if (Errors.length > 0) throw new CliError(Errors.join("\n"));
+    return undefined;
+  },
+});
+
+function tableOf(copies: readonly SwarmVolumeCopy[], nowMs: number): string {
+  const rows = sorted(copies).map((copy) => {
+    const isOnly = copy.Presence === "present" && (copy.Role === "home" || copy.Role === "local");
+    const state = `${copy.Role}${isOnly ? ", only copy" : copy.Presence === "present" ? "" : ", already gone"}`;
+    return [copy.Name, copy.Node.Hostname, state, sizeOf(copy), lastWriteOf(copy, nowMs)].join("\t");
+  });
+  return alignTable(["VOLUME NAME\tNODE\tSTATE\tSIZE\tLAST WRITE", ...rows]);
+}
+
+function sorted(copies: readonly SwarmVolumeCopy[]): readonly SwarmVolumeCopy[] {
+  return copies.toSorted((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Node.Hostname, b.Node.Hostname));
+}

@@ -1,0 +1,34 @@
+// `skep volume rm`
+import type { VolumeRemoval } from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { someArguments, verb } from "../../command.js";
+import { CliError, forEach, needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { patiently } from "../../patience.js";
+import { nodeFlag } from "./flags.js";
+import { warn } from "./words.js";
+
+export const rm = verb({
+  name: "rm",
+  aliases: ["remove"],
+  use: "[OPTIONS] VOLUME [VOLUME...]",
+  about: "Remove one or more volumes from all nodes",
+  args: someArguments,
+  offers: { names: ["volume"] },
+  flags: {
+    force: toggle("Remove an older copy even if the home does not answer, and ignore a missing volume", { short: "f" }),
+    node: nodeFlag("Only remove the copy on this node"),
+  },
+  async run({ flags: { force, node }, args, client, world }) {
+    await forEach(args, async (name) => {
+      const request = client
+        .deleteOwn<VolumeRemoval>(`/skep/v1/volumes/${segment(name)}`, { query: { force, node } })
+        .catch(needsNewerManagers("volume rm"));
+      const { Warnings, Errors } = await patiently(`the nodes to remove ${name}`, request, world);
+      warn(Warnings, world);
+      if (Errors.length > 0) throw new CliError(Errors.join("\n"));
+      world.stdout.write(`${name}\n`);
+    });
+    return undefined;
+  },
+});

@@ -1,0 +1,24 @@
+// The words that the `volume` commands share.
+import type { SwarmVolumeCopy } from "../../../docker/index.js";
+import { humanDuration, timeOf } from "../../words.js";
+import type { World } from "../../world.js";
+
+/** Decimal units with three digits, as in `docker system df`. */
+export function humanSize(bytes: number): string {
+  const units = ["B", "kB", "MB", "GB", "TB", "PB"];
+  const rounded = Number(bytes.toPrecision(3));
+  const power = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(1, rounded)) / 3));
+  return `${Number((rounded / 1000 ** power).toPrecision(3))}${units[power]}`;
+}
+
+export function sizeOf({ Usage }: SwarmVolumeCopy): string {
+  return Usage === undefined ? "N/A" : `${Usage.Partial ? ">" : ""}${humanSize(Usage.Size)}`;
+}
+
+export function lastWriteOf({ Usage }: SwarmVolumeCopy, nowMs: number): string {
+  return Usage?.LastWrite === undefined ? "" : `${humanDuration(nowMs - timeOf(Usage.LastWrite))} ago`;
+}
+
+export function warn(warnings: readonly string[], { stderr }: World): void {
+  for (const warning of warnings) stderr.write(`WARNING: ${warning}\n`);
+}

@@ -1,0 +1,40 @@
+// Turns the row of a volume into JSON.
+
+import { type Node, NodeState } from "../gen/skep/v1/objects.js";
+import { MovePhase, type Volume } from "../gen/skep/v1/volume.js";
+import { timeText } from "./json/write.js";
+import type { VolumeNode, VolumeRecord } from "./volume.js";
+
+type Nodes = { get(id: string): Node | undefined };
+
+export function encodeVolumeRecord(row: Volume, services: readonly string[], nodes: Nodes): VolumeRecord {
+  const { id, home, move, failure } = row;
+  return {
+    Name: id,
+    ...(home !== "" && { Home: encodeVolumeNode(home, nodes) }),
+    Services: services,
+    ...(move && {
+      Move: {
+        To: encodeVolumeNode(move.to, nodes),
+        Phase: move.phase === MovePhase.SWITCHING ? "switching" : "copying",
+        Requested: move.isRequested,
+        StartedAt: timeText(move.startedAt),
+      },
+    }),
+    ...(failure && {
+      Failure: {
+        ...(failure.to !== "" && { To: encodeVolumeNode(failure.to, nodes) }),
+        Message: failure.message,
+        At: timeText(failure.at),
+        Count: failure.count,
+      },
+    }),
+  };
+}
+
+export function encodeVolumeNode(id: string, nodes: Nodes): VolumeNode {
+  const node = nodes.get(id);
+  if (node === undefined) return { ID: id, Hostname: id, State: "removed" };
+  const State = node.status?.state === NodeState.DOWN ? "down" : "ready";
+  return { ID: id, Hostname: node.description?.hostname || id, State };
+}

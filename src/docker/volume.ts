@@ -1,0 +1,100 @@
+// The volumes of the whole swarm. Docker has no such objects.
+
+/** The answer of GET /skep/v1/volumes. */
+export interface SwarmVolumeList {
+  readonly Volumes: readonly SwarmVolume[];
+  /** Names each node that did not answer. */
+  readonly Warnings: readonly string[];
+}
+
+/** What the managers know of a volume or a bind folder, without asking a node. */
+export interface VolumeRecord {
+  /** The volume's name, or the absolute path of the bind folder. */
+  readonly Name: string;
+  /** The node that has the data. Absent: the volume is no slot's only copy, or its data was forgotten. */
+  readonly Home?: VolumeNode;
+  /** The services that name it. */
+  readonly Services: readonly string[];
+  readonly Move?: {
+    readonly To: VolumeNode;
+    readonly Phase: "copying" | "switching";
+    /** False: a drain or a constraint caused the move. */
+    readonly Requested: boolean;
+    readonly StartedAt: string;
+  };
+  /** Why the last move failed. */
+  readonly Failure?: {
+    readonly To?: VolumeNode;
+    readonly Message: string;
+    readonly At: string;
+    readonly Count: number;
+  };
+}
+
+export interface SwarmVolume extends VolumeRecord {
+  /** The home's copy comes first. */
+  readonly Copies: readonly SwarmVolumeCopy[];
+}
+
+export interface VolumeNode {
+  readonly ID: string;
+  readonly Hostname: string;
+  readonly State: "ready" | "down" | "removed";
+}
+
+/**
+ * `local`: a node's own volume, which has no home. `remote`: the data is not on the node. `set aside`: an older copy
+ * that a move found on its target. `staging`: a move fills it. `unfinished`: its move has ended.
+ */
+export type CopyRole = "home" | "stale" | "local" | "remote" | "set aside" | "staging" | "unfinished";
+
+export interface SwarmVolumeCopy {
+  /** The name on the node. Only staging and set-aside copies differ from the volume's name. */
+  readonly Name: string;
+  readonly Node: VolumeNode;
+  readonly Role: CopyRole;
+  /** `unknown`: the node did not answer. `missing`: the node answered, and has no such copy. */
+  readonly Presence: "present" | "missing" | "unknown";
+  readonly Driver: string;
+  readonly Options: Readonly<Record<string, string>>;
+  readonly Labels: Readonly<Record<string, string>>;
+  readonly Mountpoint: string;
+  readonly CreatedAt: string;
+  /** Without the containers of ended tasks. */
+  readonly Containers: readonly string[];
+  /** Absent: it was not asked for, or the node cannot read the files. */
+  readonly Usage?: {
+    readonly Size: number;
+    readonly Files: number;
+    readonly LastWrite?: string;
+    /** The true values may be higher. */
+    readonly Partial: boolean;
+  };
+}
+
+/** The answer to a removal or a prune. */
+export interface VolumeRemoval {
+  /** In a dry run: the copies that would be removed. */
+  readonly Removed: readonly SwarmVolumeCopy[];
+  readonly Warnings: readonly string[];
+  readonly Errors: readonly string[];
+}
+
+export const copyStates = [
+  ...["home", "stale", "local", "remote", "set aside", "staging", "unfinished"],
+  ...["moving", "failed move", "node down", "node removed", "missing"],
+] as const;
+
+/** The STATE of `volume ls`: the copy's role, unless something is wrong with the home. */
+export function stateOfCopy(volume: VolumeRecord, { Role, Presence }: SwarmVolumeCopy): (typeof copyStates)[number] {
+  if (Role !== "home") return Role;
+  const state = stateOfHome(volume);
+  return state === "home" && Presence === "missing" ? "missing" : state;
+}
+
+export function stateOfHome({ Home, Move, Failure }: VolumeRecord): (typeof copyStates)[number] {
+  if (Home?.State === "down") return "node down";
+  if (Home?.State === "removed") return "node removed";
+  if (Move) return "moving";
+  return Failure ? "failed move" : "home";
+}

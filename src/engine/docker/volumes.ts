@@ -1,0 +1,28 @@
+// Turns the engine's JSON for volumes into this area's types.
+
+import type { EngineVolume } from "../volumes.js";
+import { summaryOf } from "./container.js";
+import { items, object, text, textMap } from "./json.js";
+
+/** From the bodies of `GET /volumes` and `GET /containers/json`. */
+export function volumesOf(volumes: unknown, containers: unknown): readonly EngineVolume[] {
+  const users = new Map<string, EngineVolume["containers"]>();
+  for (const container of items(containers)) {
+    const user = summaryOf(container);
+    const names = new Set(items(object(container)["Mounts"]).map((mount) => text(object(mount)["Name"])));
+    for (const volume of names) if (volume !== "") users.set(volume, [...(users.get(volume) ?? []), user]);
+  }
+  return items(object(volumes)["Volumes"]).map((value) => {
+    const json = object(value);
+    const name = text(json["Name"]);
+    return {
+      name,
+      driver: text(json["Driver"]),
+      options: textMap(json["Options"]),
+      labels: textMap(json["Labels"]),
+      mountpoint: text(json["Mountpoint"]),
+      createdAt: text(json["CreatedAt"]),
+      containers: users.get(name) ?? [],
+    };
+  });
+}

@@ -1,0 +1,63 @@
+// The named volumes of an embedded engine. A volume appears when a container mounts it, and has no files.
+
+import { SwarmError } from "../../base/index.js";
+import type { CreateContainer, EngineMount } from "../engine.js";
+import type { EngineVolume } from "../volumes.js";
+import type { Machine } from "./machine.js";
+import { rfc3339Nano } from "./times.js";
+
+type Texts = Readonly<Record<string, string>>;
+
+interface VolumeOptions {
+  readonly Labels?: Texts;
+  readonly DriverConfig?: { readonly Name?: string; readonly Options?: Texts };
+}
+
+export class NamedVolumes {
+  readonly #volumes = new Map<string, Omit<EngineVolume, "containers">>();
+
+  /** Makes the volumes that the container mounts, unless they exist. */
+  addFor(config: CreateContainer, nowMs: number): void {
+    for (const { Source = "", VolumeOptions } of namedMounts(config)) this.add(Source, nowMs, VolumeOptions);
+  }
+
+  /** An existing volume stays as it is. */
+  add(name: string, nowMs: number, { Labels = {}, DriverConfig }: VolumeOptions = {}): void {
+    if (this.#volumes.has(name)) return;
+    this.#volumes.set(name, {
+      name,
+      driver: DriverConfig?.Name || "local",
+      options: DriverConfig?.Options ?? {},
+      labels: Labels,
+      mountpoint: `/var/lib/docker/volumes/${name}/_data`,
+      createdAt: rfc3339Nano(nowMs),
+    });
+  }
+
+  describe(machines: readonly Machine[]): readonly EngineVolume[] {
+    return [...this.#volumes.values()].map((volume) => ({
+      ...volume,
+      containers: usersOf(volume.name, machines).map(({ id, name, config, phase }) => ({
+        id,
+        name,
+        labels: config.Labels,
+        state: phase.kind,
+      })),
+    }));
+  }
+
+  remove(name: string, machines: readonly Machine[]): void {
+    const ids = usersOf(name, machines).map(({ id }) => id);
+    if (ids.length > 0)
+      throw new SwarmError("FailedPrecondition", `remove ${name}: volume is in use - [${ids.join(", ")}]`);
+    this.#volumes.delete(name);
+  }
+}
+
+function usersOf(name: string, machines: readonly Machine[]): readonly Machine[] {
+  return machines.filter(({ config }) => namedMounts(config).some(({ Source }) => Source === name));
+}
+
+function namedMounts({ HostConfig }: CreateContainer): readonly EngineMount[] {
+  return HostConfig.Mounts?.filter(({ Type, Source }) => Type === "volume" && Source) ?? [];
+}

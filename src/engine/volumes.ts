@@ -1,0 +1,16 @@
+// A volume as an engine describes it.
+
+import type { ContainerSummary } from "./engine.js";
+
+export interface EngineVolume {
+  readonly name: string;
+  readonly driver: string;
+  readonly options: Readonly<Record<string, string>>;
+  readonly labels: Readonly<Record<string, string>>;
+  /** A path on the engine's host. */
+  readonly mountpoint: string;
+  /** RFC 3339. */
+  readonly createdAt: string;
+  /** The containers that mount the volume, in any state. */
+  readonly containers: readonly ContainerSummary[];
+}

@@ -1,0 +1,79 @@
+// Keeps the rows of volumes true when a user gives data up, or removes copies.
+
+import { SwarmError } from "../../../base/index.js";
+import { NodeState } from "../../../gen/skep/v1/objects.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import type { Transaction, View } from "../../../store/index.js";
+import type { Writes } from "../write.js";
+import { volumeUsers } from "./users.js";
+
+/** Far fewer rows than an entry holds. */
+const rowsPerWrite = 500;
+
+/** A copy that its node no longer has. */
+export interface GoneCopy {
+  readonly name: string;
+  readonly nodeId: string;
+}
+
+export interface ForgetOptions {
+  /** Also while the home is Ready. */
+  readonly force: boolean;
+  /** The id of the home that the user saw. Empty: any. */
+  readonly home: string;
+}
+
+export class VolumeRecords {
+  readonly #writes: Writes;
+
+  constructor(_options: Record<string, never>, modules: { readonly writes: Writes }) {
+    this.#writes = modules.writes;
+  }
+
+  /** Lets the next task start empty. The old home's copy stays, as a stale copy. */
+  async forget(requestId: string, name: string, options: ForgetOptions): Promise<void> {
+    await this.#writes.once(requestId, (tx) => {
+      const row = forgettable(tx, name, options);
+      if (row.home === "") return name;
+      const stale = [...new Set([...row.stale, row.home])].filter((id) => tx.table("node").get(id) !== undefined);
+      tx.put("volume", { ...row, home: "", stale, failure: undefined });
+      return name;
+    });
+  }
+
+  /** A row goes with its last copy. It stays while a stale copy remains, so that no task takes that for the data. */
+  async dropCopies(copies: readonly GoneCopy[]): Promise<void> {
+    for (let at = 0; at < copies.length; at += rowsPerWrite) {
+      await this.#writes.step((tx) => {
+        const users = volumeUsers(tx);
+        for (const copy of copies.slice(at, at + rowsPerWrite)) dropCopy(tx, copy, users.has(copy.name));
+      });
+    }
+  }
+}
+
+/** The volume's row, unless its data may not be forgotten now. */
+export function forgettable(view: View, name: string, { force, home }: ForgetOptions): Volume {
+  const row = view.table("volume").get(name);
+  if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home, so there is nothing to forget`);
+  if (row.home === "") return row;
+  const refuse = (text: string) => new SwarmError("FailedPrecondition", `volume ${name} ${text}`);
+  if (row.move) throw refuse("is moving: wait until the move has ended");
+  if (home !== "" && home !== row.home) throw refuse("has got another home meanwhile: look at it again");
+  const node = view.table("node").get(row.home);
+  if (node?.status?.state !== NodeState.READY || force) return row;
+  throw refuse(
+    `is on ${node.description?.hostname || node.id}, which is Ready: 'skep volume move' takes the data to another node, and --force gives it up`,
+  );
+}
+
+function dropCopy(tx: Transaction, { name, nodeId }: GoneCopy, isNamed: boolean): void {
+  const row = tx.table("volume").get(name);
+  if (row === undefined) return;
+  // A service that came meanwhile may have made the volume again.
+  const home = row.home === nodeId && !isNamed && !row.move ? "" : row.home;
+  const stale = row.stale.filter((id) => id !== nodeId && tx.table("node").get(id) !== undefined);
+  if (home === "" && stale.length === 0 && !isNamed) tx.delete("volume", name);
+  else if (home !== row.home) tx.put("volume", { ...row, home, stale, failure: undefined });
+  else if (stale.length !== row.stale.length) tx.put("volume", { ...row, stale });
+}

@@ -1,0 +1,49 @@
+// Finds the services that name each volume and bind folder.
+
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import { MountType } from "../../../gen/skep/v1/specs.js";
+import { expandSource, isWanted, localDataOf, taskName } from "../../../model/index.js";
+import { specOf, type View } from "../../../store/index.js";
+
+export interface VolumeUser {
+  readonly service: Service;
+  /** False: the service only reads the volume, or each of its nodes has a copy of its own. */
+  readonly isOnlyCopy: boolean;
+}
+
+/** By the volume's name, or the bind folder's path. */
+export function volumeUsers(view: View): ReadonlyMap<string, readonly VolumeUser[]> {
+  const users = new Map<string, VolumeUser[]>();
+  for (const service of view.table("service").all()) {
+    for (const [name, isOnlyCopy] of namedBy(view, service)) {
+      const known = users.get(name) ?? [];
+      known.push({ service, isOnlyCopy });
+      users.set(name, known);
+    }
+  }
+  return users;
+}
+
+function namedBy(view: View, service: Service): ReadonlyMap<string, boolean> {
+  const spec = specOf(view, service);
+  const sources = (spec.task?.container?.mounts ?? [])
+    .filter(({ type, source }) => source !== "" && (type === MountType.VOLUME || type === MountType.BIND))
+    .map(({ source }) => source);
+  const templates = sources.filter((source) => source.includes("{{"));
+  const named = new Map(sources.filter((source) => !templates.includes(source)).map((source) => [source, false]));
+  const tasks = templates.length === 0 ? [] : [...view.table("task").by("service", service.id)].filter(isWanted);
+  for (const task of tasks) {
+    const { hostname = "", platform } = view.table("node").get(task.nodeId)?.description ?? {};
+    const facts = {
+      service: { id: service.id, name: service.name, labels: spec.annotations?.labels ?? {} },
+      node: { id: task.nodeId, hostname, architecture: platform?.architecture ?? "", os: platform?.os ?? "" },
+      task: { id: task.id, name: taskName(service.name, task), slot: String(task.slot || task.nodeId) },
+    };
+    for (const template of templates) named.set(expandSource(template, facts) ?? template, false);
+  }
+  // A service that is scaled to 0 still needs the data of its first slot.
+  for (const slot of tasks.length === 0 ? [1] : new Set(tasks.map(({ slot }) => slot))) {
+    for (const { id, isOnlyCopy } of localDataOf(spec, service.id, slot)) named.set(id, isOnlyCopy);
+  }
+  return named;
+}

@@ -1,0 +1,112 @@
+// Asks nodes to list or remove volumes, and collects the answers. Nothing is stored, so a node that is away keeps its
+// data.
+
+import type { Clock } from "../../base/index.js";
+import type { CopiesAnswer } from "../../gen/skep/v1/copies.js";
+import type { ManagerMessage, VolumePrune, VolumesPruned } from "../../gen/skep/v1/dispatcher.js";
+import type { Node } from "../../gen/skep/v1/objects.js";
+import type { CopiesQuery, NodeCopies, NodeVolumes, PrunedNode, Removal, Unanswered } from "../../model/index.js";
+import { levelIn, type View } from "../../store/index.js";
+
+/** Shorter than the time for a forwarded call. */
+const volumesAnswerMs = 20_000;
+/** A request notices this soon that its session has ended. */
+const sessionCheckMs = 250;
+/** An agent of a lower level ignores the request. */
+const pruneLevel = 2;
+const byNameLevel = 3;
+
+type Request = NonNullable<ManagerMessage["message"]>;
+type Answer = CopiesAnswer | VolumesPruned;
+
+interface AskedSession {
+  readonly isOver: boolean;
+  /** False: the agent will not get the request. */
+  request(message: Request): boolean;
+}
+
+export interface VolumeRequestsModules {
+  readonly store: View;
+  readonly clock: Clock;
+  readonly sessionOf: (nodeId: string) => AskedSession | undefined;
+}
+
+const away: Unanswered = { kind: "away", message: "the node is not connected" };
+
+export class VolumeRequests implements NodeVolumes {
+  readonly #modules: VolumeRequestsModules;
+  /** By node and number, so that a node can answer only for itself. */
+  readonly #waiting = new Map<string, (outcome: Answer | Unanswered) => void>();
+  #number = 0;
+
+  constructor(modules: VolumeRequestsModules) {
+    this.#modules = modules;
+  }
+
+  list({ names, nodeIds, measure = false }: CopiesQuery): Promise<readonly NodeCopies[]> {
+    const table = this.#modules.store.table("node");
+    const nodes = nodeIds ? [...new Set(nodeIds)].flatMap((id) => table.get(id) ?? []) : [...table.all()];
+    const value = { number: ++this.#number, names: [...(names ?? [])], measure };
+    return Promise.all(
+      nodes.map(async (node): Promise<NodeCopies> => {
+        if (names?.length === 0) return { node, copies: [] };
+        const outcome = await this.#ask(node, byNameLevel, value.number, { $case: "listCopies", value });
+        if ("kind" in outcome) return { node, unanswered: outcome };
+        if ("copies" in outcome && outcome.error === "") return { node, copies: outcome.copies };
+        return { node, unanswered: { kind: "failed", message: "error" in outcome ? outcome.error : "a wrong answer" } };
+      }),
+    );
+  }
+
+  async remove(nodeId: string, names: readonly string[]): Promise<Removal> {
+    const node = this.#modules.store.table("node").get(nodeId);
+    if (node === undefined) return { removed: [], errors: [`node ${nodeId} not found`] };
+    return this.#remove(node, byNameLevel, { number: ++this.#number, label: "", value: "", names: [...names] });
+  }
+
+  prune(label: string, value: string): Promise<readonly PrunedNode[]> {
+    const request = { number: ++this.#number, label, value, names: [] };
+    const nodes = [...this.#modules.store.table("node").all()];
+    return Promise.all(nodes.map(async (node) => ({ ...(await this.#remove(node, pruneLevel, request)), node })));
+  }
+
+  answered(nodeId: string, answer: Answer): void {
+    this.#waiting.get(`${nodeId} ${answer.number}`)?.(answer);
+  }
+
+  /** leading → not leading. */
+  close(): void {
+    for (const settle of this.#waiting.values())
+      settle({ kind: "silent", message: "the leader changed before the node answered" });
+  }
+
+  async #remove(node: Node, level: number, value: VolumePrune): Promise<Removal> {
+    const outcome = await this.#ask(node, level, value.number, { $case: "pruneVolumes", value });
+    if ("removed" in outcome) return { removed: outcome.removed, errors: outcome.errors };
+    return { removed: [], errors: ["kind" in outcome ? outcome.message : "a wrong answer"] };
+  }
+
+  async #ask(node: Node, level: number, number: number, request: Request): Promise<Answer | Unanswered> {
+    const { clock, sessionOf } = this.#modules;
+    const session = sessionOf(node.id);
+    if (session === undefined) return away;
+    if (levelIn(node) < level) return { kind: "old", message: "its Skep is too old: upgrade that node" };
+    if (!session.request(request)) return away;
+    const untilMs = clock.monotonic() + volumesAnswerMs;
+    return new Promise((resolve) => {
+      const key = `${node.id} ${number}`;
+      const settle = (outcome: Answer | Unanswered): void => {
+        timer.cancel();
+        this.#waiting.delete(key);
+        resolve(outcome);
+      };
+      const check = (): void => {
+        if (session.isOver) settle({ kind: "away", message: "the node lost its connection before it answered" });
+        else if (clock.monotonic() < untilMs) timer = clock.after(sessionCheckMs, check);
+        else settle({ kind: "silent", message: `no answer in ${volumesAnswerMs / 1000} s` });
+      };
+      let timer = clock.after(sessionCheckMs, check);
+      this.#waiting.set(key, settle);
+    });
+  }
+}

@@ -1,0 +1,120 @@
+// Reads the size and the last write of a folder on this host.
+
+import type { Stats } from "node:fs";
+import { lstat, opendir, stat } from "node:fs/promises";
+import { SwarmError, wallTime } from "../../base/index.js";
+import type { CopyUsage } from "../../gen/skep/v1/copies.js";
+import type { HostFiles } from "../copies.js";
+import { Semaphore } from "../semaphore.js";
+
+/** Node has four threads for files, and the Raft log needs them too. */
+const readsMax = 2;
+/** A walk lets the other walks read after this many entries. */
+const entriesPerTurn = 256;
+/** Keeps every byte of a name that is not UTF-8. */
+const encoding = "latin1";
+
+export class RealFiles implements HostFiles {
+  readonly #reads = new Semaphore(() => readsMax);
+
+  async exists(path: string): Promise<boolean> {
+    return (await stat(path).catch(goneIsUndefined)) !== undefined;
+  }
+
+  async measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined> {
+    const walk = new Walk(path);
+    // The race ends the wait for a file system that hangs.
+    const own = AbortSignal.any([signal]);
+    const aborted = new Promise((resolve) => own.addEventListener("abort", resolve, { once: true }));
+    await Promise.race([this.#run(walk, own), aborted]);
+    return walk.usage;
+  }
+
+  async #run(walk: Walk, signal: AbortSignal): Promise<void> {
+    const turns = walk.turns();
+    try {
+      while (!(await this.#reads.run(0, () => turns.next(), signal)).done);
+    } catch {
+      await turns.return();
+    }
+  }
+}
+
+/** For an engine behind a TCP address, which may belong to another host. */
+export const remoteFiles: HostFiles = {
+  exists: () => Promise.reject(new SwarmError("Unimplemented", "its engine is remote, so it cannot see bind folders")),
+  measure: () => Promise.resolve(undefined),
+};
+
+/** Follows no link below the root, and enters no other file system. */
+class Walk {
+  readonly #root: string;
+  readonly #linked = new Set<number>();
+  #bytes = 0;
+  #files = 0;
+  #newestMs = 0;
+  #state: "walking" | "missing" | "whole" = "walking";
+  #hasGaps = false;
+
+  constructor(root: string) {
+    this.#root = root;
+  }
+
+  get usage(): CopyUsage | undefined {
+    if (this.#state === "missing") return undefined;
+    return {
+      bytes: this.#bytes,
+      files: this.#files,
+      lastWrite: this.#files > 0 ? wallTime(Math.floor(this.#newestMs)) : undefined,
+      isPartial: this.#hasGaps || this.#state === "walking",
+    };
+  }
+
+  async *turns(): AsyncGenerator<void, void> {
+    const root = await stat(this.#root).catch(() => undefined);
+    if (root === undefined) {
+      this.#state = "missing";
+      return;
+    }
+    const folders = root.isDirectory() ? [Buffer.from(this.#root).toString(encoding)] : [];
+    if (!root.isDirectory()) this.#count(root);
+    for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
+      try {
+        yield* this.#read(folder, root.dev, folders);
+      } catch (error) {
+        this.#hasGaps ||= !isGone(error);
+      }
+      yield;
+    }
+    this.#state = "whole";
+  }
+
+  async *#read(folder: string, device: number, folders: string[]): AsyncGenerator<void, void> {
+    let entries = 0;
+    for await (const { name } of await opendir(Buffer.from(folder, encoding), { encoding })) {
+      const path = `${folder}/${name}`;
+      const found = await lstat(Buffer.from(path, encoding)).catch(goneIsUndefined);
+      if (found?.isDirectory() === false) this.#count(found);
+      else if (found?.dev === device) folders.push(path);
+      if (++entries % entriesPerTurn === 0) yield;
+    }
+  }
+
+  #count({ nlink, ino, size, mtimeMs }: Stats): void {
+    if (nlink > 1 && this.#linked.has(ino)) return;
+    if (nlink > 1) this.#linked.add(ino);
+    this.#bytes += size;
+    this.#files += 1;
+    this.#newestMs = Math.max(this.#newestMs, mtimeMs);
+  }
+}
+
+function isGone(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === "ENOENT" || code === "ENOTDIR";
+}
+
+function goneIsUndefined(error: unknown): undefined {
+  if (!isGone(error)) throw error;
+  return undefined;
+}

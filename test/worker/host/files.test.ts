@@ -1,0 +1,57 @@
+import { linkSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { RealFiles } from "../../../src/worker/host/index.js";
+
+const files = new RealFiles();
+const never = new AbortController().signal;
+
+function aFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "skep-files-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+function write(path: string | Buffer, bytes: number, seconds: number): void {
+  writeFileSync(path, "x".repeat(bytes));
+  utimesSync(path, seconds, seconds);
+}
+
+test("adds up the files, and takes the newest time of a file, not of a folder", async () => {
+  const root = aFolder();
+  mkdirSync(join(root, "ä/b"), { recursive: true });
+  write(join(root, "ä/b/new"), 100, 2_000);
+  write(Buffer.concat([Buffer.from(`${root}/`), Buffer.from([0xff, 0xfe])]), 20, 1_000);
+  linkSync(join(root, "ä/b/new"), join(root, "link"));
+  for (let each = 0; each < 300; each++) write(join(root, `ä/${each}`), 1, 1_500);
+  expect(await files.measure(root, never)).toEqual({
+    bytes: 420,
+    files: 302,
+    lastWrite: { seconds: 2_000, nanos: 0 },
+    isPartial: false,
+  });
+});
+
+test("does not follow a link out of the folder", async () => {
+  const [root, other] = [aFolder(), aFolder()];
+  write(join(other, "large"), 10_000, 1_000);
+  symlinkSync(other, join(root, "out"));
+  expect(await files.measure(root, never)).toMatchObject({ bytes: other.length, files: 1 });
+});
+
+test("gives an empty folder no last write, and a missing folder no usage", async () => {
+  const root = aFolder();
+  expect(await files.measure(root, never)).toEqual({ bytes: 0, files: 0, lastWrite: undefined, isPartial: false });
+  expect(await files.measure(join(root, "missing"), never)).toBeUndefined();
+  expect([await files.exists(root), await files.exists(join(root, "missing"))]).toEqual([true, false]);
+});
+
+test("marks the result as partial when the time runs out", async () => {
+  const root = aFolder();
+  write(join(root, "file"), 1, 1_000);
+  const limit = new AbortController();
+  const measuring = files.measure(root, limit.signal);
+  limit.abort();
+  expect(await measuring).toMatchObject({ isPartial: true });
+});
