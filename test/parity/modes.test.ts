@@ -101,13 +101,14 @@ test("R-212 a node that may now hold one gets it at once", () => {
 });
 
 describe("R-213 a node that is drained or down", () => {
-  const rows: readonly { title: string; node: NodeOptions }[] = [
-    { title: "drained", node: { id: "n1", availability: drain } },
-    { title: "down", node: { id: "n1", state: "DOWN" } },
+  const rows: readonly { title: string; node: NodeOptions; expected: string }[] = [
+    { title: "drained", node: { id: "n1", availability: drain }, expected: "t-n1 SHUTDOWN" },
+    { title: "down", node: { id: "n1", state: "DOWN" }, expected: "t-n1 is stranded" },
+    { title: "down and drained", node: { id: "n1", state: "DOWN", availability: drain }, expected: "t-n1 SHUTDOWN" },
   ];
-  test.each(rows)("$title: it is shut down, nothing follows", ({ node }) => {
+  test.each(rows)("$title: $expected, and nothing follows", ({ node, expected }) => {
     const seen = context(global, { nodes: [node] });
-    expect(lines(supervise(seen, [on("n1")]).steps)).toEqual(["t-n1 SHUTDOWN"]);
+    expect(lines(supervise(seen, [on("n1")]).steps)).toEqual([expected]);
     expect(coverOne({ nodes: [node] }, "n1", on("n1", { desired: "SHUTDOWN" }))).toEqual([]);
   });
 

@@ -217,16 +217,16 @@ describe("R-206, R-207, R-208 what becomes of a task on a node that", () => {
       expected: [],
     },
     {
-      title: "is down: at once",
+      title: "is down: it stays wanted, and a replacement is made at once",
       node: aNode({ id: "n1", state: "DOWN" }),
       restart: "ANY",
-      expected: ["t1 SHUTDOWN + create 1 RUNNING r1"],
+      expected: ["t1 is stranded + create 1 READY r1"],
     },
     {
       title: "is down, under condition none",
       node: aNode({ id: "n1", state: "DOWN" }),
       restart: "NONE",
-      expected: ["t1 SHUTDOWN + create 1 RUNNING r1"],
+      expected: ["t1 is stranded + create 1 READY r1"],
     },
     { title: "was removed", node: undefined, restart: "ANY", expected: ["t1 SHUTDOWN + create 1 RUNNING r1"] },
     { title: "is away for a moment: stays", node: aNode({ id: "n1", suspended: true }), restart: "ANY", expected: [] },
@@ -235,6 +235,17 @@ describe("R-206, R-207, R-208 what becomes of a task on a node that", () => {
   test.each(rows)("$title", ({ node, restart, expected }) => {
     const context = aServiceContext({ nodes: node ? [node] : [], restart });
     expect(lines(supervise(context, tasksOf("1 n1")).steps)).toEqual(expected);
+  });
+
+  test("said that it shuts down: it stops at once", () => {
+    const down = aNode({ id: "n1", state: "DOWN" });
+    const context = aServiceContext({ nodes: [{ ...down, status: down.status && { ...down.status, hasLeft: true } }] });
+    expect(lines(supervise(context, tasksOf("1 n1")).steps)).toEqual(["t1 SHUTDOWN + create 1 RUNNING r1"]);
+  });
+
+  test("is down while a manager of an earlier release could lead: it stops at once, as in that release", () => {
+    const context = { ...aServiceContext({ nodes: [aNode({ id: "n1", state: "DOWN" })] }), storesOutages: false };
+    expect(lines(supervise(context, tasksOf("1 n1")).steps)).toEqual(["t1 SHUTDOWN + create 1 RUNNING r1"]);
   });
 
   test.each(["ANY", "NONE"] as const)("was removed by force while it ran there, under condition %s", (restart) => {

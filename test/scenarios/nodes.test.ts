@@ -146,15 +146,15 @@ describe("lost", () => {
     expect(replicas(o, "web").map((line) => line.slice(2))).toEqual(["n2 RUNNING", "n2 RUNNING"]);
   });
 
-  test("R-208 back before anything could take its place, only its old task stops", async () => {
+  test("R-208 back before anything could take its place, it keeps its task", async () => {
     await running(1, { replicas: 1 });
     await o.agents.cut("n1");
     await o.clock.advance(1_000);
-    expect(replicas(o, "web")).toEqual(["1 - PENDING"]);
+    expect(replicas(o, "web")).toEqual(["1 - PENDING", "1 n1 RUNNING"]);
     await o.agents.mend("n1");
     await o.clock.advance(1_000);
     expect(replicas(o, "web")).toEqual(["1 n1 RUNNING"]);
-    expect(o.agents.running.size).toBe(1);
+    expect(tasksOf(o, "web")).toHaveLength(1);
     expect(o.agents.most.get("web/1")).toBe(1);
   });
 });

@@ -56,7 +56,7 @@ describe("a replicated service", () => {
     await o.clock.advance(100);
     await o.agents.kill("n2");
     await o.clock.settle();
-    expect(spread(o, "web")).toEqual({ n1: 2, n3: 1 });
+    expect(spread(o, "web")).toEqual({ n1: 2, n2: 1, n3: 1 });
     await o.clock.advance(100);
     expect(replicas(o, "web")).toEqual(["1 n1 RUNNING", "2 n1 RUNNING", "3 n3 RUNNING"]);
   });

@@ -35,6 +35,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     service: { ...service, ...extra },
     spec,
     nowMs: atMs,
+    storesOutages: true,
     now: wallTime(atMs),
     network: () => undefined,
     madeOf: (task) => options.older?.[task.revision] ?? spec,
@@ -57,6 +58,8 @@ function line(action: Action): string {
       return `create ${action.task.slot || action.task.nodeId} ${stateName(action.task.desiredState)} r${action.task.revision}`;
     case "desire":
       return `${action.taskId} ${stateName(action.desired)}`;
+    case "outage":
+      return `${action.taskId} ${action.outage.endedAt ? "is back" : "is stranded"}`;
     case "record":
       return `record ${action.taskId}`;
     case "delete":

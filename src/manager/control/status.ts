@@ -1,7 +1,7 @@
 // Counts a service's running, wanted and completed tasks: Docker's ServiceStatus.
 
 import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isJob, stateOf } from "../../model/index.js";
+import { isJob, isStranded, stateOf } from "../../model/index.js";
 import { specOf, type View } from "../../store/index.js";
 
 export interface ServiceCounts {
@@ -50,6 +50,8 @@ interface Seen {
 
 function see(seen: Seen, task: Task, doesRun: boolean): void {
   const state = stateOf(task);
+  // As in Docker, a global service wants no task on a node that is down.
+  if (isStranded(task)) return;
   if (doesRun) seen.running += 1;
   if (state === TaskState.COMPLETE) seen.completed += 1;
   else if (task.desiredState === TaskState.COMPLETE) seen.toComplete += 1;

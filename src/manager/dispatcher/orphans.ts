@@ -1,9 +1,10 @@
 // Orphans the tasks of a node that has been DOWN for a day (R-1007). The day counts from the stored
-// `node.status.since`, so a new leader continues it.
+// `node.status.since`, so a new leader continues it. A stranded task is spared: nothing runs in its place, and its node
+// would remove a healthy container on its return.
 
 import { millis, type WallTime } from "../../base/index.js";
-import { type Node, NodeState, TaskState } from "../../gen/skep/v1/objects.js";
-import { isOnNode } from "../../model/index.js";
+import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { isOnNode, isStranded } from "../../model/index.js";
 import type { Transaction, View } from "../../store/index.js";
 
 export const orphanMs = 24 * 3_600_000;
@@ -17,7 +18,7 @@ export function* withOrphans(view: View, nowMs: number, found: (nodeId: string) 
     if (!isGoneForGood(node, nowMs)) continue;
     for (const task of view.table("task").by("node", node.id)) {
       yield;
-      if (!isOnNode(task)) continue;
+      if (!mayBeOrphaned(task)) continue;
       found(node.id);
       break;
     }
@@ -44,6 +45,10 @@ export function orphanSome(tx: Transaction, nodeId: string, now: WallTime): numb
   return taskIds.length;
 }
 
+function mayBeOrphaned(task: Task): boolean {
+  return isOnNode(task) && !isStranded(task);
+}
+
 function isGoneForGood({ status }: Node, nowMs: number): boolean {
   return status?.state === NodeState.DOWN && status.since !== undefined && nowMs - millis(status.since) >= orphanMs;
 }
@@ -52,7 +57,7 @@ function orphansOf(view: View, nodeId: string, max: number): readonly string[] {
   const taskIds: string[] = [];
   for (const task of view.table("task").by("node", nodeId)) {
     if (taskIds.length >= max) break;
-    if (isOnNode(task)) taskIds.push(task.id);
+    if (mayBeOrphaned(task)) taskIds.push(task.id);
   }
   return taskIds;
 }

@@ -28,8 +28,14 @@ export type Presence =
   /** The node was READY when this leader began, and has not come yet. */
   | { readonly kind: "expected"; readonly lastBeatMs: number; readonly dueMs: number; readonly isMassHeld: boolean }
   | { readonly kind: "restarting"; readonly dueMs: number; readonly since: string }
-  /** `isSilent`: the node fell silent without notice. Otherwise it said that it leaves. */
-  | { readonly kind: "lost"; readonly lastBeatMs: number; readonly message: string; readonly isSilent: boolean };
+  /** `isSilent`: the node fell silent without notice. `hasLeft`: it said that it shuts down or leaves. */
+  | {
+      readonly kind: "lost";
+      readonly lastBeatMs: number;
+      readonly message: string;
+      readonly isSilent: boolean;
+      readonly hasLeft?: true;
+    };
 
 export interface EngineSilence {
   readonly downAtMs: number;
@@ -41,6 +47,7 @@ export interface Verdict {
   readonly state: NodeState;
   readonly message: string;
   readonly suspended: boolean;
+  readonly hasLeft?: true;
 }
 
 /** any → present. */
@@ -67,7 +74,7 @@ export function restartingBefore(status: NodeStatus, now: { ms: number; wallMs: 
 
 /** present → lost: the machine goes down or the node leaves. */
 export function left(nowMs: number): Presence {
-  return { kind: "lost", lastBeatMs: nowMs, message: leftMessage, isSilent: false };
+  return { kind: "lost", lastBeatMs: nowMs, message: leftMessage, isSilent: false, hasLeft: true };
 }
 
 /** present, expected or restarting → lost, because the node was silent for too long. */
@@ -107,7 +114,12 @@ export function verdictOf(presence: Presence, nowMs: number): Verdict | undefine
     case "restarting":
       return { ...ready(restarting + presence.since), suspended: true };
     case "lost":
-      return { state: NodeState.DOWN, message: presence.message, suspended: false };
+      return {
+        state: NodeState.DOWN,
+        message: presence.message,
+        suspended: false,
+        ...(presence.hasLeft && { hasLeft: true }),
+      };
     default:
       return presence satisfies never;
   }
@@ -129,5 +141,5 @@ function ready(message: string): Verdict {
 export function withVerdict(status: NodeStatus | undefined, verdict: Verdict, now: WallTime): NodeStatus {
   const { state, message, suspended } = verdict;
   if (status?.state === state && status.message === message && status.suspended === suspended) return status;
-  return { state, message, suspended, addr: status?.addr ?? "", since: now };
+  return { ...verdict, addr: status?.addr ?? "", since: now };
 }

@@ -5,6 +5,7 @@ import { millis } from "../../base/index.js";
 import type { ExplainedFailure } from "../../docker/index.js";
 import { type Service, type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import {
+  isStranded,
   isTerminal,
   isWanted,
   mayRestart,
@@ -41,7 +42,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
   const ended = currentFailures(service, tasks);
   const last = ended.at(-1);
   if (last === undefined) return undefined;
-  const next = tasks.filter(isWanted).find((task) => !isTerminal(stateOf(task)));
+  const next = tasks.filter(isWanted).find((task) => !isTerminal(stateOf(task)) && !isStranded(task));
   if (next === undefined ? !isNewest(last, tasks) : isWell(next, last, nowMs)) return undefined;
   // A task that ended while it was held back is replaced when its own delay is over.
   const held = next ?? tasks.find((task) => isWanted(task) && mayRestart(restartFor(taskSpecOf(view, task)), task));

@@ -3,7 +3,7 @@
 import type { LackingNodes } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { isWanted, nodeName } from "../../model/index.js";
+import { isStranded, isWanted, nodeName } from "../../model/index.js";
 import { type Asked, askedBy, type Needs, nodeInfoOf, refusalOf } from "../../scheduler/index.js";
 import type { View } from "../../store/index.js";
 import { naturally } from "./names.js";
@@ -18,7 +18,7 @@ export function lackingNodes(
   spec: ServiceSpec,
   tasks: readonly Task[],
 ): readonly LackingNodes[] {
-  const served = new Set(tasks.filter(isWanted).map(({ nodeId }) => nodeId));
+  const served = new Set(tasks.filter((task) => isWanted(task) && !isStranded(task)).map(({ nodeId }) => nodeId));
   const asked = suitability(askedBy(view, service.id, spec, []));
   const known = new Map<string, Needs>();
   const byReason = new Map<string, string[]>();

@@ -3,7 +3,7 @@
 import { millis } from "../../base/index.js";
 import type { ExplainedWait, WaitStage } from "../../docker/index.js";
 import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { heldBy, heldByPredecessor, isWanted, nodeName, stateOf, stateText } from "../../model/index.js";
+import { heldBy, heldByPredecessor, isStranded, isWanted, nodeName, stateOf, stateText } from "../../model/index.js";
 import { askedByTask, nodeInfoOf, refusalOf } from "../../scheduler/index.js";
 import { ingressOf, networkWithoutNode, predecessorOf, taskSpecOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
@@ -40,7 +40,7 @@ interface Group extends Cause {
 export function waitsOf(view: View, service: Service, tasks: readonly Task[]): Waits {
   const groups = gathered(
     view,
-    tasks.filter((task) => isWanted(task) && stateOf(task) < TaskState.RUNNING),
+    tasks.filter((task) => isWanted(task) && !isStranded(task) && stateOf(task) < TaskState.RUNNING),
   );
   const hints: string[] = [];
   let blocked: string | undefined;
@@ -101,7 +101,8 @@ function blockerOf(view: View, service: Service, { tasks }: Group): string | und
   const [task] = tasks;
   if (task === undefined) return undefined;
   const old = predecessorOf(view, task);
-  if (old?.node === undefined || !isWanted(old.task) || stateOf(old.task) !== TaskState.RUNNING) return undefined;
+  if (old?.node === undefined || !isWanted(old.task) || isStranded(old.task) || stateOf(old.task) !== TaskState.RUNNING)
+    return undefined;
   const info = nodeInfoOf(view, old.node);
   info.remove(old.task.id);
   if (refusalOf(askedByTask(view, task), info) !== undefined) return undefined;

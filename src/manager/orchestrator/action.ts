@@ -6,6 +6,7 @@ import {
   type RestartRecord,
   type Service,
   type Task,
+  type TaskOutage,
   TaskState,
   type UpdateStatus,
 } from "../../gen/skep/v1/objects.js";
@@ -17,6 +18,7 @@ export type Action =
   /** Moves the desired state forward; users see `reason` with the task. */
   | { readonly kind: "desire"; readonly taskId: string; readonly desired: TaskState; readonly reason?: string }
   | { readonly kind: "record"; readonly taskId: string; readonly restart: RestartRecord }
+  | { readonly kind: "outage"; readonly taskId: string; readonly outage: TaskOutage }
   | { readonly kind: "delete"; readonly taskId: string }
   /** Counts a task of the update that ended too early. */
   | { readonly kind: "countFailure"; readonly serviceId: string }
@@ -57,8 +59,10 @@ export function stoppingBecause(reason: string, task: Task): Step {
 export function after(slot: readonly Task[], step: Step): readonly Task[] {
   return step.reduce<readonly Task[]>((tasks, action) => {
     if (action.kind === "create") return [...tasks, action.task];
-    if (action.kind !== "desire") return tasks;
-    return tasks.map((task) => (task.id === action.taskId ? { ...task, desiredState: action.desired } : task));
+    if (action.kind === "delete") return tasks.filter(({ id }) => id !== action.taskId);
+    if (action.kind !== "desire" && action.kind !== "outage") return tasks;
+    const changed = action.kind === "desire" ? { desiredState: action.desired } : { outage: action.outage };
+    return tasks.map((task) => (task.id === action.taskId ? { ...task, ...changed } : task));
   }, slot);
 }
 
@@ -75,6 +79,8 @@ function applyAction(tx: Transaction, action: Action): void {
     }
     case "record":
       return tx.put("task", { ...existing(tx, action.taskId), restart: action.restart });
+    case "outage":
+      return tx.put("task", { ...existing(tx, action.taskId), outage: action.outage });
     case "countFailure": {
       const service = existingService(tx, action.serviceId);
       const status = service.updateStatus;

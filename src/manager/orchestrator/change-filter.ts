@@ -3,7 +3,7 @@
 import { millis } from "../../base/index.js";
 import { type Node, NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
-import { deepEqual, isGlobal, isTerminal, isWanted, stateOf } from "../../model/index.js";
+import { deepEqual, isAnswering, isGlobal, isStranded, isTerminal, isWanted, stateOf } from "../../model/index.js";
 import { type RowChange, specOf, type View } from "../../store/index.js";
 import { hasUpdate } from "./service-context.js";
 import { keyOf, slotOf } from "./slot-ref.js";
@@ -68,7 +68,7 @@ export class ChangeFilter {
 
   /**
    * A node's new state concerns its slot in each global service. If tasks may not stay there, it concerns the slots of
-   * all its tasks.
+   * all its tasks. Its return concerns the slots of its stranded tasks.
    */
   #node(queue: WorkQueue, id: string, row: Node | undefined, previous: Node | undefined): void {
     if (this.#global.size > 0 && concernsGlobal(row, previous)) {
@@ -78,6 +78,9 @@ export class ChangeFilter {
         const service = this.#view.table("service").get(serviceId);
         if (service && hasUpdate(service)) queue.addRecount(serviceId);
       }
+    }
+    if (isAnswering(row) && !isAnswering(previous)) {
+      for (const task of this.#view.table("task").by("node", id)) if (isStranded(task)) queue.addSlot(slotOf(task));
     }
     if (row !== undefined && !(isOut(row) && (previous === undefined || !isOut(previous) || !sameOut(row, previous))))
       return;
@@ -113,6 +116,8 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
   // A global service needs no other slot for it: the slot is the node.
   if (row === undefined)
     return task !== undefined && task.slot > 0 && task.jobIteration === undefined && isWanted(task);
+  // The service may have changed while the task was stranded.
+  if (previous !== undefined && isStranded(previous) && !isStranded(row) && isWanted(row)) return true;
   const moved =
     previous === undefined || stateOf(row) !== stateOf(previous) || row.desiredState !== previous.desiredState;
   return moved && hasUpdate(service);
@@ -135,12 +140,12 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   const before = previous === undefined ? undefined : stateOf(previous);
   if (isTerminal(state)) return before === undefined || !isTerminal(before) || isWanted(row);
   if (!isWanted(row)) return false;
-  if (row.desiredState === TaskState.READY) return previous === undefined;
+  const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
+  if (row.desiredState === TaskState.READY) return previous === undefined || (placedNow && hasRival(view, row));
   // The task it replaces, or one that was to replace it, may have waited for this. Or its restart delay must be reset
   // later.
   if (state === TaskState.RUNNING && before !== TaskState.RUNNING)
     return row.restart !== undefined || hasRival(view, row);
-  const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
   return placedNow && isOut(view.table("node").get(row.nodeId));
 }
 

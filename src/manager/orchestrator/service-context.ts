@@ -22,7 +22,7 @@ import {
   satisfiesAll,
   statusAtMs,
 } from "../../model/index.js";
-import { specOf, taskSpecOf, type View } from "../../store/index.js";
+import { mayWrite, specOf, taskSpecOf, type View } from "../../store/index.js";
 
 export interface ServiceContext {
   readonly service: Service;
@@ -30,6 +30,8 @@ export interface ServiceContext {
   readonly spec: ServiceSpec;
   readonly now: WallTime;
   readonly nowMs: number;
+  /** False while a manager of an earlier release could lead. That release stops the tasks of a DOWN node at once. */
+  readonly storesOutages: boolean;
   /** The spec a task was made from. */
   madeOf(task: Task): ServiceSpec;
   node(id: string): Node | undefined;
@@ -62,6 +64,7 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
     spec,
     now: wallTime(nowMs),
     nowMs,
+    storesOutages: mayWrite(view, "task.outage"),
     madeOf: (task) => taskSpecOf(view, task),
     node: (id) => nodes.get(id),
     nodes: () => nodes.all(),

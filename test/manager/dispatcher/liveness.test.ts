@@ -255,6 +255,7 @@ describe("a goodbye", () => {
     expect(liveness.verdict("a", 1_000)).toEqual({
       state: NodeState.DOWN,
       message: "node is shutting down or leaving the swarm",
+      hasLeft: true,
       suspended: false,
     });
   });

@@ -9,13 +9,14 @@ import { isDraining, isLost, type ServiceContext } from "../service-context.js";
 export type Place = "wanted" | "kept" | "none";
 
 /**
- * Nodes that are gone, DOWN, drained or unsuitable hold none. A paused node keeps its task. So does a node that has
+ * Nodes that are gone, drained or unsuitable hold none. A paused or DOWN node keeps its task. So does a node that has
  * never reported: its join may have failed half-way. A job starts on READY nodes only.
  */
 export function placeOn(context: ServiceContext, node: Node | undefined): Place {
-  if (node === undefined || isLost(node) || isDraining(node)) return "none";
+  if (node === undefined || isDraining(node)) return "none";
   if (node.spec?.availability === NodeAvailability.PAUSE) return "kept";
   if (!context.fits(node)) return "none";
+  if (isLost(node)) return "kept";
   const state = node.status?.state ?? NodeState.UNKNOWN;
   const mayBegin = isJob(context.spec) ? state === NodeState.READY : state !== NodeState.UNKNOWN;
   return mayBegin ? "wanted" : "kept";

@@ -1,7 +1,15 @@
 // The slots of a replicated service, and which of them count as replicas.
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { endedByItself, isWanted, mayRestart, restartFor, stateOf } from "../../../model/index.js";
+import {
+  endedByItself,
+  endedInOutage,
+  isStranded,
+  isWanted,
+  mayRestart,
+  restartFor,
+  stateOf,
+} from "../../../model/index.js";
 import { isOfOlderRun, isRollingBack, isYounger, type ServiceContext } from "../service-context.js";
 import { type SlotId, type SlotRef, slotOf } from "../slot-ref.js";
 
@@ -62,7 +70,8 @@ export function byPlace(a: SlotId, b: SlotId): number {
 }
 
 function replicaOf(context: ServiceContext, members: readonly Task[]): readonly Task[] {
-  const tasks = members.filter((task) => !isOfOlderRun(context, task));
+  // Scaling and updates see only the replacement of a stranded task. In a global service there is no replacement.
+  const tasks = members.filter((task) => !isOfOlderRun(context, task) && !(task.slot > 0 && isStranded(task)));
   const wanted = tasks.filter(isWanted);
   // Caches keep the result, and a filtered array reserves room for 17 tasks.
   if (wanted.length === members.length) return members;
@@ -77,7 +86,7 @@ function replicaOf(context: ServiceContext, members: readonly Task[]): readonly 
 
 /** Whether the task ended by itself and its policy allows no restart: it is a finished replica. */
 function finishedForGood(context: ServiceContext, task: Task): boolean {
-  return endedByItself(stateOf(task)) && !mayRestart(restartFor(context.madeOf(task)), task);
+  return endedByItself(stateOf(task)) && !endedInOutage(task) && !mayRestart(restartFor(context.madeOf(task)), task);
 }
 
 /**

@@ -4,7 +4,7 @@
 
 import type { Task } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { isJob, isTerminal, isWanted, stateOf, updateOf } from "../../../model/index.js";
+import { isJob, isStranded, isTerminal, isWanted, stateOf, updateOf } from "../../../model/index.js";
 import { type Step, stopping } from "../action.js";
 import { isDraining, isLost, isRollingBack, isTaskDirty, isYounger, type ServiceContext } from "../service-context.js";
 
@@ -17,7 +17,7 @@ export function endOverlap(context: ServiceContext, slot: readonly Task[]): Step
 }
 
 /** The order set for rollbacks counts only for a rollback. A drain uses the order of updates. */
-function orderIn(context: ServiceContext, slot: readonly Task[]): UpdateOrder {
+export function orderIn(context: ServiceContext, slot: readonly Task[]): UpdateOrder {
   const isDrained = slot.some((task) => isWanted(task) && !mayStay(context, task));
   return updateOf(context.spec, isRollingBack(context.service) && !isDrained).order;
 }
@@ -29,7 +29,8 @@ export function mayStay(context: ServiceContext, task: Task): boolean {
 
 /** Whether the task has neither ended nor lost its node. The restart supervisor handles those cases. */
 function isAlive(context: ServiceContext, task: Task): boolean {
-  return isWanted(task) && !isTerminal(stateOf(task)) && (task.nodeId === "" || !isLost(context.node(task.nodeId)));
+  if (!isWanted(task) || isTerminal(stateOf(task)) || isStranded(task)) return false;
+  return task.nodeId === "" || !isLost(context.node(task.nodeId));
 }
 
 /** The task that stays: the one that got further, then the one of the current spec, then the younger. */

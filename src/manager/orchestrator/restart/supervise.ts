@@ -5,6 +5,7 @@ import { millis } from "../../../base/index.js";
 import { type RestartRecord, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
   backoffMaxMs,
+  endedInOutage,
   isGlobal,
   isJob,
   isTerminal,
@@ -37,6 +38,7 @@ import {
 import { type SlotId, slotOf } from "../slot-ref.js";
 import { countOverdue, isOverdue, overdueInMs } from "../update/deadline.js";
 import { drainOf } from "./drain.js";
+import { endOutage, holdsUnplaced, isCutOff, outageOf } from "./outage.js";
 import { endOverlap } from "./overlap.js";
 import { freshRecord, recordAfterMove, recordOfNewRevision } from "./policy.js";
 
@@ -48,24 +50,28 @@ export interface Supervised {
 
 /** Decides about the tasks of one slot. The youngest comes first, so that an older one sees its successor. */
 export function supervise(context: ServiceContext, tasks: readonly Task[]): Supervised {
-  const overlapping = endOverlap(context, tasks);
-  const steps: Step[] = overlapping.length > 0 ? [overlapping] : [];
+  const steps: Step[] = [];
   let requeueAfterMs: number | undefined;
-  let slot = after(tasks, overlapping);
+  let slot = tasks;
+  const take = (step: Step): void => {
+    if (step.length === 0) return;
+    steps.push(step);
+    slot = after(slot, step);
+  };
+  take(endOutage(context, slot));
+  take(endOverlap(context, slot));
   for (const task of slot.filter(isWanted).sort((a, b) => (isYounger(a, b) ? -1 : 1))) {
     const decision = decide(context, task, slot);
     if (decision.requeueAfterMs !== undefined)
       requeueAfterMs = Math.min(decision.requeueAfterMs, requeueAfterMs ?? decision.requeueAfterMs);
-    if (decision.step.length === 0) continue;
-    steps.push(decision.step);
-    slot = after(slot, decision.step);
+    take(decision.step);
   }
   return { steps, requeueAfterMs };
 }
 
 /**
  * A new task for a slot with the tasks `others`. It is held at READY during its delay, and while another task of the
- * slot stops.
+ * slot stops. Beside a stranded task it is held until it has a node.
  */
 export function taskFor(
   context: ServiceContext,
@@ -73,7 +79,8 @@ export function taskFor(
   others: readonly Task[],
   restart?: RestartRecord,
 ): Task {
-  const isHeld = heldMs(context, restart) > 0 || others.some((task) => isStopping(context, task));
+  const isHeld =
+    heldMs(context, restart) > 0 || others.some((task) => isStopping(context, task)) || holdsUnplaced(context, others);
   return newTask({
     ...(isJob(context.spec) ? { jobIteration: iterationOf(context) } : {}),
     id: context.newId(),
@@ -98,12 +105,18 @@ function decide(context: ServiceContext, task: Task, slot: readonly Task[]): Dec
   }
   // The task's node was removed while the task ran there.
   if (stateOf(task) === TaskState.ORPHANED) return { step: moved(context, task, slot) };
-  if (isTerminal(stateOf(task))) return ended(context, task, slot);
+  if (isTerminal(stateOf(task)))
+    return endedInOutage(task) ? { step: moved(context, task, slot) } : ended(context, task, slot);
+  if (isCutOff(context, task)) return { step: cutOff(context, task, slot) };
   const node = context.node(task.nodeId);
-  if (task.nodeId !== "" && isLost(node)) return { step: moved(context, task, slot) };
   if (task.nodeId !== "" && isDraining(node)) return drained(context, task, slot);
   if (task.desiredState === TaskState.READY) return held(context, task, slot);
-  const lateInMs = overdueInMs(context, task);
+  return watched(context, task);
+}
+
+/** The task may start, or runs. An update counts it as failed if it makes no progress. */
+function watched(context: ServiceContext, task: Task, isUnplaced = false): Decision {
+  const lateInMs = overdueInMs(context, task, isUnplaced);
   if (lateInMs === 0) return { step: countOverdue(context, task) };
   return { step: observed(context, task), requeueAfterMs: lateInMs };
 }
@@ -138,6 +151,26 @@ function moved(context: ServiceContext, task: Task, slot: readonly Task[], stop 
   return [...stop, replacement(context, task, recordOfMove(context, task), slot)];
 }
 
+/** The task's host is silent or gone. A task that may still run stays wanted until another one runs in its place. */
+function cutOff(context: ServiceContext, task: Task, slot: readonly Task[]): Step {
+  const outage = outageOf(context, task, slot);
+  switch (outage) {
+    case "wait":
+      return [];
+    case "stop":
+      return stopping(task);
+    case "move":
+      return moved(context, task, slot);
+    case "begin": {
+      const begin: Step = [{ kind: "outage", taskId: task.id, outage: { startedAt: context.now, endedAt: undefined } }];
+      if (isGlobal(context.spec) || hasSuccessor(context, task, slot)) return begin;
+      return [...begin, { kind: "create", task: taskFor(context, slotOf(task), slot, recordOfMove(context, task)) }];
+    }
+    default:
+      return outage satisfies never;
+  }
+}
+
 /** The task's host is drained. The task stops at once, or once another one runs in its place. */
 function drained(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
   const drain = drainOf(context, task, slot);
@@ -168,6 +201,7 @@ function held(context: ServiceContext, task: Task, slot: readonly Task[]): Decis
   const waits = stopping.map((other) => context.stopWaitMs(other, stopWaitOf(context.madeOf(other))));
   const waitMs = Math.max(heldMs(context, task.restart), ...waits);
   if (waitMs > 0) return { step: [], requeueAfterMs: waitMs };
+  if (stateOf(task) < TaskState.ASSIGNED && holdsUnplaced(context, slot)) return watched(context, task, true);
   return { step: [{ kind: "desire", taskId: task.id, desired: goalOf(context) }] };
 }
 

@@ -15,11 +15,12 @@ export const progressDeadlineMs = 10 * 60_000;
 
 /**
  * Milliseconds until the task is overdue; undefined if no deadline applies. Time in which the task is held back does
- * not make it late.
+ * not make it late, unless it is held only because it has no node (`isUnplaced`).
  */
-export function overdueInMs(context: ServiceContext, task: Task): number | undefined {
+export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = false): number | undefined {
   if (!isUpdating(context.service) || !isOfUpdate(context, task) || isOverdue(task)) return undefined;
-  if (!isWanted(task) || task.desiredState < TaskState.RUNNING || stateOf(task) >= TaskState.RUNNING) return undefined;
+  const isHeld = task.desiredState < TaskState.RUNNING && !isUnplaced;
+  if (!isWanted(task) || isHeld || stateOf(task) >= TaskState.RUNNING) return undefined;
   const deadlineMs = deadlineOf(context, task);
   // If the clock was set back, the whole wait begins again, so that no task is late because of it.
   return Math.min(deadlineMs, Math.max(0, progressAtMs(task) + deadlineMs - context.nowMs));

@@ -2,7 +2,7 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { isWanted, stateOf, statusAtMs, updateOf } from "../../../model/index.js";
+import { isStranded, isWanted, stateOf, statusAtMs, updateOf } from "../../../model/index.js";
 import { type Step, stopping } from "../action.js";
 import type { Slot } from "../replicated/slots.js";
 import { mayStay } from "../restart/overlap.js";
@@ -92,7 +92,7 @@ export function progressOf(context: ServiceContext, slots: readonly SlotProgress
  * others go. Until then start-first keeps the old task, in updates and drains.
  */
 export function settle(context: ServiceContext, tasks: readonly Task[]): readonly Step[] {
-  const wanted = tasks.filter(isWanted);
+  const wanted = tasks.filter((task) => isWanted(task) && !isStranded(task));
   if (wanted.length < 2) return [];
   const running = wanted.find(
     (task) => stateOf(task) === TaskState.RUNNING && !isTaskDirty(context, task) && mayStay(context, task),

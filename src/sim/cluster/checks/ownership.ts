@@ -68,6 +68,7 @@ const owners: Readonly<
       desiredState: orchestrators,
       restart: orchestrators,
       stopReason: orchestrators,
+      outage: orchestrators,
       wait: ["allocator", "scheduler"],
       assignedGeneric: ["scheduler"],
       networkIds: ["allocator"],
