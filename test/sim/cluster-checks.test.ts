@@ -244,6 +244,23 @@ describe("a bug planted into a running swarm is found", () => {
     expect(await found(plant, {}, restart)).toContain("nothing is stopped without a reason: task");
   });
 
+  test.each<[string, (task: Task) => boolean]>([
+    ["goes Down", ({ outage }) => outage !== undefined],
+    ["returns", ({ outage }) => outage?.endedAt !== undefined],
+  ])("an orchestrator that stops a task when its node %s", async (_, isHit) => {
+    const plant = bent("orchestrator", (row) => (isHit(row) ? { ...row, desiredState: TaskState.SHUTDOWN } : row));
+    const freeze = async (cluster: SimCluster): Promise<void> => {
+      await cluster.advance(3_000);
+      cluster.host("w1").pauseDaemon();
+      await cluster.advance(4_000);
+      cluster.host("w1").resumeDaemon();
+      await cluster.advance(5_000);
+    };
+    const pinned = { constraints: ["node.hostname==w1"] };
+    expect(await found({}, pinned, freeze)).toBe("nothing was found");
+    expect(await found(plant, pinned, freeze)).toContain("a short outage restarts nothing: task");
+  });
+
   test("a dispatcher that gives a node up for nothing", async () => {
     const isDown = { value: false };
     const plant: SimClusterOptions["plant"] = (part, tx) => {

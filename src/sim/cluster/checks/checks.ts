@@ -12,6 +12,7 @@ import { ContainersCheck } from "./containers.js";
 import { DetachCheck } from "./detach.js";
 import { backwardMoves } from "./forward.js";
 import { NetworkCheck } from "./network.js";
+import { hastyStops } from "./outages.js";
 import { foreignWrites } from "./ownership.js";
 import { doublePorts, misplacements } from "./placement.js";
 import { givenUp, needlessStops } from "./reasons.js";
@@ -51,6 +52,7 @@ export class Checks {
       for (const what of foreignWrites(part, change)) this.add("one writer per field", `${what} (${change.id})`);
     }
     for (const what of misplacements(changes, view)) this.add("placement fits", what);
+    for (const what of hastyStops(changes, view)) this.add("a short outage restarts nothing", what);
     for (const what of needlessStops(changes, view)) this.add("nothing is stopped without a reason", what);
   }
 

@@ -2,12 +2,13 @@
 
 import { clockFaults } from "./clocks.js";
 import type { Fault } from "./fault.js";
+import { freezeFaults } from "./freezes.js";
 import { hostFaults } from "./hosts.js";
 import { kernelFaults } from "./kernels.js";
 import { managerFaults } from "./managers.js";
 import { networkFaults } from "./network.js";
 
-const all = { ...hostFaults, ...managerFaults, ...networkFaults, ...kernelFaults, ...clockFaults };
+const all = { ...hostFaults, ...managerFaults, ...networkFaults, ...kernelFaults, ...clockFaults, ...freezeFaults };
 
 export type { End } from "./fault.js";
 

@@ -1,0 +1,38 @@
+// Checks that an outage shorter than a replacement's start restarts nothing. Pure. It reads the store only for a running
+// task that is told to stop during an outage of its node, or at its end.
+
+import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
+import { mayWrite, type RowChange, slotKey, specOf, type View } from "../../../store/index.js";
+import { satisfiesAll } from "./placement.js";
+
+/** Tasks that were told to stop only because their node was silent; `view` includes the changes. */
+export function hastyStops(changes: readonly RowChange[], view: View): readonly string[] {
+  const wrong: string[] = [];
+  for (const change of changes) {
+    if (change.table !== "task" || change.row?.desiredState !== TaskState.SHUTDOWN) continue;
+    const { row: task, previous } = change;
+    if (previous?.desiredState !== TaskState.RUNNING || task.status?.state !== TaskState.RUNNING) continue;
+    if (isInOutage(previous, view) && !hasOtherReason(task, view) && !isReplaced(task, view))
+      wrong.push(`task ${task.id} on node ${task.nodeId} was told to stop, and no replacement runs`);
+  }
+  return wrong;
+}
+
+function isInOutage({ nodeId, outage }: Task, view: View): boolean {
+  const status = view.table("node").get(nodeId)?.status;
+  if (status === undefined || status.hasLeft || !mayWrite(view, "task.outage")) return false;
+  return status.state === NodeState.DOWN || (outage !== undefined && outage.endedAt === undefined);
+}
+
+/** The user changed the service or the node. */
+function hasOtherReason({ serviceId, nodeId, revision }: Task, view: View): boolean {
+  const [service, node] = [view.table("service").get(serviceId), view.table("node").get(nodeId)];
+  if (service?.revision !== revision || node === undefined) return true;
+  return node.spec?.availability === NodeAvailability.DRAIN || !satisfiesAll(specOf(view, service), node);
+}
+
+function isReplaced({ id, serviceId, slot, nodeId }: Task, view: View): boolean {
+  const tasks = view.table("task").by("slot", slotKey(serviceId, slot, nodeId));
+  return [...tasks].some((other) => other.id !== id && other.status?.state === TaskState.RUNNING);
+}
