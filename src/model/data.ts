@@ -21,6 +21,9 @@ function asPolicy(text: string | undefined): DataPolicy | undefined {
 export interface LocalData {
   /** The id of its row in the table `volume`: the volume's name, or the bind folder's path. */
   readonly id: string;
+  /** True: no other slot of the service names it. */
+  readonly isOwn: boolean;
+  readonly isWritten: boolean;
   /** True: the slot writes it and no other slot of the service names it, so it gets a home. */
   readonly isOnlyCopy: boolean;
 }
@@ -40,10 +43,20 @@ export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number):
     if (!id || id !== sourceIn(slot, "b")) continue;
     const isOwn = hasOneSlot(spec) || (slot > 0 && id !== sourceIn(slot + 1, "a"));
     const isMadeHere = mount.type === MountType.VOLUME || mount.bind?.createMountpoint === true;
+    const isWritten = !mount.readOnly || (found.get(id)?.isWritten ?? false);
     const isOnlyCopy = (isOwn && isMadeHere && !mount.readOnly) || (found.get(id)?.isOnlyCopy ?? false);
-    found.set(id, { id, isOnlyCopy });
+    found.set(id, { id, isOwn, isWritten, isOnlyCopy });
   }
   return [...found.values()];
+}
+
+export function hasLocalMounts(spec: ServiceSpec): boolean {
+  return spec.task?.container?.mounts.some(isLocalMount) ?? false;
+}
+
+/** `volume db`, or `folder /srv/db`. */
+export function dataName(id: string): string {
+  return `${isBindFolder(id) ? "folder" : "volume"} ${id}`;
 }
 
 /** Bind folders are never copied. */

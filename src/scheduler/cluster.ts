@@ -3,7 +3,7 @@
 
 import { invariant } from "../base/index.js";
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
-import { isOnNode, isTerminal, isWanted, stateOf, statusAtMs } from "../model/index.js";
+import { hasLocalMounts, isOnNode, isTerminal, isWanted, stateOf, statusAtMs } from "../model/index.js";
 import { type RowChange, revisionId, taskSpecOf, type View } from "../store/index.js";
 import { failureLastsMs } from "./decide/failures.js";
 import { activeFilters } from "./decide/filters.js";
@@ -11,6 +11,7 @@ import type { Needs } from "./decide/needs.js";
 import type { NodeInfo } from "./decide/node-info.js";
 import { NodeSet } from "./decide/node-set.js";
 import type { Group } from "./decide/place.js";
+import { Homebound } from "./homes/homebound.js";
 import { needsIn } from "./networks.js";
 import { Pending } from "./pending.js";
 import { Preassigned } from "./preassigned.js";
@@ -21,8 +22,12 @@ export class ClusterState {
   pending = new Pending();
   /** Tasks whose node was chosen when they were made. */
   readonly preassigned = new Preassigned();
+  /** Waiting tasks with local mounts. They join `pending` or `preassigned` only if their data leaves the choice open. */
+  readonly homebound = new Homebound();
   /** Tasks that were never placed and that nobody wants any more. */
   readonly stale = new Set<string>();
+  /** Tasks with local mounts that have started. Their data may need a new home, or its first home. */
+  readonly started = new Set<string>();
   /** Nodes that may now take tasks they refused before. */
   readonly freed = new Set<NodeInfo>();
   /** Whether a node changed since: the reasons shown for waiting tasks may be out of date. */
@@ -48,6 +53,8 @@ export class ClusterState {
     this.nodes = new NodeSet();
     this.pending = new Pending();
     this.preassigned.clear();
+    this.homebound.clear();
+    this.started.clear();
     this.stale.clear();
     this.freed.clear();
     this.#asks.clear();
@@ -69,6 +76,8 @@ export class ClusterState {
       if (change.table === "node") this.#noteNode(change.id);
       else if (change.table === "task") this.#noteTask(change.id, change.row, change.previous);
       else if (change.table === "revision" && change.row === undefined) this.#forget(change.id);
+      else if (change.table === "volume" || change.table === "service") this.homebound.wake(change.id);
+      else if (change.table === "cluster") this.homebound.wakeAll();
     }
   }
 
@@ -78,8 +87,26 @@ export class ClusterState {
     this.#see(taskId);
   }
 
+  /** Lets the task wait for any node that fits, or for the confirmation of its own. */
+  enqueue(task: Task): void {
+    const make = (): Group => this.groupOf(task);
+    if (task.nodeId === "") this.pending.add(task, revisionId(task.serviceId, task.revision), make);
+    else this.preassigned.add(task.id, task.nodeId, make);
+  }
+
+  dequeue(taskId: string): void {
+    this.pending.delete(taskId);
+    this.preassigned.delete(taskId);
+  }
+
+  groupOf(task: Task): Group {
+    const { needs, filters } = this.#asksOf(task);
+    return { serviceId: task.serviceId, key: revisionId(task.serviceId, task.revision), needs, filters };
+  }
+
   #noteNode(id: string): void {
     this.reasonsAreStale = true;
+    this.homebound.wakeNode(id);
     const row = this.#view.table("node").get(id);
     if (row === undefined) return this.nodes.delete(id);
     const isKnown = this.nodes.get(id) !== undefined;
@@ -102,6 +129,7 @@ export class ClusterState {
     else this.#forgetWait(taskId);
     if (task !== undefined && isStale(task)) this.stale.add(taskId);
     else this.stale.delete(taskId);
+    if (task !== undefined && hasStarted(task) && this.#asksOf(task).hasLocalMounts) this.started.add(taskId);
   }
 
   #place(taskId: string, task: Task | undefined): void {
@@ -121,18 +149,13 @@ export class ClusterState {
   }
 
   #wait(task: Task): void {
-    const key = revisionId(task.serviceId, task.revision);
-    const make = (): Group => {
-      const { needs, filters } = this.#asksOf(task);
-      return { serviceId: task.serviceId, key, needs, filters };
-    };
-    if (task.nodeId === "") this.pending.add(task, key, make);
-    else this.preassigned.add(task.id, task.nodeId, make);
+    if (this.#asksOf(task).hasLocalMounts) this.homebound.add(task.id);
+    else this.enqueue(task);
   }
 
   #forgetWait(taskId: string): void {
-    this.pending.delete(taskId);
-    this.preassigned.delete(taskId);
+    this.dequeue(taskId);
+    this.homebound.delete(taskId);
   }
 
   #fail(task: Task): void {
@@ -152,31 +175,37 @@ export class ClusterState {
     const key = revisionId(task.serviceId, task.revision);
     const known = this.#asks.get(key);
     if (known !== undefined) return known;
-    const asks = this.#shared(needsIn(this.#view, taskSpecOf(this.#view, task), task.networkIds));
+    const spec = taskSpecOf(this.#view, task);
+    const asks = this.#shared(needsIn(this.#view, spec, task.networkIds), hasLocalMounts(spec));
     this.#asks.set(key, asks);
     invariant(this.#asks.size <= revisionsMax, "revisions that are gone are forgotten", { revisions: this.#asks.size });
     return asks;
   }
 
-  #shared(needs: Needs): Asks {
-    const key = `${needs.maxReplicas} ${needs.classKey}`;
+  #shared(needs: Needs, hasLocalMounts: boolean): Asks {
+    const key = `${hasLocalMounts} ${needs.maxReplicas} ${needs.classKey}`;
     const known = this.#kinds.get(key);
     if (known !== undefined) return known;
     if (this.#kinds.size >= kindsMax) this.#kinds.clear();
-    const asks = { needs, filters: activeFilters(needs) };
+    const asks = { needs, filters: activeFilters(needs), hasLocalMounts };
     this.#kinds.set(key, asks);
     return asks;
   }
 }
 
 /** What tasks ask, and the filters that have something to check for it. */
-type Asks = Pick<Group, "needs" | "filters">;
+type Asks = Pick<Group, "needs" | "filters"> & { readonly hasLocalMounts: boolean };
 
 /** The maximum number of kinds of needs that services share. */
 const kindsMax = 10_000;
 
 /** The maximum number of revisions remembered at once: far more than a cluster has. */
 const revisionsMax = 1_000_000;
+
+function hasStarted(task: Task): boolean {
+  const state = stateOf(task);
+  return state === TaskState.RUNNING || state === TaskState.COMPLETE;
+}
 
 function hasFailed(task: Task): boolean {
   const state = stateOf(task);

@@ -7,19 +7,22 @@
  *     gone.
  * C3  nothing is written about a waiting task while its reason stays the same.
  * C4  an event leads to a new try only for the groups it can help; placing a task checks few nodes, not all.
+ * C5  a task is placed away from the home of its data only under `prefer`, and the same transaction records that.
  *
  * decide/ is pure and synchronous: needs.ts (the needs of a revision), filters.ts, candidates.ts and place.ts. Start at
  * place.ts. scheduler.ts is the loop, cluster.ts its view of the cluster. outlook.ts tells other areas why a task waits
- * and where it would go; it writes nothing.
+ * and where it would go; it writes nothing. homes/ keeps tasks with their data; start at stay.ts.
  */
 export { explain as explainRefusals, type FilterName, type RefusalCount } from "./decide/filters.js";
 export type { Asked, Needs } from "./decide/needs.js";
 export type { NodeInfo } from "./decide/node-info.js";
 export type { NodeSet } from "./decide/node-set.js";
 export { type Check, checksOf, type Refusal, refusalOf } from "./decide/refusal.js";
+export type { DataCause, DataWait } from "./homes/waits.js";
 export {
   askedBy,
   askedByTask,
+  dataWaitOf,
   nodeInfoOf,
   nodeSetBySteps,
   nodeSetOf,

@@ -2,14 +2,16 @@
 
 import type { Node, Task } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { isOnNode, isWanted } from "../model/index.js";
-import { revisionId, taskSpecOf, type View } from "../store/index.js";
+import { hasLocalMounts, isOnNode, isWanted } from "../model/index.js";
+import { dataUserIn, dataUserOf, revisionId, taskSpecOf, type View } from "../store/index.js";
 import { ClusterState } from "./cluster.js";
 import { activeFilters, countRefusals, explain, type RefusalCount } from "./decide/filters.js";
 import type { Asked, Needs } from "./decide/needs.js";
 import { NodeInfo } from "./decide/node-info.js";
 import type { NodeSet } from "./decide/node-set.js";
-import { place } from "./decide/place.js";
+import { type Group, place, putOn } from "./decide/place.js";
+import { nothingFound, stayOf } from "./homes/stay.js";
+import type { DataWait, Obstacle } from "./homes/waits.js";
 import { needsIn } from "./networks.js";
 
 /** The needs of a spec's tasks, whether the service exists yet or not. */
@@ -56,6 +58,15 @@ export function* nodeSetBySteps(view: View, nowMs: number): Generator<void, Node
   return cluster.nodes;
 }
 
+/** Why a PENDING task waits for its data; undefined: its data does not hold it back. */
+export function dataWaitOf(view: View, task: Task, nodes: NodeSet, nowMs: number): DataWait | undefined {
+  if (!hasLocalMounts(taskSpecOf(view, task))) return undefined;
+  const asked = askedByTask(view, task);
+  const group = { ...asked, key: revisionId(task.serviceId, task.revision), filters: activeFilters(asked.needs) };
+  const stay = stayOf(dataUserOf(view, task), { view, nodes, group, task, findings: nothingFound, nowMs });
+  return stay.kind === "wait" ? stay.wait : undefined;
+}
+
 /** Rows read in one step. */
 const stepRows = 256;
 
@@ -66,15 +77,24 @@ export interface PlannedTask {
   readonly revision: number;
   readonly spec: ServiceSpec;
   readonly networkIds: readonly string[];
+  /** Absent: the task's data is not considered. */
+  readonly slot?: number;
 }
 
 export type PlannedPlacement =
-  | { readonly taskId: string; readonly nodeId: string }
+  | {
+      readonly taskId: string;
+      readonly nodeId: string;
+      /** Present: the task starts without its data under `prefer`, for this reason. */
+      readonly leaves?: Obstacle;
+    }
   | {
       readonly taskId: string;
       readonly nodeId: undefined;
       readonly reason: string;
       readonly refused: readonly RefusalCount[];
+      /** Present: the task waits for its data. */
+      readonly data?: DataWait;
     };
 
 /**
@@ -111,10 +131,33 @@ function placeRun(view: View, run: readonly PlannedTask[], nodes: NodeSet, nowMs
   const asked = askedBy(view, first.serviceId, first.spec, first.networkIds);
   const key = revisionId(first.serviceId, first.revision);
   const group = { ...asked, key, filters: activeFilters(asked.needs) };
+  if (!hasLocalMounts(first.spec)) return placeFreely(run, group, nodes, nowMs);
+  return run.flatMap((task): readonly PlannedPlacement[] => {
+    const { taskId, serviceId, slot, spec } = task;
+    if (slot === undefined) return placeFreely([task], group, nodes, nowMs);
+    const user = dataUserIn(view, { serviceId, slot }, spec);
+    const stay = stayOf(user, { view, nodes, group, findings: nothingFound, nowMs });
+    if (stay.kind === "wait")
+      return [{ taskId, nodeId: undefined, reason: stay.wait.reason, refused: [], data: stay.wait }];
+    const placed =
+      stay.kind === "node"
+        ? [{ taskId, nodeId: putOn(nodes, group, taskId, stay.info).info.id }]
+        : placeFreely([task], group, nodes, nowMs);
+    const leaves = stay.basis.obstacle;
+    return placed.map((each) => (each.nodeId !== undefined && leaves ? { ...each, leaves } : each));
+  });
+}
+
+function placeFreely(
+  run: readonly PlannedTask[],
+  group: Group,
+  nodes: NodeSet,
+  nowMs: number,
+): readonly PlannedPlacement[] {
   const ids = run.map(({ taskId }) => taskId);
   const placed = place(nodes, group, ids, nowMs).map(({ taskId, info }) => ({ taskId, nodeId: info.id }));
   if (placed.length === run.length) return placed;
-  const refused = countRefusals(nodes.all(), asked);
+  const refused = countRefusals(nodes.all(), group);
   const reason = explain(refused);
   return [...placed, ...ids.slice(placed.length).map((taskId) => ({ taskId, nodeId: undefined, reason, refused }))];
 }

@@ -1,8 +1,11 @@
 // One round of decisions: some of the waiting groups in turn, and a share of tasks from each. Placed tasks count on
 // their nodes from here on, until the write has ended.
 
+import { type Task, WaitStage } from "../gen/skep/v1/objects.js";
+import { dataUserOf, type View } from "../store/index.js";
 import type { ClusterState } from "./cluster.js";
-import { type Placement, place, placeBeside } from "./decide/place.js";
+import { type Placement, place, placeBeside, putOn } from "./decide/place.js";
+import { type Findings, stayOf } from "./homes/stay.js";
 import type { PendingGroup } from "./pending.js";
 import type { Refused } from "./preassigned.js";
 import type { Reasons, Told } from "./reasons.js";
@@ -17,7 +20,7 @@ export class Round {
   readonly assignments: Assignment[] = [];
   /** Groups with tasks that still wait, and the reason. */
   readonly told: Told[] = [];
-  /** Preassigned tasks that their nodes refuse. */
+  /** Tasks that their given nodes or their homes refuse. */
   readonly refused: Refused[] = [];
   readonly #cluster: ClusterState;
   readonly #reasons: Reasons;
@@ -37,6 +40,19 @@ export class Round {
     const { confirmed, refused } = preassigned.decide(nodes, roundMax);
     for (const { placement, group } of confirmed) this.#assign(placement, group);
     this.refused.push(...refused);
+  }
+
+  /** Sends a task with local mounts to its data, lets it wait, or leaves it to its group. */
+  decideHomebound(view: View, task: Task, findings: Findings, nowMs: number): void {
+    const { nodes, homebound } = this.#cluster;
+    const group = this.#cluster.groupOf(task);
+    const stay = stayOf(dataUserOf(view, task), { view, nodes, group, task, findings, nowMs });
+    homebound.decided(task.id, stay);
+    if (stay.kind === "anywhere") return this.#cluster.enqueue(task);
+    this.#cluster.dequeue(task.id);
+    if (stay.kind === "node") return this.#assign(putOn(nodes, group, task.id, stay.info), group);
+    const isTold = task.wait?.stage === WaitStage.SCHEDULER && task.wait.reason === stay.wait.reason;
+    if (!isTold && stay.wait.cause !== "asking") this.refused.push({ taskId: task.id, reason: stay.wait.reason });
   }
 
   /** Places a share of a group. A group with more to place has its next turn after the others. */
@@ -70,7 +86,7 @@ export class Round {
   }
 
   #assign(placement: Placement, { needs }: Pick<PendingGroup, "needs">): void {
-    this.assignments.push({ ...placement, needs });
+    this.assignments.push({ ...placement, needs, basis: this.#cluster.homebound.take(placement.taskId) });
     this.#cluster.inFlight.add(placement.taskId);
     this.#cluster.pending.delete(placement.taskId);
   }

@@ -2,20 +2,24 @@
 // All work is done in slices, so that a large cluster or service does not hold the process.
 
 import { type Clock, type Counter, type Log, type Metrics, Wake, type WallTime, wallTime } from "../base/index.js";
+import type { Task } from "../gen/skep/v1/objects.js";
 import {
   type ControlLoop,
   type RowChange,
   runControlLoop,
   type Store,
   type Transaction,
+  volumesOf,
   type Writer,
 } from "../store/index.js";
 import { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/candidates.js";
+import { type Departure, recordStart } from "./homes/record.js";
+import { nothingFound } from "./homes/stay.js";
 import type { PendingGroup } from "./pending.js";
 import { Reasons, type Told } from "./reasons.js";
 import { Round, roundMax } from "./round.js";
-import { assign, explainWait, shutDown } from "./write.js";
+import { assign, explainWait, isSchedulable, shutDown } from "./write.js";
 
 /** The loop works for this long, then other work can run. */
 const sliceMs = 6;
@@ -37,12 +41,13 @@ export interface SchedulerModules {
 }
 
 export class Scheduler implements ControlLoop {
-  readonly tables = ["task", "node", "revision"] as const;
+  readonly tables = ["task", "node", "revision", "volume", "service", "cluster"] as const;
   readonly bell = new Wake();
   readonly #modules: SchedulerModules;
   readonly #cluster: ClusterState;
   readonly #reasons: Reasons;
   readonly #placed: Counter;
+  readonly #departed: Counter;
   /** Whether all rows must be read before anything is decided. */
   #mustRebuild = true;
   /** The write under way. The next round is decided meanwhile. */
@@ -54,6 +59,10 @@ export class Scheduler implements ControlLoop {
     this.#cluster = new ClusterState(modules.store);
     this.#reasons = new Reasons(this.#cluster, modules.clock, () => this.bell.ring());
     this.#placed = modules.metrics.counter("skep_scheduler_placements_total", "Tasks that were given a node.");
+    this.#departed = modules.metrics.counter(
+      "skep_scheduler_data_warnings_total",
+      "Times that a task started, or may have started, without its data.",
+    );
   }
 
   /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
@@ -85,7 +94,9 @@ export class Scheduler implements ControlLoop {
     for (;;) {
       this.#wakeBlocked();
       if (this.#cluster.stale.size > 0) await this.#shutDownStale();
-      if (!this.#cluster.pending.hasHungry && !this.#cluster.preassigned.hasHungry) break;
+      while (this.#cluster.started.size > 0) await this.#recordStarts();
+      const { pending, preassigned, homebound } = this.#cluster;
+      if (!pending.hasHungry && !preassigned.hasHungry && !homebound.hasHungry) break;
       await this.#follow(this.#write(await this.#decide()));
     }
     await this.#writing;
@@ -109,12 +120,15 @@ export class Scheduler implements ControlLoop {
 
   /** Tries a waiting group again only if a changed node would now take one of its tasks. */
   #wakeBlocked(): void {
-    const { freed, pending, preassigned } = this.#cluster;
+    const { freed, pending, preassigned, homebound } = this.#cluster;
     if (freed.size === 0) return;
     this.#cluster.reasonsAreStale = true;
     const infos = [...freed];
     freed.clear();
-    for (const info of infos) preassigned.wake(info.id);
+    for (const info of infos) {
+      preassigned.wake(info.id);
+      homebound.wakeNode(info.id);
+    }
     for (const groups of [...pending.blocked()]) {
       const [asking] = groups;
       if (asking === undefined) continue;
@@ -127,6 +141,7 @@ export class Scheduler implements ControlLoop {
   async #decide(): Promise<Round> {
     const { pending, preassigned } = this.#cluster;
     const round = new Round(this.#cluster, this.#reasons);
+    this.#decideHomebound(round);
     if (preassigned.hasHungry) round.confirmPreassigned();
     while (!round.isFull && !this.#isSliceOver) {
       const group = pending.nextHungry();
@@ -135,6 +150,15 @@ export class Scheduler implements ControlLoop {
       round.decide(group, this.#modules.clock.now());
     }
     return round;
+  }
+
+  #decideHomebound(round: Round): void {
+    const { store, clock } = this.#modules;
+    const { homebound } = this.#cluster;
+    while (homebound.hasHungry && !round.isFull && !this.#isSliceOver) {
+      const task = store.table("task").get(homebound.nextHungry());
+      if (task !== undefined && isSchedulable(task)) round.decideHomebound(store, task, nothingFound, clock.now());
+    }
   }
 
   /** Updates the indexes that find nodes for this group. */
@@ -154,16 +178,23 @@ export class Scheduler implements ControlLoop {
 
   async #write({ assignments, told, refused }: Round): Promise<void> {
     const now = this.#now();
+    const departures: Departure[] = [];
     try {
       await Promise.all([
-        this.#update(assignments, (tx, assignment) => assign(tx, assignment, now)),
+        this.#update(assignments, (tx, assignment) => assign(tx, assignment, now, departures)),
         this.#update(refused, (tx, { taskId, reason }) => explainWait(tx, taskId, reason, now)),
         ...told.map((each) => this.#tell(each, now)),
       ]);
       this.#placed.add(assignments.length);
+      for (const departure of departures) this.#warn(departure);
     } finally {
       for (const { taskId } of assignments) this.#cluster.landed(taskId);
     }
+  }
+
+  #warn({ volume, message }: Departure): void {
+    this.#departed.add();
+    this.#modules.log.warn("a task may lack its data", { volume, reason: message });
   }
 
   async #tell(told: Told, now: WallTime): Promise<void> {
@@ -199,6 +230,20 @@ export class Scheduler implements ControlLoop {
     for (const id of ids) this.#cluster.stale.delete(id);
     const now = this.#now();
     await this.#update(ids, (tx, id) => shutDown(tx, id, now));
+  }
+
+  async #recordStarts(): Promise<void> {
+    const { store } = this.#modules;
+    const { started } = this.#cluster;
+    const successors: Task[] = [];
+    for (const id of started) {
+      started.delete(id);
+      const task = store.table("task").get(id);
+      if (task !== undefined && volumesOf(store, task).some(({ successor }) => successor === id)) successors.push(task);
+      if (successors.length >= roundMax || this.#isSliceOver) break;
+    }
+    await this.#update(successors, (tx, { id }) => recordStart(tx, id));
+    await this.#breathe();
   }
 
   get #isSliceOver(): boolean {

@@ -5,18 +5,30 @@ import { type Task, TaskState, type TaskStatus, WaitStage } from "../gen/skep/v1
 import { heldByPredecessor, isWanted, stateOf } from "../model/index.js";
 import { predecessorOf, type Transaction } from "../store/index.js";
 import type { Needs } from "./decide/needs.js";
-import { acceptsTasks } from "./decide/node-info.js";
+import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
 import type { Placement } from "./decide/place.js";
+import { type Departure, recordHomes } from "./homes/record.js";
+import { type Basis, stillHolds } from "./homes/stay.js";
 
 /** A placement, with the task's needs. */
 export interface Assignment extends Placement {
   readonly needs: Needs;
+  /** Present: the task has local mounts. */
+  readonly basis?: Basis | undefined;
 }
 
-/** PENDING → ASSIGNED. If the task or its node changed meanwhile, nothing is written and the result is false. */
-export function assign(tx: Transaction, assignment: Assignment, now: WallTime): boolean {
+/**
+ * PENDING → ASSIGNED, together with the homes of the task's data. If the task, its node or a home changed meanwhile,
+ * nothing is written and the result is false. `departures` gets the data that the task starts without.
+ */
+export function assign(tx: Transaction, assignment: Assignment, now: WallTime, departures: Departure[] = []): boolean {
   const task = tx.table("task").get(assignment.taskId);
   if (task === undefined || !isSchedulable(task) || !stillAccepts(tx, assignment)) return false;
+  const { basis, info } = assignment;
+  if (basis !== undefined) {
+    if (!stillHolds(tx, task, basis)) return false;
+    departures.push(...recordHomes(tx, task, info.node, basis, now));
+  }
   const message = task.nodeId === "" ? assigned : confirmed;
   tx.put("task", {
     ...task,
@@ -82,10 +94,11 @@ export function isStale(task: Task): boolean {
   return stateOf(task) === TaskState.PENDING && task.desiredState === TaskState.SHUTDOWN;
 }
 
-function stillAccepts(tx: Transaction, { info, needs }: Assignment): boolean {
+function stillAccepts(tx: Transaction, { info, needs, basis }: Assignment): boolean {
   const node = tx.table("node").get(info.id);
   // `info` may be newer than the decision: the node's labels may have changed in between.
-  return node !== undefined && acceptsTasks(node) && needs.matches(node);
+  if (node === undefined || !needs.matches(node)) return false;
+  return acceptsTasks(node) || (basis?.pausedHome === node.id && isOnlyPaused(node));
 }
 
 function statusOf(task: Task, now: WallTime): TaskStatus {

@@ -15,6 +15,7 @@ export { type ControlLoop, runControlLoop } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";
 export { asWritten, levelIn, levelRefusal, mayWrite, newestLevel, requireWhole, requireWritable } from "./format.js";
+export { type DataUser, dataUserIn, dataUserOf, isBoundBy, keptSlotOf, volumesOf } from "./homes.js";
 export { networkWithoutNode, predecessorOf, revisionOf, specOf, taskSpecOf } from "./joins.js";
 export { NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders } from "./mesh.js";

@@ -129,6 +129,11 @@ export function acceptsTasks(node: Node): boolean {
   );
 }
 
+/** Whether the node would take tasks if it were not paused. */
+export function isOnlyPaused({ status, spec }: Node): boolean {
+  return status?.state === NodeState.READY && !status.suspended && spec?.availability === NodeAvailability.PAUSE;
+}
+
 /** The first four characters of the id, seven bits each. */
 function idOrder(id: string): number {
   let order = 0;

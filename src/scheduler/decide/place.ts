@@ -50,11 +50,17 @@ export function place(set: NodeSet, group: Group, taskIds: Iterable<string>, now
  */
 export function placeBeside(set: NodeSet, group: Group, taskId: string, replacedId: string): Placement | undefined {
   const info = set.placeOf(replacedId);
-  const replaced = info?.occupants.get(replacedId);
-  if (info === undefined || !replaced?.isActive || replaced.serviceId !== group.serviceId) return undefined;
-  if (info.countOf(group.serviceId) > group.needs.maxReplicas) return undefined;
+  if (info === undefined || !mayExceedLimit(info, group, replacedId)) return undefined;
   const others = group.filters.filter((filter) => filter.name !== "max replicas");
   return passesAll(info, { ...group, filters: others }) ? putOn(set, group, taskId, info) : undefined;
+}
+
+/** Whether the node keeps the limit of replicas once the replaced task has left it. */
+export function mayExceedLimit(info: NodeInfo, { serviceId, needs }: Group, replacedId: string): boolean {
+  const replaced = info.occupants.get(replacedId);
+  return (
+    replaced?.isActive === true && replaced.serviceId === serviceId && info.countOf(serviceId) <= needs.maxReplicas
+  );
 }
 
 function spreadOver(set: NodeSet, { needs, serviceId }: Group, leaves: Leaves): Candidates {
@@ -62,7 +68,7 @@ function spreadOver(set: NodeSet, { needs, serviceId }: Group, leaves: Leaves): 
 }
 
 /** Counts the task on its node at once. */
-function putOn(set: NodeSet, { needs, serviceId }: Group, taskId: string, info: NodeInfo): Placement {
+export function putOn(set: NodeSet, { needs, serviceId }: Group, taskId: string, info: NodeInfo): Placement {
   const generic = needs.generic.length === 0 ? none : claimGeneric(info.freeGeneric, needs.generic).claimed;
   set.occupy(info, { taskId, serviceId, needs, generic, isActive: true });
   return { taskId, info, generic };

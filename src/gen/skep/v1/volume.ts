@@ -5,6 +5,7 @@
 // source: skep/v1/volume.proto
 
 /* eslint-disable */
+import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Timestamp } from "../../google/protobuf/timestamp.js";
 import { Meta } from "./objects.js";
@@ -41,7 +42,30 @@ export interface Volume {
     | VolumeMove
     | undefined;
   /** Why the last move failed. Absent: it succeeded, or there was none. */
-  readonly failure: MoveFailure | undefined;
+  readonly failure:
+    | MoveFailure
+    | undefined;
+  /** The name of the service whose only copy this is, and its slot. Only that slot stays if the service is scaled up. */
+  readonly service: string;
+  readonly slot: number;
+  /** The home's hostname when a task was last placed there. It outlives the node's row. */
+  readonly hostname: string;
+  /** The row comes from a backup. No task is placed until the nodes have said which copy was written last. */
+  readonly isUnverified: boolean;
+  /** The ids of nodes that did not answer when the home was chosen. They are asked when they return. */
+  readonly unasked: readonly string[];
+  /** The last time that a task started, or may have started, without this data. Absent: never. */
+  readonly warning:
+    | DataWarning
+    | undefined;
+  /** The id of a task that was placed away from the home under `prefer`. Its node becomes the home once it runs. */
+  readonly successor: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DataWarning {
+  readonly message: string;
+  readonly at: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -72,7 +96,21 @@ export interface MoveFailure {
 }
 
 function createBaseVolume(): Volume {
-  return { id: "", meta: undefined, home: "", stale: [], move: undefined, failure: undefined };
+  return {
+    id: "",
+    meta: undefined,
+    home: "",
+    stale: [],
+    move: undefined,
+    failure: undefined,
+    service: "",
+    slot: 0,
+    hostname: "",
+    isUnverified: false,
+    unasked: [],
+    warning: undefined,
+    successor: "",
+  };
 }
 
 export const Volume = {
@@ -94,6 +132,27 @@ export const Volume = {
     }
     if (message.failure !== undefined) {
       MoveFailure.encode(message.failure, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.service !== "") {
+      writer.uint32(162).string(message.service);
+    }
+    if (message.slot !== 0) {
+      writer.uint32(168).uint64(message.slot);
+    }
+    if (message.hostname !== "") {
+      writer.uint32(178).string(message.hostname);
+    }
+    if (message.isUnverified !== false) {
+      writer.uint32(184).bool(message.isUnverified);
+    }
+    for (const v of message.unasked) {
+      writer.uint32(194).string(v!);
+    }
+    if (message.warning !== undefined) {
+      DataWarning.encode(message.warning, writer.uint32(202).fork()).ldelim();
+    }
+    if (message.successor !== "") {
+      writer.uint32(210).string(message.successor);
     }
     writeUnknown(message, writer);
     return writer;
@@ -148,6 +207,55 @@ export const Volume = {
 
           message.failure = MoveFailure.decode(reader, reader.uint32());
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.service = reader.string();
+          continue;
+        case 21:
+          if (tag !== 168) {
+            break;
+          }
+
+          message.slot = longToNumber(reader.uint64() as Long);
+          continue;
+        case 22:
+          if (tag !== 178) {
+            break;
+          }
+
+          message.hostname = reader.string();
+          continue;
+        case 23:
+          if (tag !== 184) {
+            break;
+          }
+
+          message.isUnverified = reader.bool();
+          continue;
+        case 24:
+          if (tag !== 194) {
+            break;
+          }
+
+          message.unasked.push(reader.string());
+          continue;
+        case 25:
+          if (tag !== 202) {
+            break;
+          }
+
+          message.warning = DataWarning.decode(reader, reader.uint32());
+          continue;
+        case 26:
+          if (tag !== 210) {
+            break;
+          }
+
+          message.successor = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -173,6 +281,73 @@ export const Volume = {
     message.failure = (object.failure !== undefined && object.failure !== null)
       ? MoveFailure.fromPartial(object.failure)
       : undefined;
+    message.service = object.service ?? "";
+    message.slot = object.slot ?? 0;
+    message.hostname = object.hostname ?? "";
+    message.isUnverified = object.isUnverified ?? false;
+    message.unasked = object.unasked?.map((e) => e) || [];
+    message.warning = (object.warning !== undefined && object.warning !== null)
+      ? DataWarning.fromPartial(object.warning)
+      : undefined;
+    message.successor = object.successor ?? "";
+    return message;
+  },
+};
+
+function createBaseDataWarning(): DataWarning {
+  return { message: "", at: undefined };
+}
+
+export const DataWarning = {
+  encode(message: DataWarning, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.message !== "") {
+      writer.uint32(10).string(message.message);
+    }
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DataWarning {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDataWarning() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.message = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<DataWarning>, I>>(base?: I): DataWarning {
+    return DataWarning.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DataWarning>, I>>(object: I): DataWarning {
+    const message = createBaseDataWarning() as any;
+    copyUnknown(object, message);
+    message.message = object.message ?? "";
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
     return message;
   },
 };
@@ -374,6 +549,21 @@ export type DeepPartial<T> = T extends Builtin ? T
 type KeysOfUnion<T> = T extends T ? keyof T : never;
 export type Exact<P, I extends P> = P extends Builtin ? P
   : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
+
+function longToNumber(long: Long): number {
+  if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (long.toNumber() < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return long.toNumber();
+}
+
+if (_m0.util.Long !== Long) {
+  _m0.util.Long = Long as any;
+  _m0.configure();
+}
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

@@ -1,0 +1,23 @@
+// Finds the node on which a slot last was, and the node that is about to become a home.
+
+import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import { createdAtMs, isOnNode, isWanted, stateOf } from "../../model/index.js";
+import { slotKey, type View } from "../../store/index.js";
+
+/** The youngest other task of the slot that got a node. A task that its node rejected wrote nothing there. */
+export function lastPlaced(view: View, task: Pick<Task, "id" | "serviceId" | "slot">): Task | undefined {
+  let last: Task | undefined;
+  for (const other of view.table("task").by("slot", slotKey(task.serviceId, task.slot, ""))) {
+    if (other.id === task.id || other.nodeId === "" || stateOf(other) === TaskState.REJECTED) continue;
+    if (last === undefined || createdAtMs(other) > createdAtMs(last) || other.restart?.replaces === last.id)
+      last = other;
+  }
+  return last;
+}
+
+/** The node of the row's successor, while that task may still start. */
+export function successorNode(view: View, { successor }: Volume): string | undefined {
+  const task = view.table("task").get(successor);
+  return task !== undefined && isWanted(task) && isOnNode(task) ? task.nodeId : undefined;
+}

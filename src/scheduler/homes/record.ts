@@ -1,0 +1,170 @@
+// Writes where a task's data is, in the transaction that gives the task its node.
+
+import type { WallTime } from "../../base/index.js";
+import type { Node, Task } from "../../gen/skep/v1/objects.js";
+import { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  dataName,
+  dataPolicyOf,
+  deepEqual,
+  isBindFolder,
+  isGlobal,
+  isJob,
+  isOnNode,
+  isWanted,
+  type LocalData,
+  nodeName,
+} from "../../model/index.js";
+import {
+  type DataUser,
+  dataUserOf,
+  isBoundBy,
+  nameKey,
+  specOf,
+  type Transaction,
+  type View,
+} from "../../store/index.js";
+import { successorNode } from "./history.js";
+import { type Basis, type Finding, namedMax } from "./stay.js";
+import { homesText, nameOfNode } from "./waits.js";
+
+/** A task starts without its data, or may do so. */
+export interface Departure {
+  readonly volume: string;
+  readonly message: string;
+}
+
+export function recordHomes(
+  tx: Transaction,
+  task: Task,
+  node: Node,
+  basis: Basis,
+  now: WallTime,
+): readonly Departure[] {
+  const user = dataUserOf(tx, task);
+  if (isGlobal(user.spec)) return [];
+  return user.data.flatMap((data) => {
+    const row = tx.table("volume").get(data.id);
+    const start = { view: tx, user, data, node, task };
+    const next = row === undefined ? first(start, basis.findings.get(data.id)) : later(start, row, basis);
+    return next === undefined ? [] : putRow(tx, next, now);
+  });
+}
+
+export interface NextRow {
+  readonly row: Volume;
+  readonly warning?: string | undefined;
+}
+
+/** Writes the row if it differs. */
+export function putRow(tx: Transaction, { row, warning: message }: NextRow, at: WallTime): readonly Departure[] {
+  const next = message === undefined ? row : { ...row, warning: { message, at } };
+  if (!deepEqual(next, tx.table("volume").get(row.id))) tx.put("volume", next);
+  return message === undefined ? [] : [{ volume: row.id, message }];
+}
+
+/** The row with this home. The former home keeps a stale copy, and nodes that have left the swarm are dropped. */
+export function withHome(view: View, row: Volume, node: Node): Volume {
+  const hostname = node.description?.hostname ?? "";
+  if (row.home === node.id) return { ...row, hostname };
+  return { ...withStale(view, { ...row, home: node.id }, [row.home]), hostname, move: undefined, successor: "" };
+}
+
+export function withStale(view: View, row: Volume, more: readonly string[]): Volume {
+  const stale = [...new Set([...row.stale, ...more])].filter((id) => id !== row.home && view.table("node").get(id));
+  return { ...row, stale };
+}
+
+export function ownedBy({ serviceName, slot }: DataUser, id: string): Volume {
+  return Volume.fromPartial({ id, service: serviceName, slot });
+}
+
+export function silentText(view: View, silent: readonly string[]): string {
+  const more = silent.length > namedMax ? ` and ${silent.length - namedMax} more` : "";
+  return `${silent
+    .slice(0, namedMax)
+    .map((id) => nameOfNode(view, id))
+    .join(", ")}${more} did not answer`;
+}
+
+/** A task starts on a node. */
+interface Start {
+  readonly view: View;
+  readonly user: DataUser;
+  readonly data: LocalData;
+  readonly node: Node;
+  readonly task: Task;
+}
+
+/** A folder gets a home only if the node has said that it lacks the folder, because Skep then creates it. */
+function first({ view, user, data, node }: Start, finding: Finding | undefined): NextRow | undefined {
+  if (!data.isOnlyCopy || finding === undefined || finding.isShared) return undefined;
+  const { holders, silent } = finding;
+  const isFolder = isBindFolder(data.id);
+  if (isFolder && (holders.includes(node.id) || silent.includes(node.id))) return undefined;
+  const unasked = silent.filter((id) => id !== node.id);
+  const row = withStale(view, { ...withHome(view, ownedBy(user, data.id), node), unasked }, holders);
+  const begins = `${taskName(user)} was placed on ${nodeName(node)} with a new ${dataName(data.id)}`;
+  const [holder] = holders;
+  if (isFolder && holder !== undefined)
+    return { row, warning: `${begins}, but ${nameOfNode(view, holder)} has that folder` };
+  return { row, warning: unasked.length > 0 ? `${begins}, while ${silentText(view, unasked)}` : undefined };
+}
+
+function later(start: Start, row: Volume, { obstacle }: Basis): NextRow {
+  const { view, user, data, node, task } = start;
+  if (!isBoundBy(view, user, data, row)) return { row: withStale(view, row, [node.id]) };
+  if (row.home === node.id || row.home === "") return { row: withHome(view, withOwner(start, row), node) };
+  const why = obstacle?.text ?? homesText(view, [row]);
+  const warning = `${taskName(user)} was placed on ${nodeName(node)} without its data: ${why}`;
+  const isLost = obstacle?.cause === "down" || obstacle?.cause === "drained" || obstacle?.cause === "removed";
+  const succeeds = successorNode(view, row) === undefined && takesHomeAlong(start, row, isLost);
+  return { row: { ...withStale(view, row, [node.id]), successor: succeeds ? task.id : row.successor }, warning };
+}
+
+/** Moves the homes of a task that was placed away from them and has started. Until then the old home may return. */
+export function recordStart(tx: Transaction, taskId: string): void {
+  const task = tx.table("task").get(taskId);
+  if (task === undefined) return;
+  const node = tx.table("node").get(task.nodeId);
+  const user = dataUserOf(tx, task);
+  for (const data of user.data) {
+    const row = tx.table("volume").get(data.id);
+    if (node === undefined || row?.successor !== task.id) continue;
+    tx.put("volume", { ...withHome(tx, withOwner({ view: tx, user, data, node, task }, row), node), successor: "" });
+  }
+}
+
+/** A writer becomes the owner once the former owner is gone. A job that fills a volume yields to a service. */
+function withOwner({ view, user, data }: Start, row: Volume): Volume {
+  const owner = ownerOf(view, row);
+  const isOwner = row.service === user.serviceName;
+  const succeeds = data.isOnlyCopy && !isJob(user.spec) && (owner === undefined || isJob(owner));
+  return isOwner || succeeds ? { ...row, service: user.serviceName, slot: user.slot } : row;
+}
+
+/** A second service never takes the home from a service that can stay there, or that must. */
+function takesHomeAlong({ view, user, data }: Start, row: Volume, isLost: boolean): boolean {
+  if (!data.isWritten || hasStrictWriter(view, user, row)) return false;
+  if (row.service === user.serviceName) return true;
+  const owner = ownerOf(view, row);
+  if (owner === undefined) return !isJob(user.spec);
+  return isLost && !isJob(user.spec) && dataPolicyOf(owner, view.cluster) === "prefer";
+}
+
+function hasStrictWriter(view: View, { serviceId }: DataUser, row: Volume): boolean {
+  return [...view.table("task").by("node", row.home)].some((task) => {
+    if (task.serviceId === serviceId || !isWanted(task) || !isOnNode(task)) return false;
+    const { policy, data } = dataUserOf(view, task);
+    return policy !== "prefer" && data.some(({ id, isOnlyCopy }) => id === row.id && isOnlyCopy);
+  });
+}
+
+function ownerOf(view: View, row: Volume): DataUser["spec"] | undefined {
+  const [service] = view.table("service").by("name", nameKey(row.service));
+  return service && specOf(view, service);
+}
+
+function taskName({ serviceName, slot }: DataUser): string {
+  return slot > 0 ? `${serviceName}.${slot}` : serviceName;
+}

@@ -1,0 +1,258 @@
+// Decides where a task with local mounts goes: to the home of its data, to a node that it prefers, or anywhere.
+// Otherwise the task waits. Pure.
+
+import type { Task } from "../../gen/skep/v1/objects.js";
+import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
+import { dataName, heldByPredecessor, isBindFolder, isGlobal, type LocalData } from "../../model/index.js";
+import {
+  type DataUser,
+  dataUserOf,
+  isBoundBy,
+  mayWrite,
+  predecessorOf,
+  taskSpecOf,
+  type View,
+} from "../../store/index.js";
+import { preference } from "../decide/candidates.js";
+import type { Filter } from "../decide/filters.js";
+import { isOnlyPaused, type NodeInfo } from "../decide/node-info.js";
+import type { NodeSet } from "../decide/node-set.js";
+import { type Group, mayExceedLimit } from "../decide/place.js";
+import { lastPlaced, successorNode } from "./history.js";
+import { type DataWait, dataWait, homesText, nameOfNode, type Obstacle, obstacleAt, removedHome } from "./waits.js";
+
+export function stayOf(user: DataUser, scene: Scene): Stay {
+  const decision = new Decision(user, scene);
+  return { ...decision.choose(), watched: decision.watched, basis: decision.basis };
+}
+
+export interface Scene {
+  readonly view: View;
+  readonly nodes: NodeSet;
+  readonly group: Group;
+  /** Absent: the task is only planned. */
+  readonly task?: Task | undefined;
+  readonly findings: Findings;
+  readonly nowMs: number;
+}
+
+/** What the nodes said about data that has no home. */
+export interface Finding {
+  /** The volume is on a network file system, or belongs to another driver. */
+  readonly isShared: boolean;
+  /** The nodes that have it, the best first. */
+  readonly holders: readonly string[];
+  /** The nodes that did not answer. */
+  readonly silent: readonly string[];
+  /** False: the silent nodes are asked again, and tasks wait. */
+  readonly isFinal: boolean;
+}
+
+/** Undefined: the nodes are being asked. */
+export type Findings = (data: LocalData, user: DataUser) => Finding | undefined;
+
+export const nothingFound: Findings = () => ({ isShared: false, holders: [], silent: [], isFinal: true });
+
+type Choice =
+  | { readonly kind: "node"; readonly info: NodeInfo }
+  | { readonly kind: "anywhere" }
+  | { readonly kind: "wait"; readonly wait: DataWait };
+
+export type Stay = Choice & {
+  /** The nodes, volumes and services whose change can change the decision. */
+  readonly watched: readonly string[];
+  readonly basis: Basis;
+};
+
+/** Stands for all nodes in `watched`. */
+export const anyNode = "*";
+
+/** The facts that the write of a placement needs. */
+export interface Basis {
+  /** The rows that the decision read, as text. */
+  signature: string;
+  readonly findings: Map<string, Finding>;
+  /** Why the task may leave its home. */
+  obstacle?: Obstacle;
+  /** A paused node that takes the task all the same. */
+  pausedHome?: string;
+}
+
+/** Whether the homes are still those that the decision read. */
+export function stillHolds(view: View, task: Task, { signature }: Basis): boolean {
+  return signatureOf(view, dataUserOf(view, task)) === signature;
+}
+
+function signatureOf(view: View, user: DataUser): string {
+  const rows = user.data.map((data) => {
+    const row = view.table("volume").get(data.id);
+    return row
+      ? [row.home, row.successor, isSwitching(row), row.isUnverified, isBoundBy(view, user, data, row)]
+      : data.isOnlyCopy;
+  });
+  return JSON.stringify([user.policy, mayWrite(view, "volume"), rows]);
+}
+
+function isSwitching({ move }: Volume): boolean {
+  return move?.phase === MovePhase.SWITCHING;
+}
+
+const anywhere: Choice = { kind: "anywhere" };
+const waiting = (...wait: Parameters<typeof dataWait>): Choice => ({ kind: "wait", wait: dataWait(...wait) });
+
+class Decision {
+  readonly watched: string[];
+  readonly basis: Basis;
+  readonly #user: DataUser;
+  readonly #scene: Scene;
+  /** The slot's last task on a node. */
+  readonly #last: Task | undefined;
+
+  constructor(user: DataUser, scene: Scene) {
+    this.#user = user;
+    this.#scene = scene;
+    this.#last = lastPlaced(scene.view, { id: scene.task?.id ?? "", serviceId: user.serviceId, slot: user.slot });
+    this.watched = [user.serviceId, ...user.data.map(({ id }) => id)];
+    this.basis = { signature: signatureOf(scene.view, user), findings: new Map() };
+  }
+
+  choose(): Choice {
+    const { view } = this.#scene;
+    const named = this.#user.data.map((data) => ({ data, row: view.table("volume").get(data.id) }));
+    const moving = named.find(({ row }) => row !== undefined && this.#isHeldByMove(row))?.row;
+    if (moving?.move)
+      return waiting("moving", moving.id, `${dataName(moving.id)} is moving to ${nameOfNode(view, moving.move.to)}`);
+    if (isGlobal(this.#user.spec)) return anywhere;
+    // All are looked up before the task waits for the first, so that the nodes get one question.
+    const [unknown] = named.flatMap(({ data, row }) => this.#lookUp(data, row) ?? []);
+    if (unknown !== undefined) return unknown;
+    const rows = named.flatMap(({ data, row }) => (row && isBoundBy(view, this.#user, data, row) ? [row] : []));
+    const homed = rows.filter(({ home }) => home !== "");
+    const forgotten = rows.filter(({ home }) => home === "");
+    return this.#atHome(homed, forgotten) ?? this.#withoutStale(forgotten) ?? this.#preferred() ?? anywhere;
+  }
+
+  #isHeldByMove(row: Volume): boolean {
+    const given = this.#scene.task?.nodeId ?? "";
+    return isSwitching(row) && (given === "" || given === row.home || given === row.move?.to);
+  }
+
+  /** Notes what the nodes said about data without a sure home. The result is a wait, or undefined. */
+  #lookUp(data: LocalData, row: Volume | undefined): Choice | undefined {
+    const { view, findings } = this.#scene;
+    const isWorthAsking = data.isOnlyCopy || (data.isOwn && !isBindFolder(data.id));
+    if (row === undefined ? !isWorthAsking || !mayWrite(view, "volume") : !row.isUnverified) return undefined;
+    const finding = findings(data, this.#user);
+    if (finding?.isFinal === false) {
+      const names = finding.silent.slice(0, namedMax).map((id) => nameOfNode(view, id));
+      const text = `${dataName(data.id)} may be on a node that has not answered: ${names.join(", ")}`;
+      return waiting("unanswered", data.id, text);
+    }
+    if (finding === undefined || row !== undefined)
+      return waiting("asking", data.id, `the nodes are being asked for ${dataName(data.id)}`);
+    this.basis.findings.set(data.id, finding);
+    return undefined;
+  }
+
+  /** Undefined: the task has no home, or may leave it. */
+  #atHome(homed: readonly Volume[], forgotten: readonly Volume[]): Choice | undefined {
+    const [first] = homed;
+    if (first === undefined) return undefined;
+    this.watched.push(...homed.map(({ home }) => home));
+    const mayLeave = this.#user.policy === "prefer";
+    if (homed.some(({ home }) => home !== first.home)) {
+      const text = homesText(this.#scene.view, homed);
+      if (!mayLeave) return waiting("split", first.id, `${text}: move them to one node`);
+      this.basis.obstacle = { cause: "split", text };
+    }
+    const last = this.#last?.nodeId;
+    for (const row of homed.toSorted((a, b) => Number(b.home === last) - Number(a.home === last))) {
+      const found = this.#tryHome(row, forgotten);
+      if (!("cause" in found)) return { kind: "node", info: found };
+      if (!mayLeave || this.#passesSoon(found, row.home)) return waiting(found.cause, row.id, found.text);
+      this.basis.obstacle ??= found;
+    }
+    // The users of a volume stay together.
+    const next = this.#scene.nodes.get(successorNode(this.#scene.view, first) ?? "");
+    return next !== undefined && this.#failedFilter(next) === undefined ? { kind: "node", info: next } : undefined;
+  }
+
+  #tryHome(row: Volume, forgotten: readonly Volume[]): NodeInfo | Obstacle {
+    const { nodes, group, view } = this.#scene;
+    const info = nodes.get(row.home);
+    if (info === undefined) return removedHome(row);
+    const stale = forgotten.find((other) => other.stale.includes(row.home));
+    if (stale !== undefined)
+      return { cause: "stale", text: `${homesText(view, [row])}, which has a stale copy of ${dataName(stale.id)}` };
+    // A pause keeps the tasks that a node has. A slot that cannot go elsewhere would otherwise end at its next restart.
+    const isResident = this.#last?.nodeId === info.id && isOnlyPaused(info.node);
+    if (isResident) this.basis.pausedHome = info.id;
+    const failed = this.#failedFilter(info, isResident);
+    return failed === undefined ? info : obstacleAt(row, info, failed, group);
+  }
+
+  /** Whether the node is about to answer again, or to get back what the replaced task holds. */
+  #passesSoon({ cause }: Pick<Obstacle, "cause">, nodeId: string): boolean {
+    return cause === "unavailable" || (cause === "full" && this.#isStoppingOn(nodeId));
+  }
+
+  #isStoppingOn(nodeId: string): boolean {
+    const { view, task } = this.#scene;
+    const predecessor = task && predecessorOf(view, task);
+    return task !== undefined && predecessor?.task.nodeId === nodeId && !!heldByPredecessor(task, predecessor);
+  }
+
+  /** Forgotten data starts empty, so its task gets the best node without a stale copy. */
+  #withoutStale(forgotten: readonly Volume[]): Choice | undefined {
+    const { nodes, group, nowMs } = this.#scene;
+    const staleOn = (info: NodeInfo): Volume | undefined => forgotten.find(({ stale }) => stale.includes(info.id));
+    if (forgotten.every(({ stale }) => stale.length === 0)) return undefined;
+    this.watched.push(anyNode);
+    const fitting = [...nodes.all()].filter((info) => this.#failedFilter(info) === undefined);
+    const order = preference(group.serviceId, nodes.failures.penalties(group.key, nowMs));
+    const [best] = fitting.filter((info) => staleOn(info) === undefined).sort(order);
+    if (best !== undefined) return { kind: "node", info: best };
+    const id = (fitting.map(staleOn)[0] ?? forgotten[0])?.id ?? "";
+    return waiting("stale", id, `${dataName(id)} was forgotten, and no suitable node is without a stale copy`);
+  }
+
+  /** The slot's last node, or a node that has the data. A node on which such tasks keep failing is not preferred. */
+  #preferred(): Choice | undefined {
+    const { nodes, group, nowMs } = this.#scene;
+    const holders = [...this.basis.findings.values()].filter(({ isShared }) => !isShared).map((each) => each.holders);
+    const lastId = this.#isRebalanced() ? undefined : this.#last?.nodeId;
+    const last = lastId === undefined ? undefined : nodes.get(lastId);
+    const penalties = nodes.failures.penalties(group.key, nowMs);
+    if (last !== undefined && !penalties.has(last)) {
+      const failed = this.#failedFilter(last);
+      if (failed === undefined) return { kind: "node", info: last };
+      this.watched.push(last.id);
+      if (failed.name !== "ready" && failed.name !== "constraint" && this.#isStoppingOn(last.id))
+        return waiting("full", this.#user.data[0]?.id ?? "", "the task it replaces is stopping");
+    }
+    const order = preference(group.serviceId, penalties);
+    const [best] = [...new Set(holders.flat())]
+      .flatMap((id) => nodes.get(id) ?? [])
+      .filter((info) => !penalties.has(info) && this.#failedFilter(info) === undefined)
+      .sort(order);
+    return best && { kind: "node", info: best };
+  }
+
+  /** `service update --force` spreads the tasks again, unless they write to their mounts. */
+  #isRebalanced(): boolean {
+    if (this.#last === undefined || this.#user.spec.task?.container?.mounts.some(({ readOnly }) => !readOnly))
+      return false;
+    return taskSpecOf(this.#scene.view, this.#last).task?.forceUpdate !== this.#user.spec.task?.forceUpdate;
+  }
+
+  #failedFilter(info: NodeInfo, isResident = false): Filter | undefined {
+    const { group, task } = this.#scene;
+    return group.filters.find((filter) => {
+      if (filter.passes(info, group) || (filter.name === "ready" && isResident)) return false;
+      return filter.name !== "max replicas" || !mayExceedLimit(info, group, task?.restart?.replaces ?? "");
+    });
+  }
+}
+
+/** A reason names at most this many nodes. */
+export const namedMax = 5;

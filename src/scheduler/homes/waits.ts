@@ -1,0 +1,92 @@
+// Why a task waits for its data, as a cause for programs and a sentence for users.
+
+import { NodeState } from "../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../gen/skep/v1/specs.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import { dataName, nodeName } from "../../model/index.js";
+import type { View } from "../../store/index.js";
+import type { Filter } from "../decide/filters.js";
+import type { Asked } from "../decide/needs.js";
+import type { NodeInfo } from "../decide/node-info.js";
+import { checksOf } from "../decide/refusal.js";
+
+export type DataCause =
+  /** The home is Down. */
+  | "down"
+  /** The home's daemon restarts, its engine is silent, or it has not reached the leader yet. */
+  | "unavailable"
+  | "drained"
+  | "paused"
+  | "removed"
+  /** The home lacks resources or a host port, or has reached the limit of replicas. */
+  | "full"
+  | "constraint"
+  /** Another filter refuses the home. */
+  | "unfit"
+  /** The task's volumes have different homes. */
+  | "split"
+  | "moving"
+  /** The data was forgotten, and only nodes with a stale copy fit. */
+  | "stale"
+  /** The nodes are being asked for their copies. */
+  | "asking"
+  /** A node that may have a copy has not answered. */
+  | "unanswered";
+
+export interface DataWait {
+  readonly cause: DataCause;
+  /** The id of the volume's row. */
+  readonly volume: string;
+  readonly reason: string;
+}
+
+export function dataWait(cause: DataCause, volume: string, text: string): DataWait {
+  return { cause, volume, reason: `waiting for its data (${text})` };
+}
+
+/** Why a home does not take a task. */
+export interface Obstacle {
+  readonly cause: DataCause;
+  /** `volume db is on node-2, which is down` */
+  readonly text: string;
+}
+
+/** `failed`: the first filter that the home fails. */
+export function obstacleAt(row: Volume, info: NodeInfo, failed: Filter, asked: Asked): Obstacle {
+  const [cause, clause] = failed.name === "ready" ? unready(info) : unfit(info, failed, asked);
+  return { cause, text: `${dataName(row.id)} is on ${nodeName(info.node)}, ${clause}` };
+}
+
+export function removedHome(row: Volume): Obstacle {
+  return { cause: "removed", text: `${dataName(row.id)} is on ${row.hostname || row.home}, which has left the swarm` };
+}
+
+/** `volume a is on node-1, volume b is on node-2` */
+export function homesText(view: View, rows: readonly Volume[]): string {
+  return rows.map((row) => `${dataName(row.id)} is on ${homeName(view, row)}`).join(", ");
+}
+
+export function homeName(view: View, { home, hostname }: Volume): string {
+  const node = view.table("node").get(home);
+  return node === undefined ? hostname || home : nodeName(node);
+}
+
+export function nameOfNode(view: View, id: string): string {
+  const node = view.table("node").get(id);
+  return node === undefined ? id : nodeName(node);
+}
+
+function unready({ node: { status, spec } }: NodeInfo): readonly [DataCause, string] {
+  if (status?.state === NodeState.DOWN) return ["down", "which is down"];
+  if (spec?.availability === NodeAvailability.DRAIN) return ["drained", "which is drained"];
+  if (status?.state !== NodeState.READY || status.suspended) return ["unavailable", "which is unavailable"];
+  return ["paused", "which is paused"];
+}
+
+function unfit(info: NodeInfo, failed: Filter, asked: Asked): readonly [DataCause, string] {
+  // The free amounts are left out, because each change of the reason is a write.
+  if (failed.name === "resource") return ["full", "which has insufficient resources"];
+  const detail = checksOf(asked, info).find(({ filter }) => filter === failed.name)?.refusal?.detail;
+  const isFull = failed.name === "host port" || failed.name === "max replicas";
+  return [isFull ? "full" : failed.name === "constraint" ? "constraint" : "unfit", `but ${detail}`];
+}

@@ -1,0 +1,114 @@
+// A store with nodes, services that have data, and a running scheduler.
+
+import { afterEach } from "vitest";
+import { silentLog, silentMetrics, wallTime } from "../../src/base/index.js";
+import { type Service, type Task, TaskState, type TaskStatus } from "../../src/gen/skep/v1/objects.js";
+import { Mount, MountType, NodeAvailability, ServiceSpec } from "../../src/gen/skep/v1/specs.js";
+import { Volume } from "../../src/gen/skep/v1/volume.js";
+import { Scheduler } from "../../src/scheduler/index.js";
+import type { Transaction } from "../../src/store/index.js";
+import {
+  aCluster,
+  aNode,
+  aService,
+  aServiceSpec,
+  aTask,
+  memoryStore,
+  putRevision,
+  putService,
+  type ServiceOptions,
+} from "../support/memory.js";
+
+export const volume = (source: string, more = {}) =>
+  Mount.fromPartial({ type: MountType.VOLUME, source, target: "/d", ...more });
+export const folder = (source: string, more = {}) =>
+  Mount.fromPartial({ type: MountType.BIND, source, target: "/f", bind: { createMountpoint: true }, ...more });
+
+type Options = ServiceOptions & { mounts?: Mount[]; policy?: string; mode?: unknown; forceUpdate?: number };
+
+function specFor(name: string, { mounts = [volume("data")], policy, mode, forceUpdate, ...options }: Options) {
+  const spec = aServiceSpec({ name, replicas: 1, ...options });
+  return ServiceSpec.fromPartial({
+    ...spec,
+    annotations: { name, labels: policy ? { "skep.data": policy } : {} },
+    task: { ...spec.task, forceUpdate, container: { ...spec.task?.container, mounts } },
+    mode: mode ?? spec.mode,
+  } as never);
+}
+
+const running: (() => Promise<void>)[] = [];
+afterEach(async () => {
+  for (const stop of running.splice(0)) await stop();
+});
+
+export async function homesWorld({ level = 3 } = {}) {
+  const m = memoryStore();
+  const warnings: string[] = [];
+  const counted: Record<string, number> = {};
+  const write = async (fn: (tx: Transaction) => unknown) => {
+    await m.writer.update(fn);
+    await m.clock.advance(1);
+    await m.clock.settle();
+  };
+  const task = (id: string) => m.store.table("task").get(id) as Task;
+  const world = {
+    ...m,
+    warnings,
+    counted,
+    write,
+    task,
+    row: (id = "data") => m.store.table("volume").get(id) as Volume,
+    /** The task's node, or why it waits. */
+    where: (id: string) => (task(id)?.status?.state === TaskState.PENDING ? task(id)?.status?.err : task(id)?.nodeId),
+    start() {
+      const stop = new AbortController();
+      const log = { ...silentLog, warn: (_text: string, fields?: any) => warnings.push(fields.reason) };
+      const counter = (name: string) => ({ add: (amount = 1) => void (counted[name] = (counted[name] ?? 0) + amount) });
+      const run = new Scheduler({}, { ...m, log, metrics: { ...silentMetrics, counter } }).run(stop.signal);
+      const ended = run.catch((error) => {
+        if (!stop.signal.aborted) throw error;
+      });
+      running.push(() => (stop.abort(new Error("over")), ended));
+      return m.clock.settle();
+    },
+    service: (name: string, options: Options = {}) =>
+      write((tx) => {
+        const spec = specFor(name, options);
+        if (tx.table("service").get(name)) return putRevision(tx, name, spec);
+        const built = aService({ id: name });
+        return putService(tx, { ...built, spec, revision: { ...built.revision, spec } });
+      }),
+    /** The id is the service's name and a number. */
+    add: (...tasks: (string | [string, object])[]) =>
+      write((tx) => {
+        for (const [id, options] of tasks.map((each) => (typeof each === "string" ? ([each, {}] as const) : each))) {
+          const service = tx.table("service").get(id.replace(/\d+$/, "")) as Service;
+          tx.put(
+            "task",
+            aTask({ id, serviceId: service.id, revision: service.revision, state: "PENDING", ...options }),
+          );
+        }
+      }),
+    become: (id: string, state: keyof typeof TaskState, desired?: keyof typeof TaskState) =>
+      write((tx) => {
+        const row = tx.table("task").get(id) as Task;
+        const desiredState = desired ? TaskState[desired] : row.desiredState;
+        const status = { ...(row.status as TaskStatus), state: TaskState[state], timestamp: wallTime(m.clock.now()) };
+        tx.put("task", { ...row, desiredState, status });
+      }),
+    end: (id: string) => world.become(id, "SHUTDOWN", "SHUTDOWN"),
+    node: (id: string, options = {}) => write((tx) => tx.put("node", aNode({ id, ...options }))),
+    home: (home: string, more = {}) =>
+      write((tx) => tx.put("volume", Volume.fromPartial({ id: "data", home, service: "db", slot: 1, ...more }))),
+  };
+  await write((tx) => {
+    const cluster = aCluster();
+    tx.put("cluster", { ...cluster, level, spec: cluster.spec && { ...cluster.spec, dataPolicy: "follow" } });
+    for (const id of ["n1", "n2", "n3"]) tx.put("node", aNode({ id }));
+  });
+  return world;
+}
+
+export const down = { state: "DOWN" };
+export const drained = { availability: NodeAvailability.DRAIN };
+export const paused = { availability: NodeAvailability.PAUSE };
