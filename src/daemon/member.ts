@@ -15,6 +15,7 @@ import {
   type DataPath,
   type HostFiles,
   type HostNetwork,
+  type Leftover,
   type LocalState,
   type PayloadFolder,
   type Standing,
@@ -116,6 +117,10 @@ export class Member {
   /** Whether this node has a session that a leader accepted. */
   get isConnected(): boolean {
     return this.#worker.isConnected;
+  }
+
+  get leftovers(): readonly Leftover[] {
+    return this.#worker.leftovers;
   }
 
   /** Asks the engine which of this node's tasks run. */

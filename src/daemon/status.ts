@@ -9,7 +9,7 @@ import type { Manager } from "../manager/index.js";
 import { summarizeTasks } from "../manager/insight/index.js";
 import type { View } from "../store/index.js";
 import type { Member } from "./member.js";
-import { noSessionText } from "./standing-text.js";
+import { leftoverTexts, noSessionText } from "./standing-text.js";
 
 /** How long the engine may take to answer. */
 const engineMs = 1_000;
@@ -125,6 +125,8 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
 }
 
 async function containerWarnings(member: Member | undefined): Promise<readonly string[]> {
-  if (member === undefined || member.isConnected) return [];
-  return [noSessionText(await member.standing(AbortSignal.timeout(engineMs)).catch(() => undefined))];
+  if (member === undefined) return [];
+  const leftovers = leftoverTexts(member.leftovers);
+  if (member.isConnected) return leftovers;
+  return [noSessionText(await member.standing(AbortSignal.timeout(engineMs)).catch(() => undefined)), ...leftovers];
 }

@@ -199,6 +199,8 @@ export interface ContainerSummary {
   readonly labels: Readonly<Record<string, string>>;
   /** Docker's State column: created, running, paused, restarting, removing, exited, dead. */
   readonly state: string;
+  /** The names of the volumes and the paths of the bind folders that it can write. */
+  readonly writable: readonly string[];
 }
 
 /** An event about a container. It is only a hint to check the container again. */

@@ -8,6 +8,7 @@ import {
   type EngineHealth,
   type GoodbyeReason,
   type HeldAssignment,
+  type NodeStandings,
   RefusalKind,
   type SessionState,
   type UsageReport,
@@ -48,6 +49,7 @@ export interface AgentModules {
   readonly attachments: Pick<Attachments, "report" | "refused">;
   readonly assigned: (assignments: Assignments) => void;
   readonly stateChanged: (state: SessionState) => void;
+  readonly nodesTold?: (standings: NodeStandings) => void;
   readonly logs: LogReadings;
   /** Runs a command that the leader offers. It may outlive the session. */
   readonly exec: (execId: string, attach: AttachExec) => void;
@@ -129,6 +131,11 @@ export class Agent {
     if (this.#isWelcome) this.#session?.probe();
   }
 
+  /** Without a session the question is dropped. */
+  askNodes(nodeIds: readonly string[]): void {
+    if (this.#isWelcome) this.#session?.say({ $case: "askNodes", value: { nodeIds } });
+  }
+
   /** The plain containers in overlay networks changed. */
   tellAttachments(): void {
     const { report } = this.#modules.attachments;
@@ -192,6 +199,7 @@ export class Agent {
       pruneAsked: (request) =>
         this.#modules.pruneVolumes(request, (value) => session.say({ $case: "volumesPruned", value })),
       copiesAsked: (request) => this.#modules.listCopies(request, (value) => session.say({ $case: "copies", value })),
+      nodesTold: (standings) => this.#modules.nodesTold?.(standings),
       execOffered: (execId) => {
         if (connection.attach) this.#modules.exec(execId, connection.attach);
       },

@@ -15,6 +15,8 @@ export interface ContainerWatchModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
+  /** The labels of the containers in a list. Absent: the labels of this node. */
+  readonly listedLabels?: Readonly<Record<string, string>>;
   readonly onEvent: (event: ContainerEvent) => void;
   readonly onList: (containers: readonly ContainerSummary[]) => void;
   /** The stream of events broke off. */
@@ -73,11 +75,11 @@ export class ContainerWatch {
   }
 
   async #sweep(signal: AbortSignal): Promise<void> {
-    const { engine, clock, onList, onSilence } = this.#modules;
+    const { engine, clock, onList, onSilence, listedLabels = this.#labels } = this.#modules;
     for (;;) {
       await this.#wanted.waitAtMost(clock, sweepMs, signal);
       try {
-        onList(await engine.list(this.#labels, signal));
+        onList(await engine.list(listedLabels, signal));
       } catch {
         signal.throwIfAborted();
         onSilence();

@@ -7,10 +7,11 @@
  * W2  a status is stored here before it is reported, and a reported status never goes back.
  * W3  without a leader nothing is removed and no new task is started; running tasks continue. A container that ends is
  *     started again by its restart policy, but never after its end was reported.
- * W4  after a leader's first whole set, containers of tasks that are not in it are stopped and removed. Nothing else on
- *     the engine is touched.
+ * W4  after a leader's first whole set, containers of tasks that are not in it are stopped and removed. So are those
+ *     of a node that was removed from the swarm. Nothing else on the engine is touched.
  * W5  a stop never waits for a start, and a heartbeat waits for neither.
  * W6  secrets and configs never reach the disk, and they leave the node when their task ends.
+ * W7  a task does not start while a container that it succeeds can write its data, unless its order is start-first.
  *
  * Start at step.ts (the next step of a task, pure) and container/config.ts (a task's container, pure). task-run.ts
  * carries the steps out, tasks.ts holds all tasks, agent.ts talks to the leader, and worker.ts puts everything
@@ -24,6 +25,7 @@ export type { Balancer, BalancerChange, BalancerRules, Leg } from "./network/bal
 export type { Change, DataPath, Fence, Guard, Kernel, NetworkTable, Tables, VxlanPort } from "./network/kernel.js";
 export { bridgeName } from "./network/kernel.js";
 export type { HostNetwork } from "./network/names.js";
+export type { Leftover } from "./other-containers.js";
 export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 export { type Connection, SessionRefused } from "./session.js";
 export type { Standing } from "./standing.js";

@@ -10,6 +10,7 @@ import {
   type ManagerMessage,
   type NetworkChange,
   type NetworkPart,
+  type NodeStandings,
   type Refusal,
   type SessionState,
   type VolumePrune,
@@ -61,6 +62,7 @@ export interface SessionEvents {
   readonly stateChanged: (state: SessionState) => void;
   readonly pruneAsked: (request: VolumePrune) => void;
   readonly copiesAsked: (request: CopiesRequest) => void;
+  readonly nodesTold: (standings: NodeStandings) => void;
   readonly execOffered: (execId: string) => void;
   readonly logsWanted: (wanted: LogSubscriptions) => void;
 }
@@ -165,6 +167,8 @@ export class AgentSession {
         return this.#events.pruneAsked(message.value);
       case "listCopies":
         return this.#events.copiesAsked(message.value);
+      case "nodes":
+        return this.#events.nodesTold(message.value);
       case "exec":
         return this.#events.execOffered(message.value.execId);
       case "logs":

@@ -22,6 +22,8 @@ export interface StepInput {
   readonly wasUnhealthy: boolean;
   /** Whether the assignment is gone. Then the container is removed, too. */
   readonly isRemoved: boolean;
+  /** Whether the task has a mount through which it could keep data. */
+  readonly writesData?: boolean;
 }
 
 /** A task's next state with its message. `err` explains a failure to users. */
@@ -113,6 +115,13 @@ export function isIdle(status: TaskStatus, container: Observed, isInterrupted: b
   return state.health === "starting" || state.health === "unhealthy";
 }
 
+/** Whether the container runs, or might run without this node's knowledge. */
+export function mayRun(status: TaskStatus, container: Observed, isWanted: boolean): boolean {
+  if (doesRun(container)) return true;
+  if (status.state < TaskState.STARTING || status.state > TaskState.RUNNING) return false;
+  return isUnknown(container) || (!isWanted && stateOf(container)?.kind === "created");
+}
+
 /** R6: stops the container of a removed task, then removes it. */
 function removalStep(container: Observed): Step {
   if (isUnknown(container)) return look;
@@ -121,11 +130,14 @@ function removalStep(container: Observed): Step {
 }
 
 /** R1: stops the running container, then reports it. */
-function shutdownStep({ desired, status, container }: StepInput): Step {
+function shutdownStep({ desired, status, container, writesData }: StepInput): Step {
   if (doesRun(container)) return stop;
   if (status.state >= TaskState.COMPLETE) return leftoverStep(desired, container);
   // Below PREPARING no container was ever created.
   if (isUnknown(container) && status.state >= TaskState.PREPARING) return look;
+  // The engine may still carry out a start that was given up. That would be a second writer beside the next task.
+  if (writesData && status.state === TaskState.STARTING && stateOf(container)?.kind === "created")
+    return { kind: "remove" };
   return report(TaskState.SHUTDOWN);
 }
 

@@ -9,6 +9,7 @@ import type { Images } from "./images.js";
 import type { LeaderContact } from "./leader-contact.js";
 import type { Joining } from "./network/networks.js";
 import type { Semaphore } from "./semaphore.js";
+import type { WriteGate } from "./write-gate.js";
 
 /** The modules that all tasks of a node share. */
 export interface TaskModules {
@@ -26,6 +27,7 @@ export interface TaskModules {
   readonly setIdle: (task: TaskAssignment, isIdle: boolean) => void;
   /** Stores and counts a restart without a leader. The assignment has the new restart record. */
   readonly restarted: (task: TaskAssignment) => void;
+  readonly gate: WriteGate;
   /** Creates and starts. Their bound suits the engine. */
   readonly starts: Semaphore;
   /** Stops and removals: they never wait for starts. */

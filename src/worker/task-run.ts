@@ -4,7 +4,7 @@ import { backoffMs, messageOf, SwarmError, type Timer, Wake } from "../base/inde
 import type { ContainerSummary, PullProgress } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
-import { engineDiedTwice, isTerminal, stateText, withoutPayloads } from "../model/index.js";
+import { deepEqual, engineDiedTwice, isTerminal, stateText, withoutPayloads } from "../model/index.js";
 import { hasStaleSocket, withApiSocket } from "./container/api-socket.js";
 import { containerConfig, graceSecondsOf } from "./container/config.js";
 import { slotName, taskName } from "./container/names.js";
@@ -12,11 +12,14 @@ import { drain } from "./drain/drain.js";
 import { localRestartOf } from "./local-restart.js";
 import type { Given } from "./payloads/files.js";
 import type { TaskPayloads } from "./payloads/task-payloads.js";
+import { type Fate, writesData } from "./rivals.js";
 import type { WantedTask } from "./standing.js";
-import { doesRun, failure, hasEnded, isIdle, messages, nextStep, type Report, type Step } from "./step.js";
+import { doesRun, failure, hasEnded, isIdle, mayRun, messages, nextStep, type Report, type Step } from "./step.js";
 import { type Sighting, TaskContainer } from "./task-container.js";
 import type { TaskModules } from "./task-modules.js";
+import { TaskOutages } from "./task-outages.js";
 import { PullReports, statusOf } from "./task-status.js";
+import type { Hold } from "./write-gate.js";
 
 /**
  * Time between two tries of a step that must succeed in the end, such as a refused stop, or any with a silent engine.
@@ -24,11 +27,8 @@ import { PullReports, statusOf } from "./task-status.js";
 const retry = { firstMs: 200, maxMs: 5_000 };
 /** When the task is told to stop, a create or start under way may still take this long. */
 const patienceMs = 2_000;
-/**
- * An engine that dies this soon after a task's start may have been crashed by that task: a healthcheck first runs after
- * 30 s.
- */
-const suspectMs = 60_000;
+/** Time between two checks whether a rival still writes the task's data. */
+const rivalMs = 200;
 
 export interface TaskRunOptions {
   readonly assignment: TaskAssignment;
@@ -48,6 +48,7 @@ export class TaskRun {
   readonly #order: number;
   readonly #container: TaskContainer;
   readonly #payloads: TaskPayloads | undefined;
+  readonly #outages: TaskOutages;
   readonly #wake = new Wake();
   readonly #pullReports = new PullReports();
   /** Aborted when the task is told to stop: ends its waits for an image or a place. */
@@ -60,20 +61,14 @@ export class TaskRun {
   #isConfirmed: boolean;
   /** Whether the machine or the engine restarted while the container ran. Then it is started again. */
   #isInterrupted = false;
-  /**
-   * Whether the engine may have been away since the container last ran. Then the worker must find out what ended the
-   * container.
-   */
-  #mayBeOutage: boolean;
   #startedMs: number | undefined;
-  /** How often in a row the engine died shortly after the task's start. */
-  #deaths = 0;
-  /** Whether this process noticed that the engine went away. */
-  #sawOutage = false;
   #isRemoved = false;
   #wasUnhealthy = false;
   #isDrained = false;
   #isIdle = false;
+  #isStarting = false;
+  /** The reason why the task may not start beside another container, as it was last reported. */
+  #hold: Hold | undefined;
   /** Whether the container has ended, and the node will start it again unless a leader answers first. */
   #isRestartDue = false;
 
@@ -86,7 +81,7 @@ export class TaskRun {
     this.#payloads = options.payloads;
     this.#isConfirmed = options.isConfirmed;
     // Nobody watched the engine before this process began.
-    this.#mayBeOutage = status.state >= TaskState.STARTING;
+    this.#outages = new TaskOutages(status.state >= TaskState.STARTING);
     this.#modules = modules;
     const name = taskName(assignment, modules.nodeId);
     const id = status.container?.containerId || undefined;
@@ -122,9 +117,16 @@ export class TaskRun {
     return { id: this.id, name, reason: this.#whyNotRunning };
   }
 
+  get fateIfWriting(): Fate | undefined {
+    if (!this.#isStarting && !mayRun(this.#status, this.#container.observed, this.#isWanted)) return undefined;
+    if (this.#isRemoved || this.#assignment.desiredState === TaskState.REMOVE) return "removed";
+    return this.#isWanted ? "wanted" : "stopping";
+  }
+
   get #whyNotRunning(): string {
     const { state } = this.#status;
     if (isTerminal(state)) return "has ended";
+    if (this.#hold) return `is ${this.#hold.message}`;
     if (this.#payloads?.areMissing(state)) return "waits for a manager to send its secrets and configs";
     return this.#isInterrupted || this.#isRestartDue ? "starts again soon" : "waits for a manager";
   }
@@ -185,10 +187,9 @@ export class TaskRun {
     }
   }
 
-  /** The engine's stream of events broke. The engine may be stopping, which ends its containers. */
+  /** The engine's stream of events broke. */
   engineAway(): void {
-    this.#mayBeOutage = true;
-    this.#sawOutage = true;
+    this.#outages.engineAway();
   }
 
   /** The engine is back: waiting steps are tried again. */
@@ -262,6 +263,7 @@ export class TaskRun {
       hasStaleSocket: this.#hasStaleSocket,
       wasUnhealthy: this.#wasUnhealthy,
       isRemoved: this.#isRemoved,
+      writesData: !this.#isWanted && writesData(this.#assignment),
     });
   }
 
@@ -280,7 +282,7 @@ export class TaskRun {
       case "prepare":
         return this.#prepare();
       case "start":
-        return this.#start(signal);
+        return this.#startUnlessHeld(signal);
       case "stop":
         return this.#stop(step.isUnhealthy, signal);
       case "interrupt":
@@ -297,30 +299,20 @@ export class TaskRun {
     await this.#container.look(signal);
     const { observed } = this.#container;
     if (doesRun(observed)) this.#setInterrupted(false);
-    if (!this.#mayBeOutage || "kind" in observed) return;
+    if (!this.#outages.isPossible || "kind" in observed) return;
     if (hasEnded(observed) && this.#isToRun) {
-      const outage = await this.#modules.engine.outageOf(observed.id, signal);
-      // If the engine cannot tell, and it was away, its own end is the likelier cause.
-      this.#setInterrupted((outage ?? (this.#sawOutage ? "stopped" : "none")) !== "none");
-      if (outage === "crashed" && this.#countDeath()) return;
-      if (this.#isInterrupted) this.#modules.log.info("task ended with its engine", { task: this.#name });
+      const cause = await this.#outages.causeOf(observed.id, this.sinceStartMs, this.#modules.engine, signal);
+      this.#setInterrupted(cause !== "itself");
+      if (cause === "killedEngine") return this.#report(failure(this.#status, engineDiedTwice));
+      if (cause === "engine") this.#modules.log.info("task ended with its engine", { task: this.#name });
     }
-    this.#mayBeOutage = false;
-    this.#sawOutage = false;
+    this.#outages.settle();
   }
 
   #setInterrupted(isInterrupted: boolean): void {
     if (isInterrupted === this.#isInterrupted) return;
     this.#isInterrupted = isInterrupted;
     if (!this.#isRemoved) this.#modules.remember(this.id, isInterrupted ? "interrupted" : "resumed");
-  }
-
-  /** True when the engine died a second time: then the task fails. */
-  #countDeath(): boolean {
-    this.#deaths = this.sinceStartMs < suspectMs ? this.#deaths + 1 : 0;
-    if (this.#deaths < 2) return false;
-    this.#report(failure(this.#status, engineDiedTwice));
-    return true;
   }
 
   get #isWanted(): boolean {
@@ -397,6 +389,21 @@ export class TaskRun {
         await this.#container.create(withApiSocket(whole, this.#modules.apiSocket), waits, this.#calls.signal);
       },
     );
+  }
+
+  async #startUnlessHeld(signal: AbortSignal): Promise<void> {
+    const { gate, clock, log } = this.#modules;
+    const hold = gate.holdOf(this);
+    if (!deepEqual(hold, this.#hold)) {
+      if (hold) log.info("task waits for another writer", { task: this.#name, reason: hold.err || hold.message });
+      if (!this.#isRemoved) this.#modules.report(this.id, { ...this.#status, ...hold });
+    }
+    this.#hold = hold;
+    if (hold) return this.#wake.waitAtMost(clock, rivalMs, signal);
+    this.#isStarting = true;
+    await this.#start(signal).finally(() => {
+      this.#isStarting = false;
+    });
   }
 
   async #start(signal: AbortSignal): Promise<void> {

@@ -1,25 +1,17 @@
 // The tasks of this node. It combines the leader's assignments, the node's memory and the engine's containers.
 
-import {
-  type Clock,
-  type Gauge,
-  type Log,
-  type Metrics,
-  messageOf,
-  type Random,
-  SwarmError,
-  sleep,
-} from "../base/index.js";
+import { type Clock, type Gauge, type Log, type Metrics, type Random, SwarmError, sleep } from "../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine, EngineInfo } from "../engine/index.js";
 import type { Assignments, HeldAssignment, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../gen/skep/v1/objects.js";
 import { usagePeriodMs } from "../model/index.js";
 import { AbortFanOut } from "./abort-fan-out.js";
-import { ownLabels, taskLabel } from "./container/names.js";
+import { clusterLabel, ownLabels, taskLabel } from "./container/names.js";
 import { ContainerWatch } from "./container-watch.js";
 import type { EngineWatch } from "./engine-watch.js";
 import { Images } from "./images.js";
 import { Journal } from "./journal.js";
+import { OtherContainers, type OtherContainersModules } from "./other-containers.js";
 import type { Given } from "./payloads/files.js";
 import { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 import { NodePayloads } from "./payloads/node-payloads.js";
@@ -30,6 +22,7 @@ import type { LocalContent, LocalState, LocalTask } from "./state.js";
 import type { TaskModules } from "./task-modules.js";
 import { TaskRun } from "./task-run.js";
 import type { RunningTask } from "./usage/sampler.js";
+import { WriteGate } from "./write-gate.js";
 
 /**
  * The fewest creates and starts at once; otherwise there are as many as the engine has processors. The engine does the
@@ -58,6 +51,7 @@ export interface TasksModules {
   readonly connections?: TaskModules["connections"];
   readonly contact?: TaskModules["contact"];
   readonly setIdle?: TaskModules["setIdle"];
+  readonly askNodes?: OtherContainersModules["askNodes"];
   readonly engineWatch: EngineWatch;
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
@@ -77,12 +71,9 @@ export class Tasks {
   /** Writes to the node's memory, those of others included: there is one such writer. */
   readonly journal: Journal;
   readonly payloads: NodePayloads;
+  readonly others: OtherContainers;
   readonly #containers: ContainerWatch;
   readonly #runs = new Map<string, TaskRun>();
-  /** Stray containers that are being removed, by id. */
-  readonly #strays = new Set<string>();
-  /** Stray containers that could not be removed yet, by id. */
-  readonly #stays = new Set<string>();
   readonly #count: Gauge;
   /** Ends when the daemon does. */
   readonly #abortFanOut = new AbortFanOut();
@@ -110,10 +101,20 @@ export class Tasks {
     });
     this.#broken.catch(() => undefined);
     this.journal = new Journal({ ...modules, onBug: (error) => this.#break(error) });
-    this.#taskModules = this.#makeTaskModules();
+    const stops = new Semaphore(() => stopsMax);
+    this.others = new OtherContainers(options, {
+      ...modules,
+      stops,
+      life: this.#abortFanOut,
+      hasTask: (taskId) => this.#runs.has(taskId),
+      refresh: () => this.#containers.refresh(),
+      askNodes: modules.askNodes ?? (() => {}),
+    });
+    this.#taskModules = this.#makeTaskModules(stops);
     this.payloads = new NodePayloads({ ...this.#taskModules, folder: modules.payloadFolder ?? new MemoryFolder() });
     this.#containers = new ContainerWatch(ownLabels(options), {
       ...modules,
+      listedLabels: { [clusterLabel]: "" },
       onEvent: (event) => this.#heard(event),
       onList: (containers) => this.#listed(containers),
       onSilence: () => modules.engineWatch.suspect(),
@@ -208,7 +209,7 @@ export class Tasks {
     return this.journal.flushed();
   }
 
-  #makeTaskModules(): TaskModules {
+  #makeTaskModules(stops: Semaphore): TaskModules {
     const { engine, engineWatch, joining, clock, random, log } = this.#modules;
     const { nodeId, clusterId, name } = this.#options;
     const help = "Containers that this node started again while it had no manager.";
@@ -226,7 +227,8 @@ export class Tasks {
       },
       images: new Images(this.#abortFanOut, { engine, clock, log }),
       starts: new Semaphore(() => this.#options.startsMax ?? startsFor(engineWatch.info)),
-      stops: new Semaphore(() => stopsMax),
+      stops,
+      gate: new WriteGate(this.others, () => this.#taskModules.node()),
       clock,
       random,
       log,
@@ -286,6 +288,7 @@ export class Tasks {
     const payloads = this.payloads.of(assignment);
     const run = new TaskRun({ assignment, status, payloads, order: this.#order, ...flags }, this.#taskModules);
     this.#runs.set(run.id, run);
+    this.#taskModules.gate.add(run);
     return run;
   }
 
@@ -295,6 +298,7 @@ export class Tasks {
       .then(
         () => {
           this.#runs.delete(run.id);
+          this.#taskModules.gate.delete(run);
           this.#taskModules.setIdle(run.assignment, false);
           this.#count.set(this.#runs.size);
         },
@@ -352,44 +356,10 @@ export class Tasks {
   }
 
   #listed(containers: readonly ContainerSummary[]): void {
-    const byTask = new Map(containers.map((container) => [container.labels[taskLabel] ?? "", container]));
+    const own = containers.filter((container) => this.others.isOwn(container));
+    const byTask = new Map(own.map((container) => [container.labels[taskLabel] ?? "", container]));
     for (const run of this.#runs.values()) run.listed(byTask.get(run.id));
-    const ids = new Set(containers.map(({ id }) => id));
-    for (const id of this.#stays) if (!ids.has(id)) this.#stays.delete(id);
-    if (!this.#hasFirstSet) return;
-    for (const container of containers) {
-      if (!this.#runs.has(container.labels[taskLabel] ?? "")) void this.#removeStray(container);
-    }
-  }
-
-  /**
-   * Removes a container of this node whose task is not in the leader's whole set. Never rejects: the next list leads to
-   * another try.
-   */
-  async #removeStray(container: ContainerSummary): Promise<void> {
-    const { id, name } = container;
-    if (this.#strays.has(id)) return;
-    this.#strays.add(id);
-    const { log } = this.#modules;
-    const isFirst = !this.#stays.has(id);
-    if (isFirst) log.info("container of no task is removed", { container: name });
-    try {
-      await this.#abortFanOut.lend((signal) => this.#stopAndRemove(id, signal));
-      this.#stays.delete(id);
-    } catch (error) {
-      if (this.#abortFanOut.hasEnded) return;
-      this.#stays.add(id);
-      const fields = { container: name, error: messageOf(error) };
-      log[isFirst ? "warn" : "debug"]("container of no task stays for now", fields);
-    } finally {
-      this.#strays.delete(id);
-    }
-  }
-
-  async #stopAndRemove(id: string, signal: AbortSignal): Promise<void> {
-    const { engine } = this.#modules;
-    await this.#taskModules.stops.run(0, () => engine.stop(id, undefined, signal), signal);
-    await engine.remove(id, signal);
+    this.others.listed(containers, this.#hasFirstSet);
   }
 }
 

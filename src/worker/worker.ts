@@ -23,6 +23,7 @@ import { NodeLocalNetworks } from "./network/node-local.js";
 import { probePaths, type SendProbes } from "./network/path-probe.js";
 import { type Listen, PortListeners } from "./network/port-listeners.js";
 import { Warnings } from "./network/warnings.js";
+import type { Leftover } from "./other-containers.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import { Reporter } from "./reporter.js";
 import type { Connection } from "./session.js";
@@ -108,6 +109,7 @@ export class Worker {
         engineWatch: this.#engineWatch,
         reporter: this.#reporter,
         contact,
+        askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
         setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
         joining: async (task, signal) => {
           if (task.nodeLocalNetworks.length > 0) await this.#nodeLocal.ensure(task.nodeLocalNetworks, signal);
@@ -136,6 +138,7 @@ export class Worker {
     this.#agent = new Agent(options, {
       ...modules,
       contact,
+      nodesTold: (standings) => this.#tasks.others.learned(standings),
       logs: this.#logs,
       pruneVolumes: (request, answer) => {
         if (this.#life) void pruneVolumes(request, modules, this.#life).then(answer);
@@ -178,6 +181,11 @@ export class Worker {
 
   get isEngineSilent(): boolean {
     return this.#engineWatch.isSilent;
+  }
+
+  /** The running Skep containers of this engine that no known daemon looks after. */
+  get leftovers(): readonly Leftover[] {
+    return this.#tasks.others.leftovers;
   }
 
   /** Asks the engine which of this node's tasks run. */

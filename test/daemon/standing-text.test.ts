@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { noSessionText } from "../../src/daemon/standing-text.js";
+import { leftoverTexts, noSessionText } from "../../src/daemon/standing-text.js";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import { Bench } from "../worker/bench.js";
 import { anAssignment } from "../worker/support.js";
@@ -30,4 +30,16 @@ test("a silent engine gives no promise, and a long list is cut", () => {
   expect(noSessionText(undefined)).toContain("Its engine does not say which containers run.");
   const notRunning = Array.from({ length: 12 }, (_, n) => ({ id: `t${n}`, name: `web.${n}`, reason: "has ended" }));
   expect(noSessionText({ running: 0, notRunning })).toMatch(/0 of 12 tasks: web\.0 has ended, .* and 2 more\.$/);
+});
+
+test("containers of another node or swarm are named with the way to stop them", () => {
+  const leftovers = [
+    { name: "db.1.a", nodeId: "n1" },
+    { name: "web.1.b", nodeId: undefined },
+    { name: "db.2.c", nodeId: "n1" },
+  ];
+  expect(leftoverTexts(leftovers)).toEqual([
+    expect.stringMatching(/of node n1, which is not ready: db\.1\.a, db\.2\.c\. .* skep node rm --force n1$/),
+    expect.stringMatching(/of another swarm: web\.1\.b\. .*docker stop/),
+  ]);
 });

@@ -377,6 +377,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
         name: nameOf("list-c"),
         labels: { ...one, "skep.list": "2" },
         state: "exited",
+        writable: [],
       });
     });
 

@@ -30,6 +30,8 @@ export class Bench {
   /** All reported statuses in order, for example `t1 RUNNING started`. */
   readonly told: string[] = [];
   readonly statuses = new Map<string, TaskStatus>();
+  /** The other nodes about which the leader was asked. */
+  readonly asked: string[] = [];
   readonly #abort = new AbortController();
   readonly #running: Promise<unknown>[] = [];
 
@@ -51,6 +53,7 @@ export class Bench {
       metrics: silentMetrics,
       state: this.state,
       joining: () => Promise.resolve(notJoining),
+      askNodes: (nodeIds: readonly string[]) => void this.asked.push(...nodeIds),
       reporter,
     };
     const engineWatch: EngineWatch = new EngineWatch({

@@ -17,6 +17,7 @@ const silentEvents = {
   logsWanted: () => {},
   copiesAsked: () => {},
   pruneAsked: () => {},
+  nodesTold: () => {},
   execOffered: () => {},
   attachmentsRefused: () => {},
 };

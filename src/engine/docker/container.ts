@@ -35,6 +35,10 @@ export function summaryOf(value: unknown): ContainerSummary {
     name: withoutSlash(text(items(json["Names"])[0])),
     labels: textMap(json["Labels"]),
     state: text(json["State"]),
+    writable: items(json["Mounts"])
+      .map(object)
+      .filter((mount) => mount["RW"] === true && (mount["Type"] === "volume" || mount["Type"] === "bind"))
+      .map((mount) => text(mount[mount["Type"] === "volume" ? "Name" : "Source"])),
   };
 }
 

@@ -24,7 +24,7 @@ import { type EngineEvent, hintOf, matchesLabels } from "./events.js";
 import { familiarName, type Image, Images, type PullFault } from "./images.js";
 import { embeddedInfo } from "./info.js";
 import { linesOf } from "./lines.js";
-import { endpointsOf, joined, killedAt, type Machine, portsOf, signalled, stateOf } from "./machine.js";
+import { endpointsOf, joined, killedAt, type Machine, portsOf, signalled, stateOf, summaryOf } from "./machine.js";
 import { type LocalNetwork, LocalNetworks } from "./networks.js";
 import type { EmbeddedOptions } from "./options.js";
 import { Power } from "./power.js";
@@ -170,9 +170,7 @@ export class EmbeddedEngine implements Engine {
 
   async list(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     await this.#power.enter(signal);
-    return this.machines
-      .filter((machine) => matchesLabels(machine.config.Labels, labels))
-      .map(({ id, name, config, phase }) => ({ id, name, labels: config.Labels, state: phase.kind }));
+    return this.machines.filter((machine) => matchesLabels(machine.config.Labels, labels)).map(summaryOf);
   }
 
   async outageOf(id: string, signal: AbortSignal): Promise<Outage | undefined> {

@@ -1,7 +1,14 @@
 // One embedded container: its state, and all transitions as pure functions. Time is passed in. `dueMs` says when the
 // next change happens by itself, and `tick` makes it.
 
-import type { ContainerEndpoint, ContainerState, CreateContainer, EndpointConfig, PublishedPort } from "../engine.js";
+import type {
+  ContainerEndpoint,
+  ContainerState,
+  ContainerSummary,
+  CreateContainer,
+  EndpointConfig,
+  PublishedPort,
+} from "../engine.js";
 import { type HealthPlan, type HealthRun, healthPlanOf, healthProbed, healthStarted } from "./health.js";
 import { parseScript, type Script, simLabel } from "./label.js";
 import { type Program, programOf } from "./program.js";
@@ -202,4 +209,11 @@ function exited(machine: Machine, phase: Running, end: End, now: Now): ReturnTyp
     machine: { ...machine, phase: { kind: "exited", ...times, code: end.code, oom: end.oom } },
     happenings: [...(end.oom ? [{ kind: "oom" } as const] : []), { kind: "died", code: end.code }],
   };
+}
+
+export function summaryOf({ id, name, config, phase }: Machine): ContainerSummary {
+  const writable = (config.HostConfig.Mounts ?? []).flatMap(({ Type, Source, ReadOnly }) =>
+    Source && !ReadOnly && (Type === "volume" || Type === "bind") ? [Source] : [],
+  );
+  return { id, name, labels: config.Labels, state: phase.kind, writable };
 }

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import type { CreateContainer, EngineMount } from "../engine.js";
 import type { EngineVolume } from "../volumes.js";
-import type { Machine } from "./machine.js";
+import { type Machine, summaryOf } from "./machine.js";
 import { rfc3339Nano } from "./times.js";
 
 type Texts = Readonly<Record<string, string>>;
@@ -37,12 +37,7 @@ export class NamedVolumes {
   describe(machines: readonly Machine[]): readonly EngineVolume[] {
     return [...this.#volumes.values()].map((volume) => ({
       ...volume,
-      containers: usersOf(volume.name, machines).map(({ id, name, config, phase }) => ({
-        id,
-        name,
-        labels: config.Labels,
-        state: phase.kind,
-      })),
+      containers: usersOf(volume.name, machines).map(summaryOf),
     }));
   }
 

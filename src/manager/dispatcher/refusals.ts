@@ -1,6 +1,13 @@
 // Why a session is refused, in a text for the agent's log.
 
-import { type AgentOpen, type Refusal, RefusalKind } from "../../gen/skep/v1/dispatcher.js";
+import {
+  type AgentOpen,
+  type NodeQuestion,
+  type NodeStandings,
+  type Refusal,
+  RefusalKind,
+} from "../../gen/skep/v1/dispatcher.js";
+import { NodeState } from "../../gen/skep/v1/objects.js";
 import type { View } from "../../store/index.js";
 
 /** The version of the protocol that this leader uses. */
@@ -18,6 +25,15 @@ export function nodeRefusal(nodeId: string, view: View): Refusal | undefined {
   }
   if (view.table("node").get(nodeId)) return undefined;
   return refusal(RefusalKind.NODE_UNKNOWN, `node ${nodeId} is not a node of this swarm`);
+}
+
+/** Tells an agent whether the nodes that share its engine look after their containers, or were removed. */
+export function standingsOf({ nodeIds }: NodeQuestion, view: View): NodeStandings {
+  const removed = new Set(view.cluster?.removedNodes.map(({ nodeId }) => nodeId));
+  return {
+    ready: nodeIds.filter((id) => view.table("node").get(id)?.status?.state === NodeState.READY),
+    removed: nodeIds.filter((id) => removed.has(id)),
+  };
 }
 
 export const superseded = refusal(

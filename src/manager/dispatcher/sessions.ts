@@ -31,7 +31,7 @@ import type { NetworkFeeds } from "./networks/feeds.js";
 import type { NodeRows } from "./node-rows.js";
 import { Pace } from "./pace.js";
 import { heartbeatFailure } from "./presence.js";
-import { nodeRefusal, notLeading, refusalFor, superseded } from "./refusals.js";
+import { nodeRefusal, notLeading, refusalFor, standingsOf, superseded } from "./refusals.js";
 import { Session } from "./session.js";
 import { heartbeatPeriodMs, type SessionStates } from "./session-state.js";
 import type { StatusReports } from "./status-reports.js";
@@ -261,6 +261,8 @@ export class Sessions {
       case "attachments":
         this.#modules.attachments.store(session.nodeId, message.value).catch((error: unknown) => session.fail(error));
         return;
+      case "askNodes":
+        return void session.request({ $case: "nodes", value: standingsOf(message.value, this.#modules.store) });
       case "usage":
         return this.#modules.usageReported?.(session.nodeId, message.value);
       case "goodbye":

@@ -6,6 +6,7 @@ import type { TaskSpec } from "../../gen/skep/v1/specs.js";
 import { isWanted, loginAuthFor, shownSlot, stateOf } from "../../model/index.js";
 import { taskSpecOf, type View } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
+import { taskData } from "./task-data.js";
 
 /** Whether the node must know the task: it was placed there and is not deleted yet, ended or not (R-1011). */
 export function isAssigned(task: Task, nodeId: string): boolean {
@@ -45,6 +46,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
       .flatMap((id) => view.table("network").get(id) ?? [])
       .filter(({ nodeLocal }) => nodeLocal),
     restart: task.restart?.backoffMs ? task.restart : undefined,
+    data: taskData(view, task, spec),
   };
 }
 

@@ -99,6 +99,8 @@ function agentText(message: AgentSays): string | undefined {
       return `${message.value.copies.length} copies of volumes`;
     case "volumesPruned":
       return "volumes pruned";
+    case "askNodes":
+      return `asks about the nodes ${message.value.nodeIds.join(", ")}`;
     case "goodbye":
       return "goodbye";
     case "engine":
@@ -128,6 +130,8 @@ function managerText(message: ManagerSays): string | undefined {
       return "the cluster's state";
     case "listCopies":
       return "list volumes";
+    case "nodes":
+      return `removed nodes: ${message.value.removed.join(", ")}`;
     case "pruneVolumes":
       return "prune volumes";
     case "exec":

@@ -4,9 +4,14 @@ import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { NodeFacts } from "./facts.js";
 
 /** The cluster of a container: several daemons may share one engine. */
-const clusterLabel = "skep.cluster.id";
+export const clusterLabel = "skep.cluster.id";
 const nodeLabel = "com.docker.swarm.node.id";
 export const taskLabel = "com.docker.swarm.task.id";
+const nameLabel = "com.docker.swarm.task.name";
+const serviceIdLabel = "com.docker.swarm.service.id";
+const serviceNameLabel = "com.docker.swarm.service.name";
+
+type Labels = Readonly<Record<string, string>>;
 
 /**
  * `web.1.<task id>`, or with the node's id instead of the number in a global service. It is the container's name, so a
@@ -26,15 +31,33 @@ export function ownLabels(node: Pick<NodeFacts, "nodeId" | "clusterId">): Readon
   return { [nodeLabel]: node.nodeId, [clusterLabel]: node.clusterId };
 }
 
+/** The node that made a container. */
+export function nodeOf(labels: Labels): Pick<NodeFacts, "nodeId" | "clusterId"> {
+  return { nodeId: labels[nodeLabel] ?? "", clusterId: labels[clusterLabel] ?? "" };
+}
+
+/** The task of a container. The slot is 0 in a global service. */
+export function ownerOf(
+  labels: Labels,
+): Pick<TaskAssignment, "serviceId" | "serviceName" | "slot"> & { taskId: string } {
+  const slot = labels[nameLabel]?.split(".").at(-2) ?? "";
+  return {
+    taskId: labels[taskLabel] ?? "",
+    serviceId: labels[serviceIdLabel] ?? "",
+    serviceName: labels[serviceNameLabel] ?? "",
+    slot: slot === labels[nodeLabel] ? 0 : Number(slot),
+  };
+}
+
 /** The user's labels, then Docker's, then Skep's. So nobody can override the labels that identify a container. */
 export function containerLabels(task: TaskAssignment, node: NodeFacts): Readonly<Record<string, string>> {
   return {
     ...task.spec?.container?.labels,
     "com.docker.swarm.task": "",
     [taskLabel]: task.id,
-    "com.docker.swarm.task.name": taskName(task, node.nodeId),
-    "com.docker.swarm.service.id": task.serviceId,
-    "com.docker.swarm.service.name": task.serviceName,
+    [nameLabel]: taskName(task, node.nodeId),
+    [serviceIdLabel]: task.serviceId,
+    [serviceNameLabel]: task.serviceName,
     ...ownLabels(node),
   };
 }

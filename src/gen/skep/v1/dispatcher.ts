@@ -95,6 +95,7 @@ export interface AgentMessage {
     | { readonly $case: "copies"; readonly value: CopiesAnswer }
     | { readonly $case: "attachments"; readonly value: AttachmentReport }
     | { readonly $case: "usage"; readonly value: UsageReport }
+    | { readonly $case: "askNodes"; readonly value: NodeQuestion }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -190,6 +191,7 @@ export interface ManagerMessage {
     | { readonly $case: "listCopies"; readonly value: CopiesRequest }
     | { readonly $case: "exec"; readonly value: ExecOffer }
     | { readonly $case: "attachments"; readonly value: AttachmentRefusals }
+    | { readonly $case: "nodes"; readonly value: NodeStandings }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -279,13 +281,41 @@ export interface TaskAssignment {
   /** The networks that the node's engine must make for the task. */
   readonly nodeLocalNetworks: readonly Network[];
   /** The earlier restarts of the task's slot. A node without a leader continues the count. */
-  readonly restart?: RestartRecord | undefined;
+  readonly restart?:
+    | RestartRecord
+    | undefined;
+  /** Absent: the task has no mounts or will not start, or the leader is older. */
+  readonly data?: TaskData | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface TaskAssignment_ServiceLabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The facts with which a node keeps two writers of the same data apart. */
+export interface TaskData {
+  /** The service has the order start-first, so its tasks may overlap. */
+  readonly startsFirst: boolean;
+  /** The volumes and folders that only this slot of the service writes. */
+  readonly onlyCopies: readonly string[];
+  /** The ids of the node's tasks that use those and were told to stop. */
+  readonly stoppingTasks: readonly string[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Other nodes of the swarm that have containers on this node's engine. Older leaders do not answer. */
+export interface NodeQuestion {
+  readonly nodeIds: readonly string[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The answer to a NodeQuestion. A node that is down or unknown is in neither list. */
+export interface NodeStandings {
+  readonly ready: readonly string[];
+  readonly removed: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -499,6 +529,9 @@ export const AgentMessage = {
       case "usage":
         UsageReport.encode(message.message.value, writer.uint32(322).fork()).ldelim();
         break;
+      case "askNodes":
+        NodeQuestion.encode(message.message.value, writer.uint32(330).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -588,6 +621,13 @@ export const AgentMessage = {
 
           message.message = { $case: "usage", value: UsageReport.decode(reader, reader.uint32()) };
           continue;
+        case 41:
+          if (tag !== 330) {
+            break;
+          }
+
+          message.message = { $case: "askNodes", value: NodeQuestion.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -645,6 +685,9 @@ export const AgentMessage = {
     }
     if (object.message?.$case === "usage" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "usage", value: UsageReport.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "askNodes" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "askNodes", value: NodeQuestion.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -1343,6 +1386,9 @@ export const ManagerMessage = {
       case "attachments":
         AttachmentRefusals.encode(message.message.value, writer.uint32(162).fork()).ldelim();
         break;
+      case "nodes":
+        NodeStandings.encode(message.message.value, writer.uint32(330).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -1439,6 +1485,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "attachments", value: AttachmentRefusals.decode(reader, reader.uint32()) };
           continue;
+        case 41:
+          if (tag !== 330) {
+            break;
+          }
+
+          message.message = { $case: "nodes", value: NodeStandings.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1499,6 +1552,9 @@ export const ManagerMessage = {
       object.message?.$case === "attachments" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "attachments", value: AttachmentRefusals.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "nodes" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "nodes", value: NodeStandings.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -1982,6 +2038,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     addresses: [],
     nodeLocalNetworks: [],
     restart: undefined,
+    data: undefined,
   };
 }
 
@@ -2034,6 +2091,9 @@ export const TaskAssignment = {
     }
     if (message.restart !== undefined) {
       RestartRecord.encode(message.restart, writer.uint32(322).fork()).ldelim();
+    }
+    if (message.data !== undefined) {
+      TaskData.encode(message.data, writer.uint32(330).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2161,6 +2221,13 @@ export const TaskAssignment = {
 
           message.restart = RestartRecord.decode(reader, reader.uint32());
           continue;
+        case 41:
+          if (tag !== 330) {
+            break;
+          }
+
+          message.data = TaskData.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2208,6 +2275,7 @@ export const TaskAssignment = {
     message.restart = (object.restart !== undefined && object.restart !== null)
       ? RestartRecord.fromPartial(object.restart)
       : undefined;
+    message.data = (object.data !== undefined && object.data !== null) ? TaskData.fromPartial(object.data) : undefined;
     return message;
   },
 };
@@ -2270,6 +2338,180 @@ export const TaskAssignment_ServiceLabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseTaskData(): TaskData {
+  return { startsFirst: false, onlyCopies: [], stoppingTasks: [] };
+}
+
+export const TaskData = {
+  encode(message: TaskData, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.startsFirst !== false) {
+      writer.uint32(8).bool(message.startsFirst);
+    }
+    for (const v of message.onlyCopies) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.stoppingTasks) {
+      writer.uint32(26).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TaskData {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTaskData() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.startsFirst = reader.bool();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.onlyCopies.push(reader.string());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.stoppingTasks.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TaskData>, I>>(base?: I): TaskData {
+    return TaskData.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TaskData>, I>>(object: I): TaskData {
+    const message = createBaseTaskData() as any;
+    copyUnknown(object, message);
+    message.startsFirst = object.startsFirst ?? false;
+    message.onlyCopies = object.onlyCopies?.map((e) => e) || [];
+    message.stoppingTasks = object.stoppingTasks?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseNodeQuestion(): NodeQuestion {
+  return { nodeIds: [] };
+}
+
+export const NodeQuestion = {
+  encode(message: NodeQuestion, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.nodeIds) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): NodeQuestion {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNodeQuestion() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.nodeIds.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<NodeQuestion>, I>>(base?: I): NodeQuestion {
+    return NodeQuestion.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<NodeQuestion>, I>>(object: I): NodeQuestion {
+    const message = createBaseNodeQuestion() as any;
+    copyUnknown(object, message);
+    message.nodeIds = object.nodeIds?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseNodeStandings(): NodeStandings {
+  return { ready: [], removed: [] };
+}
+
+export const NodeStandings = {
+  encode(message: NodeStandings, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.ready) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.removed) {
+      writer.uint32(18).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): NodeStandings {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNodeStandings() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.ready.push(reader.string());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.removed.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<NodeStandings>, I>>(base?: I): NodeStandings {
+    return NodeStandings.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<NodeStandings>, I>>(object: I): NodeStandings {
+    const message = createBaseNodeStandings() as any;
+    copyUnknown(object, message);
+    message.ready = object.ready?.map((e) => e) || [];
+    message.removed = object.removed?.map((e) => e) || [];
     return message;
   },
 };

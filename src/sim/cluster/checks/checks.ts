@@ -19,6 +19,7 @@ import { givenUp, needlessStops } from "./reasons.js";
 import { type Instant, SlotsCheck } from "./slots.js";
 import { SurplusCheck } from "./surplus.js";
 import { WaitingCheck } from "./waiting.js";
+import { WritersCheck } from "./writers.js";
 
 /** The maximum number of violations kept of one run: the first ones show what went wrong. */
 const violationsMax = 50;
@@ -39,6 +40,7 @@ export class Checks {
   readonly #consensus = new ConsensusCheck();
   readonly #networks = new NetworkCheck();
   readonly #detach = new DetachCheck();
+  readonly #writers = new WritersCheck();
   readonly #balancers = new BalancersCheck();
 
   /** `atMs`: the time of the run, for the texts of violations. */
@@ -64,6 +66,7 @@ export class Checks {
     for (const change of changes) for (const what of backwardMoves(change)) this.add("only forward", what);
     this.#detach.committed(changes, store, instant);
     this.#balancers.committed(changes, store, hosts);
+    this.#writers.committed(changes, store);
     this.#slots.committed(changes, store, instant);
     for (const what of this.#networks.committed(changes, store, instant)) this.add("addresses rest", what);
     for (const what of doublePorts(store)) this.add("a host port is given once", what);
@@ -95,6 +98,7 @@ export class Checks {
     const containers = containersOf(hosts);
     for (const what of this.#containers.look(containers)) this.add("one container per task", what);
     for (const what of this.#networks.look(containers, hosts)) this.add("addresses lead to one container", what);
+    for (const what of this.#writers.look(hosts)) this.add("an only copy has one writer", what);
     if (!store || !isLed) {
       this.#surplus.reset();
       return this.#waiting.reset();

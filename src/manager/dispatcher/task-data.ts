@@ -1,0 +1,40 @@
+// Tells an agent what it cannot see in a task's own spec, and needs to keep two writers apart (R-1021). Pure.
+
+import type { TaskData } from "../../gen/skep/v1/dispatcher.js";
+import { type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
+import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
+import { isOnNode, isWanted, type LocalData, localDataOf, shownSlot, updateOf } from "../../model/index.js";
+import { specOf, taskSpecOf, type View } from "../../store/index.js";
+
+/** Undefined: the task has no mounts, or will not start. */
+export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | undefined {
+  if (!spec.task?.container?.mounts.length || !isWanted(task)) return undefined;
+  const onlyCopies = dataOf(view, task).flatMap(({ id, isOnlyCopy }) => (isOnlyCopy ? [id] : []));
+  return {
+    startsFirst: startsFirst(view, task),
+    onlyCopies,
+    stoppingTasks: onlyCopies.length === 0 ? [] : stoppingTasks(view, task, onlyCopies),
+  };
+}
+
+/** The order that the orchestrator follows now. */
+function startsFirst(view: View, { serviceId }: Task): boolean {
+  const service = view.table("service").get(serviceId);
+  if (service === undefined) return false;
+  const isRollingBack = service.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
+  return updateOf(specOf(view, service), isRollingBack).order === UpdateOrder.START_FIRST;
+}
+
+/** The order to stop them may reach the agent after this task, because it waits for the balancers. */
+function stoppingTasks(view: View, task: Task, onlyCopies: readonly string[]): readonly string[] {
+  const isLeaving = (other: Task): boolean =>
+    other.serviceId === task.serviceId ? !isWanted(other) : other.desiredState === TaskState.REMOVE;
+  return [...view.table("task").by("node", task.nodeId)]
+    .filter((other) => isOnNode(other) && isLeaving(other))
+    .filter((other) => dataOf(view, other).some(({ id }) => onlyCopies.includes(id)))
+    .map(({ id }) => id);
+}
+
+function dataOf(view: View, task: Task): readonly LocalData[] {
+  return localDataOf(taskSpecOf(view, task), task.serviceId, shownSlot(task));
+}

@@ -1,0 +1,152 @@
+// The Skep containers of this engine that belong to no task of this node. A stray container has this node's labels, and
+// is removed (W4). A container of another node is removed only if the leader says that its node was removed (R-1022).
+// That node is usually this host before its data folder was deleted, but several daemons may share an engine.
+
+import { type Clock, isKind, type Log, messageOf } from "../base/index.js";
+import type { ContainerSummary, Engine } from "../engine/index.js";
+import type { NodeStandings } from "../gen/skep/v1/dispatcher.js";
+import type { AbortFanOut } from "./abort-fan-out.js";
+import { nodeOf, taskLabel } from "./container/names.js";
+import { type Fate, type Writer, writerOfContainer } from "./rivals.js";
+import type { Semaphore } from "./semaphore.js";
+
+/** Time between two lists while a task waits for one of these containers. */
+const lookMs = 2_000;
+/** Bounds the size of a question to the leader. */
+const askedMax = 100;
+
+export interface OtherContainersModules {
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly stops: Semaphore;
+  readonly life: AbortFanOut;
+  readonly hasTask: (taskId: string) => boolean;
+  /** Lists the containers again. */
+  readonly refresh: () => void;
+  /** Asks the leader about other nodes. Without a session the question is dropped. */
+  readonly askNodes: (nodeIds: readonly string[]) => void;
+}
+
+/** A running container that no known daemon looks after. */
+export interface Leftover {
+  readonly name: string;
+  /** Its node, if that is a node of this swarm. */
+  readonly nodeId: string | undefined;
+}
+
+export class OtherContainers {
+  readonly #node: { readonly nodeId: string; readonly clusterId: string };
+  readonly #modules: OtherContainersModules;
+  /** By id. Undefined before the first list. */
+  #listed: Map<string, ContainerSummary> | undefined;
+  #listedAtMs = 0;
+  /** Other nodes whose daemons look after their containers. */
+  #ready: ReadonlySet<string> = new Set();
+  /** Containers that are being removed, by id. */
+  readonly #going = new Set<string>();
+  /** Containers that could not be removed yet, by id. */
+  readonly #stays = new Set<string>();
+
+  constructor(node: { readonly nodeId: string; readonly clusterId: string }, modules: OtherContainersModules) {
+    this.#node = node;
+    this.#modules = modules;
+  }
+
+  /** The running containers, without those of a ready node. Undefined before the first list. */
+  get writers(): readonly { readonly writer: Writer; readonly fate: Fate }[] | undefined {
+    if (!this.#listed) return undefined;
+    return this.#running.map((container) => ({
+      writer: writerOfContainer(container),
+      fate: this.isOwn(container) || this.#going.has(container.id) ? "removed" : "foreign",
+    }));
+  }
+
+  get leftovers(): readonly Leftover[] {
+    return this.#running
+      .filter((container) => !this.isOwn(container) && !this.#going.has(container.id))
+      .map((container) => ({ name: container.name, nodeId: this.#otherNodeOf(container) }));
+  }
+
+  isOwn({ labels }: ContainerSummary): boolean {
+    const { nodeId, clusterId } = nodeOf(labels);
+    return nodeId === this.#node.nodeId && clusterId === this.#node.clusterId;
+  }
+
+  /** Takes a list of all Skep containers. `knowsAllTasks`: a leader has sent its whole set. */
+  listed(containers: readonly ContainerSummary[], knowsAllTasks: boolean): void {
+    const others = containers.filter((container) => !this.#hasTask(container));
+    this.#listed = new Map(others.map((container) => [container.id, container]));
+    this.#listedAtMs = this.#modules.clock.monotonic();
+    for (const id of this.#stays) if (!this.#listed.has(id)) this.#stays.delete(id);
+    if (!knowsAllTasks) return;
+    for (const container of others) if (this.isOwn(container)) void this.#remove(container, "no task");
+    const nodeIds = new Set(others.flatMap((container) => this.#otherNodeOf(container) ?? []));
+    if (nodeIds.size > 0) this.#modules.askNodes([...nodeIds].slice(0, askedMax));
+  }
+
+  /** Takes the leader's answer about other nodes. */
+  learned({ ready, removed }: NodeStandings): void {
+    this.#ready = new Set(ready);
+    for (const container of this.#listed?.values() ?? []) {
+      if (removed.includes(this.#otherNodeOf(container) ?? "")) void this.#remove(container, "a removed node");
+    }
+  }
+
+  /** No events tell of these containers, so a waiting task asks for lists. */
+  lookSoon(): void {
+    const nowMs = this.#modules.clock.monotonic();
+    if (nowMs - this.#listedAtMs < lookMs) return;
+    this.#listedAtMs = nowMs;
+    this.#modules.refresh();
+  }
+
+  get #running(): readonly ContainerSummary[] {
+    return [...(this.#listed?.values() ?? [])].filter(
+      (container) =>
+        ["running", "paused", "restarting"].includes(container.state) &&
+        !this.#hasTask(container) &&
+        !this.#ready.has(this.#otherNodeOf(container) ?? ""),
+    );
+  }
+
+  #hasTask(container: ContainerSummary): boolean {
+    return this.isOwn(container) && this.#modules.hasTask(container.labels[taskLabel] ?? "");
+  }
+
+  #otherNodeOf({ labels }: ContainerSummary): string | undefined {
+    const { nodeId, clusterId } = nodeOf(labels);
+    return clusterId === this.#node.clusterId && nodeId !== this.#node.nodeId ? nodeId : undefined;
+  }
+
+  /** Never rejects: the next list leads to another try. */
+  async #remove({ id, name }: ContainerSummary, owner: "no task" | "a removed node"): Promise<void> {
+    if (this.#going.has(id)) return;
+    this.#going.add(id);
+    const { log, life } = this.#modules;
+    const isFirst = !this.#stays.has(id);
+    if (isFirst) log.info(`container of ${owner} is removed`, { container: name });
+    try {
+      await life.lend((signal) => this.#stopAndRemove(id, signal));
+      this.#stays.delete(id);
+    } catch (error) {
+      if (life.hasEnded) return;
+      this.#stays.add(id);
+      const fields = { container: name, error: messageOf(error) };
+      log[isFirst ? "warn" : "debug"](`container of ${owner} stays for now`, fields);
+    } finally {
+      this.#going.delete(id);
+    }
+  }
+
+  async #stopAndRemove(id: string, signal: AbortSignal): Promise<void> {
+    const { engine, stops } = this.#modules;
+    try {
+      await stops.run(0, () => engine.stop(id, undefined, signal), signal);
+    } catch (error) {
+      if (!isKind(error, "NotFound")) throw error;
+    }
+    await engine.remove(id, signal);
+    this.#listed?.delete(id);
+  }
+}

@@ -1,0 +1,86 @@
+// Decides whether a task must wait, because another container of the engine still writes its data (R-1021). Services
+// and slots that run side by side may share data. A task never runs beside the container that it succeeds. Pure.
+
+import type { ContainerSummary } from "../engine/index.js";
+import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
+import { MountType } from "../gen/skep/v1/specs.js";
+import { expandSource } from "../model/index.js";
+import type { NodeFacts } from "./container/facts.js";
+import { ownerOf, taskName } from "./container/names.js";
+import { templateFacts } from "./container/templates.js";
+
+/** The container of a task, on this engine. */
+export interface Writer {
+  readonly taskId: string;
+  /** The container's name. */
+  readonly name: string;
+  readonly serviceId: string;
+  readonly serviceName: string;
+  /** 0 in a global service. */
+  readonly slot: number;
+  /** The names of the volumes and the paths of the folders that it can write. */
+  readonly data: readonly string[];
+}
+
+/**
+ * `stopping`: its service goes on. `removed`: its service or its slot is gone. `foreign`: it belongs to another node or
+ * swarm, so this node does not stop it.
+ */
+export type Fate = "wanted" | "stopping" | "removed" | "foreign";
+
+/** The data for which `task` must wait until `other` has ended. `own` describes the task itself. */
+export function contestedData(task: TaskAssignment, own: Writer, other: Writer, fate: Fate): string | undefined {
+  const shared = own.data.filter((mine) => other.data.some((theirs) => overlap(mine, theirs)));
+  if (shared.length === 0) return undefined;
+  const isNamed = task.data?.stoppingTasks.includes(other.taskId) ?? false;
+  const isSameService = other.serviceId === own.serviceId;
+  const isSameName = other.serviceName === own.serviceName;
+  if (isSameService && task.data?.startsFirst) return undefined;
+  if (isSameName && other.slot === own.slot) {
+    // An older leader does not tell the order. Under start-first it wants the old task until the new task runs.
+    return task.data === undefined && isSameService && fate === "wanted" ? undefined : shared[0];
+  }
+  const isLeaving =
+    isNamed || (isSameName ? fate !== "wanted" || !isSameService : fate === "removed" || fate === "foreign");
+  return isLeaving ? shared.find((id) => task.data?.onlyCopies.some((only) => overlap(id, normal(only)))) : undefined;
+}
+
+/** Whether the task has a mount through which it could keep data. */
+export function writesData(task: TaskAssignment): boolean {
+  return writableSources(task).some(isData);
+}
+
+export function writerOfTask(task: TaskAssignment, node: NodeFacts): Writer {
+  const facts = templateFacts(task, node);
+  const sources = writableSources(task).flatMap((source) => expandSource(source, facts) ?? []);
+  const { id: taskId, serviceId, serviceName, slot } = task;
+  return { taskId, name: taskName(task, node.nodeId), serviceId, serviceName, slot, data: dataOf(sources) };
+}
+
+export function writerOfContainer({ name, labels, writable }: ContainerSummary): Writer {
+  return { ...ownerOf(labels), name, data: dataOf(writable) };
+}
+
+function writableSources(task: TaskAssignment): readonly string[] {
+  return (task.spec?.container?.mounts ?? [])
+    .filter(({ type, readOnly }) => !readOnly && (type === MountType.VOLUME || type === MountType.BIND))
+    .map(({ source }) => source);
+}
+
+function dataOf(sources: readonly string[]): readonly string[] {
+  return sources.map(normal).filter(isData);
+}
+
+function normal(source: string): string {
+  return source.replace(/\/+/g, "/").replace(/(.)\/$/, "$1");
+}
+
+/** Sockets, devices and the kernel's files are made for many users, and hold no data. */
+function isData(source: string): boolean {
+  return source !== "" && !/^\/(dev|proc|sys|run|var\/run)(\/|$)|^\/.*\.sock$/.test(source);
+}
+
+/** A folder overlaps the folders inside it. */
+function overlap(a: string, b: string): boolean {
+  return a === b || a.startsWith(`${b}/`) || b.startsWith(`${a}/`);
+}
