@@ -18,6 +18,7 @@ import {
   RoleManager,
 } from "./members/index.js";
 import { Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
+import { ServiceMetrics } from "./service-metrics.js";
 import { UsageCollector } from "./usage/index.js";
 
 export interface LeadingOptions {
@@ -83,6 +84,7 @@ export class Leading {
       logs: this.logs,
       execs: this.execs,
       usage: this.usage,
+      metrics: new ServiceMetrics(modules),
     };
   }
 

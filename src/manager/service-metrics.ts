@@ -1,0 +1,56 @@
+// Offers the task counts and the update state of each service to Prometheus. Only the leader offers them, so that a
+// sum over all managers counts each service once.
+
+import { type Collect, type Metrics, Wake } from "../base/index.js";
+import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
+import { specOf, type View } from "../store/index.js";
+import { countTasks } from "./control/index.js";
+
+export class ServiceMetrics {
+  readonly #view: View;
+  readonly #metrics: Metrics;
+
+  constructor({ store, metrics }: { readonly store: View; readonly metrics: Metrics }) {
+    this.#view = store;
+    this.#metrics = metrics;
+  }
+
+  /** The series end with the leadership. Each scrape counts anew, so nothing runs in between. */
+  async run(signal: AbortSignal): Promise<void> {
+    const view = this.#view;
+    const each =
+      (values: (service: Service) => readonly (readonly [number, Readonly<Record<string, string>>?])[]): Collect =>
+      () =>
+        (signal.aborted ? [] : [...view.table("service").all()]).flatMap((service) =>
+          values(service).map(([value, more]) => ({ labels: { ...labelsOf(view, service), ...more }, value })),
+        );
+    const metrics = this.#metrics;
+    metrics.collected(
+      "skep_service_tasks_desired",
+      "Tasks that a service should run.",
+      each((service) => [[countTasks(view, service).desired]]),
+    );
+    metrics.collected(
+      "skep_service_tasks_running",
+      "Tasks of a service that run on nodes that are not down.",
+      each((service) => [[countTasks(view, service).running]]),
+    );
+    metrics.collected(
+      "skep_service_update_state",
+      "1 for the state of a service's last update.",
+      each(({ updateStatus }) => [[1, { state: stateWord(updateStatus?.state) }]]),
+    );
+    await new Wake().wait(signal);
+  }
+}
+
+/** The mode has the words of `service ls`: `replicatedJob` becomes `replicated-job`. */
+function labelsOf(view: View, service: Service): Readonly<Record<string, string>> {
+  return { service: service.name, mode: (specOf(view, service).mode?.$case ?? "replicated").replace("Job", "-job") };
+}
+
+/** The words of Docker's `UpdateStatus.State`. */
+function stateWord(state: UpdateState | undefined): string {
+  const name = state ? Object.entries(UpdateState).find(([, value]) => value === state)?.[0] : undefined;
+  return name?.toLowerCase() ?? "none";
+}

@@ -1,0 +1,67 @@
+// The metrics of services, and the alert rules in packaging/ that read them.
+
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { openMetrics } from "../../src/base/host/index.js";
+import { UpdateState, UpdateStatus } from "../../src/gen/skep/v1/objects.js";
+import { ServiceMetrics } from "../../src/manager/service-metrics.js";
+import { aNode, aService, aTask, memoryStore, putService } from "../support/memory.js";
+import { needs, programPath } from "../support/programs.js";
+
+async function leading() {
+  const { store, writer } = memoryStore();
+  await writer.update((tx) => {
+    putService(tx, aService({ id: "web", replicas: 3 }));
+    putService(tx, aService({ id: "agent", spec: { mode: { $case: "global", value: {} } } }));
+    tx.put("node", aNode({ id: "h1" }));
+    tx.put("node", aNode({ id: "h2", state: "DOWN" }));
+    for (const slot of [1, 2]) tx.put("task", aTask({ serviceId: "web", slot, nodeId: `h${slot}`, state: "RUNNING" }));
+  });
+  const [metrics, leadership] = [openMetrics(), new AbortController()];
+  new ServiceMetrics({ store, metrics }).run(leadership.signal).catch(() => {});
+  const series = async () => (await metrics.render()).split("\n").filter((line) => line.startsWith("skep_"));
+  return { writer, leadership, series };
+}
+
+test("a service has its desired and running tasks, and a task on a node that is down does not run", async () => {
+  const { series } = await leading();
+  expect((await series()).sort()).toEqual([
+    'skep_service_tasks_desired{service="agent",mode="global"} 0',
+    'skep_service_tasks_desired{service="web",mode="replicated"} 3',
+    'skep_service_tasks_running{service="agent",mode="global"} 0',
+    'skep_service_tasks_running{service="web",mode="replicated"} 1',
+    'skep_service_update_state{service="agent",mode="global",state="none"} 1',
+    'skep_service_update_state{service="web",mode="replicated",state="none"} 1',
+  ]);
+});
+
+test("the series follow the update, and end with their service and with the leadership", async () => {
+  const { series, writer, leadership } = await leading();
+  await writer.update((tx) => {
+    const updateStatus = UpdateStatus.fromPartial({ state: UpdateState.ROLLBACK_PAUSED });
+    tx.put("service", { ...tx.table("service").get("web")!, updateStatus });
+    tx.delete("service", "agent");
+  });
+  expect((await series()).filter((line) => line.includes("update_state"))).toEqual([
+    'skep_service_update_state{service="web",mode="replicated",state="rollback_paused"} 1',
+  ]);
+  leadership.abort();
+  expect(await series()).toEqual([]);
+});
+
+const rules = readFileSync("packaging/alerts.yml", "utf8");
+
+test("the alert rules read only metrics that exist, and each rule has a test", () => {
+  const documented = readFileSync("docs/troubleshooting.md", "utf8");
+  expect(rules.match(/skep_\w+/g)?.filter((name) => !documented.includes(`| \`${name}\` |`))).toEqual([]);
+  const cases = readFileSync("test/manager/alerts.test.yml", "utf8");
+  const alerts = rules.match(/(?<=alert: )\w+/g);
+  expect(alerts?.filter((name) => !cases.includes(`${name}\n        exp_alerts`))).toEqual([]);
+});
+
+test(...needs(["promtool"], "the alert rules pass their tests"), () => {
+  const args = ["test", "rules", "test/manager/alerts.test.yml"];
+  const { status, stdout, stderr } = spawnSync(programPath("promtool"), args, { encoding: "utf8" });
+  expect(status, stdout + stderr).toBe(0);
+});
