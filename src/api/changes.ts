@@ -1,6 +1,7 @@
-// Logs every change by a user on the leader: the kind of object, its name, and who asked. Values are never logged.
+// Logs every change by a user on the leader: the kind of object, its name, the changed fields, and who asked. Values
+// that may be secret are never logged.
 
-import { splitVersion } from "../docker/index.js";
+import { differences, encodeNode, encodeSwarm, splitVersion, toJson } from "../docker/index.js";
 import {
   findNetwork,
   findNode,
@@ -63,7 +64,7 @@ export function noteChange(call: LeaderCall): (answer: Answer) => void {
     if ("passOn" in answer || answer.status >= 400) return;
     if (change.verb === "rotated" && call.query.flag("dryRun")) return;
     const now = thingOf(view, change.noun, before?.id ?? (call.id || createdId(answer)));
-    const changes = before?.spec && now?.spec && specChanges(before.spec, now.spec).join(", ");
+    const changes = before && now && changesBetween(before, now).join(", ");
     const { id, name } = now ?? before ?? { id: call.id || createdId(answer), name: undefined };
     const { from, at } = askerOf(call);
     const fields = { id: id || undefined, name: name || undefined, changes: changes || undefined, from, at };
@@ -85,10 +86,34 @@ interface Thing {
   readonly id: string;
   readonly name: string | undefined;
   readonly spec?: ReturnType<typeof specOf>;
+  /** The settings of another object, as `inspect` shows them. */
+  readonly settings?: unknown;
+}
+
+/** The fields whose values are fixed words, and so no secrets. */
+const shownValues = ["Role", "Availability"];
+const changesMax = 20;
+
+/** `image`, `Availability active → drain`, `Labels.zone` */
+function changesBetween(before: Thing, now: Thing): readonly string[] {
+  if (before.spec && now.spec) return specChanges(before.spec, now.spec);
+  const json = ({ settings = {} }: Thing): unknown => JSON.parse(toJson(settings));
+  const all = differences(json(before), json(now)).map(({ Field, Old, New }) =>
+    shownValues.includes(Field) ? `${Field} ${String(Old)} → ${String(New)}` : Field,
+  );
+  return all.length > changesMax ? [...all.slice(0, changesMax), "…"] : all;
 }
 
 /** Undefined if there is no such object, or the handler will refuse the name. */
 function thingOf(view: View, noun: string, input: string): Thing | undefined {
+  if (noun === "swarm" && view.cluster) {
+    const { Spec, JoinTokens } = encodeSwarm(view.cluster);
+    return {
+      id: "",
+      name: undefined,
+      settings: { ...Spec, JoinTokens, UnlockKey: view.cluster.unlockKey?.key.join() },
+    };
+  }
   if (input === "") return undefined;
   try {
     if (noun === "service") {
@@ -101,11 +126,11 @@ function thingOf(view: View, noun: string, input: string): Thing | undefined {
     }
     if (noun === "secret" || noun === "config") {
       const payload = findPayload(view, noun, input);
-      return { id: payload.id, name: payloadName(payload) };
+      return { id: payload.id, name: payloadName(payload), settings: { Labels: payload.spec?.annotations?.labels } };
     }
     if (noun !== "node") return undefined;
     const node = findNode(view, input);
-    return { id: node.id, name: node.description?.hostname };
+    return { id: node.id, name: node.description?.hostname, settings: encodeNode(node).Spec };
   } catch {
     return undefined;
   }

@@ -7,14 +7,17 @@ import { type Log, messageOf } from "../base/index.js";
 
 const others = 0o077;
 const othersWrite = 0o022;
+const othersEnter = 0o011;
 /** The maximum number of paths named in the log. */
 const namedMax = 5;
 
-/** Removes all rights of others to the folder and its contents, and logs that. The folder itself comes first. */
+/** Removes all rights of others to the folder, then to its contents. Warns if others could have used these rights. */
 export async function makePrivate(folder: string, log: Log): Promise<void> {
   const corrected: string[] = [];
+  let rootMode = 0;
   try {
     const root = await realpath(folder);
+    rootMode = (await lstat(root)).mode;
     if (await withhold(root, others)) corrected.push(root);
     for (const entry of await readdir(root, { recursive: true, withFileTypes: true })) {
       const path = join(entry.parentPath, entry.name);
@@ -25,7 +28,10 @@ export async function makePrivate(folder: string, log: Log): Promise<void> {
   }
   if (corrected.length === 0) return;
   const fields = { folder, count: corrected.length, paths: corrected.slice(0, namedMax).join(" ") };
-  log.warn("the data folder was open to others on this host: its modes are corrected", fields);
+  // The modes inside matter only if others could enter the folder. The names in the folder are no secret.
+  const wasOpen = (rootMode & othersEnter) !== 0 && (corrected.length > 1 || (rootMode & othersWrite) !== 0);
+  if (wasOpen) log.warn("the data folder was open to others on this host: its modes are corrected", fields);
+  else log.debug("modes in the data folder are corrected", fields);
 }
 
 /**

@@ -51,7 +51,20 @@ test("a node, as another manager was asked: by the node that handed it on", asyn
     headers: { "content-type": "application/json", "skep-asked-by": "alice (10.0.0.9)", "skep-asked-at": workerId },
     closed: () => new AbortController().signal,
   });
-  expect(lines).toEqual([["node changed", { id: workerId, name: "h2", from: "alice (10.0.0.9)", at: "h2" }]]);
+  const changes = "Availability active → drain";
+  expect(lines).toEqual([["node changed", { id: workerId, name: "h2", changes, from: "alice (10.0.0.9)", at: "h2" }]]);
+});
+
+test.each([
+  ["node", `/nodes/${workerId}`, { Labels: { zone: "hunter2" } }, "Labels.zone"],
+  ["node", `/nodes/${workerId}`, { Role: "manager" }, "Role worker → manager"],
+  ["swarm", "/swarm", { Orchestration: { TaskHistoryRetentionLimit: 9 } }, "Orchestration.TaskHistoryRetentionLimit"],
+])("a %s names what changed, and no value that may be secret: %s %j", async (noun, path, change, changes) => {
+  const { Version, Spec } = (await fixture.ask("GET", path)).json as { Version: { Index: number }; Spec: object };
+  const reply = await fixture.ask("POST", `${path}/update?version=${Version.Index}`, { ...Spec, ...change });
+  expect(reply.status).toBe(200);
+  expect(lines).toEqual([[`${noun} changed`, expect.objectContaining({ changes })]]);
+  expect(JSON.stringify(lines)).not.toContain("hunter2");
 });
 
 test("what only reads or plans leaves no line", async () => {

@@ -38,6 +38,27 @@ test("a data folder that was open to others is its owner's alone afterwards, fil
   expect(lines).toHaveLength(1);
 });
 
+test.each(["700", "744"])("open files in a folder with mode %s were not open to others", async (mode) => {
+  const data = openFolder();
+  chmodSync(data, mode);
+  await makePrivate(data, log);
+  expect([data, join(data, "worker", "000003.log")].map(modeOf)).toEqual(["700", "600"]);
+  expect(lines).toEqual([]);
+});
+
+test.each([
+  ["755", 0],
+  ["777", 1],
+])(
+  "a folder that a user made with mode %s, and that has only private files, gives %i warnings",
+  async (mode, count) => {
+    writeFileSync(join(root, "daemon.holder"), "", { mode: 0o600 });
+    chmodSync(root, mode);
+    await makePrivate(root, log);
+    expect([modeOf(root), lines.length]).toEqual(["700", count]);
+  },
+);
+
 test("a socket's folder lets everybody pass; of the one that is ours nobody else may write", async () => {
   const made = join(root, "run", "skep");
   await makeSocketFolder(made, true, log);

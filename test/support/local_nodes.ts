@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { InitOptions, JoinOptions } from "../../src/api/index.js";
 import { openDisk, systemClock, systemRandom } from "../../src/base/host/index.js";
-import { type Disk, silentLog, silentMetrics } from "../../src/base/index.js";
+import { type Disk, type Log, silentLog, silentMetrics } from "../../src/base/index.js";
 import { LocalNode } from "../../src/daemon/node.js";
 import { MemberStarter } from "../../src/daemon/start.js";
 import { openState, type State } from "../../src/daemon/state.js";
@@ -32,6 +32,9 @@ export class LocalNodes {
     },
   };
 
+  /** The log of each daemon that is started from now on. */
+  log: Log = silentLog;
+
   /** Wraps the disk of each daemon that is started from now on. */
   diskOf: (disk: Disk) => Disk = (disk) => disk;
 
@@ -39,7 +42,11 @@ export class LocalNodes {
   async start(folder?: string, stateOf: (state: State) => State = (state) => state): Promise<TestNode> {
     const place = folder ?? mkdtempSync(join(tmpdir(), "skep-node-"));
     this.#folders.push(place);
-    const node = await TestNode.start(place, stateOf, { pki: this.#pki, disk: this.diskOf(openDisk(place)) });
+    const node = await TestNode.start(place, stateOf, {
+      pki: this.#pki,
+      log: this.log,
+      disk: this.diskOf(openDisk(place)),
+    });
     this.all.push(node);
     return node;
   }
@@ -67,11 +74,11 @@ export class TestNode {
   static async start(
     folder: string,
     stateOf: (state: State) => State,
-    world: { pki: Pki; disk: Disk },
+    world: { pki: Pki; log: Log; disk: Disk },
   ): Promise<TestNode> {
     const opened = await openState(folder, process.pid);
     const state = stateOf(opened);
-    const [clock, random, log] = [systemClock, systemRandom, silentLog];
+    const [clock, random, log] = [systemClock, systemRandom, world.log];
     const engine = openEngine(parseEngineAddress("embedded:"), { clock, random });
     const modules = { state, ...world, engine, clock, random, log, metrics: silentMetrics };
     const starter = new MemberStarter(

@@ -27,6 +27,8 @@ export interface BoardEvent {
   readonly health: Health;
   /** Follows the name: `is down: heartbeat failure`. */
   readonly text: string;
+  /** Marks the events about whether the other managers reach this node. */
+  readonly isReachability?: true;
 }
 
 /** The difference between two boards, as plain JSON. `events` has only the new events. */

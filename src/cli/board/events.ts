@@ -24,8 +24,12 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
     } else if (Row === undefined) {
       const old = before[Table].get(ID);
       if (old) add(kinds[Table], old, [["idle", "was removed"]]);
-    } else if (Table === "nodes") add("node", Row, nodeNotes(before.nodes.get(ID), Row, after.atMs));
-    else if (Table === "services") add("service", Row, serviceNotes(before.services.get(ID), Row));
+    } else if (Table === "nodes") {
+      const [health, text = ""] = reachabilityNote(before, Row) ?? [];
+      if (health)
+        events.push({ atMs: after.atMs, kind: "node", id: ID, name: Row.Name, health, text, isReachability: true });
+      add("node", Row, nodeNotes(before.nodes.get(ID), Row, after.atMs));
+    } else if (Table === "services") add("service", Row, serviceNotes(before.services.get(ID), Row));
     else if (!before.networks.has(ID)) add("network", Row, [["ok", "was created"]]);
   }
   for (const alike of groupBy(tasks, (task) => `${task.ServiceID} ${taskWord(task)}`).values()) {
@@ -50,7 +54,21 @@ function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview, nowMs: nu
   if (old.Availability !== Availability) yield ["idle", `was set to ${Availability}`];
   if (old.Role !== Role) yield ["idle", `becomes a ${Role}`];
   if (old.Manager !== Manager && Manager === "leader") yield ["ok", "is the new leader"];
-  if (old.Manager !== Manager && Manager === "unreachable") yield ["warning", "is unreachable as a manager"];
+}
+
+/**
+ * Tells each loss once, and its end. The last such event says what the reader knows, because the reachability is
+ * unknown while the leader changes.
+ */
+function reachabilityNote(before: Board, { ID, Manager }: NodeOverview): Note | undefined {
+  const old = before.nodes.get(ID);
+  if (before.atMs === 0 || old?.Manager === Manager || Manager === undefined || Manager === "unknown") return undefined;
+  // The leader has not heard a new manager yet.
+  if (old?.Manager === undefined) return Manager === "unreachable" ? ["busy", "is joining the managers"] : undefined;
+  const last = before.events.find(({ id, isReachability }) => id === ID && isReachability);
+  const wasLost = last === undefined ? old.Manager === "unreachable" : last.health === "warning";
+  if (Manager === "unreachable") return wasLost ? undefined : ["warning", "is unreachable as a manager"];
+  return wasLost ? ["ok", "is reachable as a manager again"] : undefined;
 }
 
 function* serviceNotes(old: ServiceOverview | undefined, service: ServiceOverview): Generator<Note> {

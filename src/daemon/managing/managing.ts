@@ -74,6 +74,7 @@ export class Managing {
   readonly #scope: Scope;
   /** The host:port of a member that says that this one was removed. */
   #removedBy: string | undefined;
+  #isLoaded = false;
 
   private constructor(options: ManagingOptions, modules: ManagingModules) {
     this.#modules = modules;
@@ -98,6 +99,7 @@ export class Managing {
     try {
       await managing.#server.listen();
       await managing.manager.start();
+      managing.#isLoaded = true;
       await modules.keys.forgetUnused();
       if (modules.record.current.isJoining) await modules.record.change(begun);
       managing.#scope.start("node keys", (signal) => managing.#newKeyKeeper().run(signal));
@@ -162,7 +164,8 @@ export class Managing {
         metrics,
         credentials: () => identity.current,
         addressOf: (raftId) => this.manager.addressOf(raftId),
-        peers: () => this.#others,
+        // While the log is replayed, the membership passes through ids of the past.
+        peers: () => (this.#isLoaded ? this.#others : []),
         unreachable: (raftId) => this.manager.unreachable(raftId),
         connectionBroken: (raftId) => this.manager.connectionBroken(raftId),
         removed: (by) => {
@@ -243,7 +246,9 @@ export class Managing {
     const { voters, learners } = this.manager.membership;
     const told = this.#modules.record.current.peers?.map(({ raftId }) => raftId) ?? [];
     const members = voters.length > 0 ? [...voters, ...learners] : told;
-    return members.filter((raftId) => raftId !== this.#raftId);
+    // A manager that is promoted again meets its earlier id in the log.
+    const { nodeId } = this.#modules.record.current;
+    return members.filter((raftId) => raftId !== this.#raftId && this.manager.nodeIdOf(raftId) !== nodeId);
   }
 
   async #belong(replaced: ManagingOptions["onReplaced"], signal: AbortSignal): Promise<never> {

@@ -78,14 +78,15 @@ class IncomingLinks {
     else closing.addEventListener("abort", stop, { once: true });
     return {
       message: (bytes) => {
+        let batch: Batch | undefined;
         try {
-          const batch = batchOf(bytes);
+          batch = batchOf(bytes);
           checkSameSender(batch, from);
           this.#take(batch, peer);
           if (from === undefined) this.#letIn(batch.from, line);
           from = batch.from;
         } catch (error) {
-          this.#refused(peer, error);
+          this.#refused(peer, batch, error);
           end(error);
         }
       },
@@ -108,8 +109,12 @@ class IncomingLinks {
     line.open();
   }
 
-  #refused({ address, node }: Peer, error: unknown): void {
-    this.#troubles.warn("raft message refused", { address, nodeId: node?.nodeId, reason: messageOf(error) });
+  /** After a demotion, a manager that is behind still uses the old id. The refusal is then no sign of trouble. */
+  #refused({ address, node }: Peer, batch: Batch | undefined, error: unknown): void {
+    const fields = { address, nodeId: node?.nodeId, reason: messageOf(error) };
+    const isOfThePast = batch !== undefined && [batch.from, batch.to].some((id) => this.#calls.isRemoved?.(id));
+    if (isOfThePast) this.#log.debug("raft message of a removed member dropped", fields);
+    else this.#troubles.warn("raft message refused", fields);
   }
 }
 
