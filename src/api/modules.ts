@@ -7,6 +7,7 @@ import type {
   OverviewChange,
   Planned,
   SystemStatus,
+  TaskOutput,
   Usage,
   UsageHistory,
 } from "../docker/index.js";
@@ -52,6 +53,12 @@ export interface NetworkInterface {
 export interface Insight {
   /** `service`: id, name or id prefix. `nowMs`: wall time. */
   explain(view: View, service: string, nowMs: number): Explanation;
+  /** Never rejects: an output says why its lines are missing. */
+  outputs(
+    view: View,
+    explanation: Explanation,
+    read: (taskId: string, options: LogReadOptions) => AsyncIterable<LogPart>,
+  ): Promise<readonly TaskOutput[]>;
   /** Refuses what the change itself would refuse, with the same texts. Writes nothing. */
   plan(control: Control, wish: ServiceWish, nowMs: number): Promise<Planned>;
   planDrain(view: View, node: string, nowMs: number): Promise<DrainPlan>;

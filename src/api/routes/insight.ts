@@ -24,10 +24,16 @@ export const insightRoutes: readonly RouteSpec[] = [
   atLeader("GET", "/skep/v1/nodes/{id}/drain-plan", planDrain),
 ];
 
-async function explain({ control, id, shared }: LeaderCall): Promise<ApiResponse> {
-  const { clock } = shared.modules;
+async function explain({ control, id, shared, query, request }: LeaderCall): Promise<ApiResponse> {
+  const { clock, node } = shared.modules;
   const insight = await shared.insight();
-  return jsonText(toJson(insight.explain(control.view, id, clock.now())));
+  const explanation = insight.explain(control.view, id, clock.now());
+  const logs = query.flag("output") ? node.logs?.() : undefined;
+  if (logs === undefined) return jsonText(toJson(explanation));
+  const Outputs = await insight.outputs(control.view, explanation, (taskId, options) =>
+    logs.subscribe({ kind: "task", id: taskId }, options, request.closed()),
+  );
+  return jsonText(toJson({ ...explanation, Outputs }));
 }
 
 async function plan(call: LeaderCall): Promise<ApiResponse> {
