@@ -107,7 +107,7 @@ function changesBetween(before: Thing, now: Thing): readonly string[] {
 /** Undefined if there is no such object, or the handler will refuse the name. */
 function thingOf(view: View, noun: string, input: string): Thing | undefined {
   if (noun === "swarm" && view.cluster) {
-    const { Spec, JoinTokens } = encodeSwarm(view.cluster);
+    const { Spec, JoinTokens } = encodeSwarm(view.cluster, view.table("node").size);
     return {
       id: "",
       name: undefined,
