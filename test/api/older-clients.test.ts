@@ -1,4 +1,4 @@
-// Fields and versions that older clients use.
+// Fields and versions that older and newer clients use.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { apiFixture, type Fixture, serviceBody } from "./fixture.js";
@@ -49,6 +49,25 @@ test("a swarm with older managers still takes the top-level Networks", async () 
   const body = serviceBody("mixed", { Networks: [{ Target: "one" }] });
   expect((await api.ask("POST", "/services/create", body)).status).toBe(201);
   expect(await specOf("mixed")).toMatchObject({ TaskTemplate: { Networks: [{ Target: ids[0] }] } });
+});
+
+test.each([
+  [{ Gateway: "10.1.0.1/24" }, "invalid gateway"],
+  [{ IPRange: "10.1.0.0" }, "invalid ip-range"],
+  [{ AuxiliaryAddresses: { printer: "printer.lan" } }, "invalid auxiliary address printer"],
+])("a node-local network with %j is refused, because the CLI 29 could not list it", async (config, text) => {
+  const IPAM = { Config: [{ Subnet: "10.1.0.0/24", ...config }] };
+  const reply = await api.ask("POST", "/networks/create", { Name: "lan", Driver: "bridge", Scope: "swarm", IPAM });
+  expect(reply).toMatchObject({ status: 400, text: expect.stringContaining(text) });
+});
+
+test("an address pool with an impossible address is refused", async () => {
+  const fresh = await apiFixture();
+  fresh.node.current = { local: "inactive" };
+  const body = { ListenAddr: "0.0.0.0:2377", DefaultAddrPool: ["300.0.0.0/8"], SubnetSize: 24 };
+  const reply = await fresh.ask("POST", "/swarm/init", body);
+  await fresh.close();
+  expect(reply.at("message")).toBe("invalid CIDR address: 300.0.0.0/8");
 });
 
 test.each([

@@ -9,7 +9,7 @@ import {
   type Reader,
   toJson,
 } from "../../docker/index.js";
-import { initialClusterSpec, validateCluster } from "../../model/index.js";
+import { initialClusterSpec, parseSubnet, validateCluster } from "../../model/index.js";
 import { advertiseAddress, dataPathAddress, listenAddress, parseTcpAddress } from "../addresses.js";
 import { atLeader, type Call, here, type LeaderCall, type RouteSpec } from "../call.js";
 import { readBody } from "../decode/body.js";
@@ -135,8 +135,8 @@ function addressPool(body: Reader): Pick<InitOptions, "defaultAddressPool" | "su
   const pool = body.texts("DefaultAddrPool");
   const subnetSize = body.smallCount("SubnetSize");
   for (const subnet of pool) {
-    const prefix = Number(/^\d{1,3}(?:\.\d{1,3}){3}\/(\d{1,2})$/.exec(subnet)?.[1] ?? Number.NaN);
-    if (!(prefix <= 32)) throw new SwarmError("InvalidArgument", `invalid CIDR address: ${subnet}`);
+    const prefix = parseSubnet(subnet)?.prefix;
+    if (prefix === undefined) throw new SwarmError("InvalidArgument", `invalid CIDR address: ${subnet}`);
     if (prefix > subnetSize) {
       throw new SwarmError("InvalidArgument", `invalid CIDR: "${subnet}". Subnet size ${subnetSize} is larger than it`);
     }

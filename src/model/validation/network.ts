@@ -3,6 +3,7 @@
 
 import { rpcError, SwarmError } from "../../base/index.js";
 import type { IpamConfig, NetworkSpec } from "../../gen/skep/v1/specs.js";
+import { isAddress } from "../address.js";
 import { validateName } from "../names.js";
 import { isInSubnet, parseIpv4, parseSubnet, type Subnet, subnetLast, subnetsOverlap, subnetText } from "../subnet.js";
 import { ipv6Config, isIpv6Config, parseSubnet6 } from "../subnet6.js";
@@ -70,9 +71,18 @@ function validateNodeLocal(driver: string, spec: NetworkSpec, configFrom: string
   if (configFrom !== "" && (spec.ipam.length > 0 || Object.keys(spec.driverOptions).length > 0)) {
     throw invalid(`ConfigFrom: set subnets and driver options in network ${shown(configFrom)} on each node`);
   }
-  for (const { subnet } of spec.ipam) {
-    if (!parseSubnet(subnet) && !parseSubnet6(subnet))
-      throw wrong(`invalid subnet ${shown(subnet)}: invalid CIDR block notation`);
+  spec.ipam.forEach(validateAddresses);
+}
+
+/** The docker CLI 29 parses these fields. One wrong value would make it fail for the whole list of networks. */
+function validateAddresses({ subnet, ipRange, gateway, auxiliaryAddresses }: IpamConfig): void {
+  const isSubnet = (text: string): boolean => Boolean(parseSubnet(text) ?? parseSubnet6(text));
+  if (!isSubnet(subnet)) throw wrong(`invalid subnet ${shown(subnet)}: invalid CIDR block notation`);
+  if (ipRange !== "" && !isSubnet(ipRange))
+    throw wrong(`invalid ip-range ${shown(ipRange)}: invalid CIDR block notation`);
+  if (gateway !== "" && !isAddress(gateway)) throw wrong(`invalid gateway ${shown(gateway)}: invalid address`);
+  for (const [name, address] of Object.entries(auxiliaryAddresses)) {
+    if (address !== "" && !isAddress(address)) throw wrong(`invalid auxiliary address ${shown(name)}: invalid address`);
   }
 }
 
