@@ -336,6 +336,8 @@ export interface Engine {
    * containers.
    */
   attached?(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]>;
+  /** Disconnects the running containers of a network, and returns their ids. Absent: there are no plain containers. */
+  disconnectAll?(networkId: string, signal: AbortSignal): Promise<readonly string[]>;
   /** Connects a stopped container to one more network. */
   connect(containerId: string, networkId: string, endpoint: EndpointConfig, signal: AbortSignal): Promise<void>;
 }

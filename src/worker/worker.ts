@@ -237,6 +237,7 @@ export class Worker {
   /** Removes every container and network of this node. Call it after `leaving`, when the node is no longer a member. */
   async removeAll(signal: AbortSignal): Promise<void> {
     await this.#tasks.removeAll(signal);
+    await this.#attachments.releaseAll(signal);
     await this.#nodeLocal.prune(signal);
     await this.#networks.removeAll(signal);
   }

@@ -45,7 +45,7 @@ describe("commands and flags are those of the command tree", () => {
   });
 
   it("those of the daemon are in its own bundle", async () => {
-    expect(await offered(["daemon", "--"])).toContain("--tlsverify\trequire client certificates on tcp:// addresses");
+    expect(await offered(["daemon", "--"])).toContain("--tlsverify\trequire client certificates on TCP sockets");
     expect(await offered(["daemon", "--log-format", ""])).toEqual(["text", "json"]);
     expect(await offered(["daemon", "--data-dir", ""])).toEqual([":files"]);
   });

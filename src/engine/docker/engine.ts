@@ -261,6 +261,17 @@ export class DockerEngine implements Engine {
     await this.#send("POST", path`/networks/${networkId}/connect`, { what, signal, body, boundMs: bounds.workMs });
   }
 
+  async disconnectAll(networkId: string, signal: AbortSignal): Promise<readonly string[]> {
+    const request = { what: `disconnect containers from network ${networkId}`, signal, boundMs: bounds.workMs };
+    const answer = await absentIsUndefined(this.#send("GET", path`/networks/${networkId}`, request));
+    const ids = Object.keys(object(object(answer && parseJson(answer.body))["Containers"]));
+    for (const id of ids) {
+      const body = { Container: id, Force: true };
+      await absentIsUndefined(this.#send("POST", path`/networks/${networkId}/disconnect`, { ...request, body }));
+    }
+    return ids;
+  }
+
   /** Closes its connections; calls under way fail. */
   close(): void {
     this.#http.close();

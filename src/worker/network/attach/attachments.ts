@@ -26,6 +26,7 @@ import {
 import { macOf } from "../address.js";
 import { dnsOf } from "../dns/settings.js";
 import type { Networks } from "../networks.js";
+import { releaseNetworks } from "../release.js";
 import { adapt, type ContainerHost } from "./adapt.js";
 import { AttachedContainers } from "./containers.js";
 import { specsOf } from "./report.js";
@@ -77,6 +78,13 @@ export class Attachments implements NetworkAttacher {
 
   get bridges(): ReadonlyMap<string, string> {
     return this.#modules.networks.bridges;
+  }
+
+  /** Disconnects all plain containers, because the node leaves the swarm. */
+  async releaseAll(signal: AbortSignal): Promise<void> {
+    // A read takes the name server of the overlay networks out of the container.
+    for (const id of await releaseNetworks(this.#modules, signal))
+      await this.#containers.read(id, signal).catch(() => []);
   }
 
   async run(signal: AbortSignal): Promise<void> {
