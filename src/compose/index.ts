@@ -4,12 +4,13 @@
  *
  * What must stay true:
  * Y1  each error and warning about a file names the file, the line and the key.
- * Y2  each key reaches a request, or a warning says what happens instead.
+ * Y2  each key reaches a request, or a warning says what happens instead, unless the user loses nothing.
  * Y3  the work for a stack has a bound, whatever its files contain.
  * Y4  the printed form of a file gives the same stack as the file.
  *
  * Start at load.ts. schema/ lists the keys with their short forms and merge rules, and convert/ makes the requests.
  */
+export { checkStack } from "./check.js";
 export type { Dependency } from "./convert/dependencies.js";
 export type { StackNetwork } from "./convert/networks.js";
 export type { StackPayload } from "./convert/payloads.js";
@@ -17,3 +18,4 @@ export { type Stack, type StackService, stackOf } from "./convert/stack.js";
 export { type LoadOptions, loadProject, type Project } from "./load.js";
 export { ComposeError, Warnings } from "./messages.js";
 export { printProject } from "./print.js";
+export { type Takeover, takeoverOf } from "./takeover.js";

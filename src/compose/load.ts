@@ -1,9 +1,11 @@
 // From the command line to one merged Compose file: finds the files, the variables, the name and the profiles.
 import { Budget } from "./budget.js";
-import { ComposeError, quoted, refuse, suggestion, type Warnings } from "./messages.js";
+import { ComposeError, quoted, refuse, suggestion, Warnings } from "./messages.js";
 import { folderOf, resolvePath } from "./paths.js";
+import { keysIgnoredByStock, type Quirk } from "./quirks.js";
 import { mergeDocuments, parseFiles, type Reading, withDotenv } from "./read/documents.js";
 import { Files, type ReadFile } from "./read/files.js";
+import { Includes } from "./read/includes.js";
 import { interpolate, type Lookup } from "./read/interpolate.js";
 import { normalize } from "./read/normalize.js";
 import { checkSources } from "./schema/project.js";
@@ -18,6 +20,7 @@ export interface LoadOptions {
   readonly envFiles?: readonly string[] | undefined;
   readonly profiles?: readonly string[] | undefined;
   readonly skipsInterpolation?: boolean | undefined;
+  readonly quirks?: ReadonlySet<Quirk>;
 }
 
 export interface Project {
@@ -27,6 +30,8 @@ export interface Project {
   /** The keys of the other services. */
   readonly inactive: readonly string[];
   readonly reading: Reading;
+  /** Reads the same bytes again as the stock CLI would, and prints no warnings. */
+  readonly reload: (quirks: ReadonlySet<Quirk>) => Promise<Project>;
 }
 
 /** @throws ComposeError */
@@ -34,7 +39,7 @@ export async function loadProject(
   options: LoadOptions,
   { read, warnings }: { readonly read: ReadFile; readonly warnings: Warnings },
 ): Promise<Project> {
-  const { workingFolder, env } = options;
+  const { workingFolder, env, quirks } = options;
   const budget = new Budget();
   const start: Reading = {
     files: new Files(workingFolder, { read, budget }),
@@ -43,7 +48,9 @@ export async function loadProject(
     folder: workingFolder,
     lookup: (name) => (Object.hasOwn(env, name) ? env[name] : undefined),
     interpolates: options.skipsInterpolation !== true,
+    quirks,
     includers: [],
+    includes: new Includes(),
     isActive: () => true,
   };
   const sourceOf = (path: string) => ({ path: path === "-" ? path : resolvePath(workingFolder, path) });
@@ -66,9 +73,14 @@ export async function loadProject(
   if (child(merged, "version") === undefined) checkSources(merged);
   warnOfUnknown(profiles, merged, warnings);
   const all = child(merged, "services");
-  const services = all && mapChildren(all, (service) => (reading.isActive(service) ? service : undefined));
+  const dropped = Object.fromEntries(
+    quirks?.has("ignoredKey") ? keysIgnoredByStock.map((key) => [key, undefined]) : [],
+  );
+  const services = all && mapChildren(all, (each) => (reading.isActive(each) ? withKeys(each, dropped) : undefined));
   const inactive = entriesOf(all).flatMap(([key]) => (child(services, key) ? [] : [key]));
-  return { name, tree: normalize(withKeys(merged, { services }), name), inactive, reading };
+  const reload = (quirks: ReadonlySet<Quirk>): Promise<Project> =>
+    loadProject({ ...options, paths, quirks }, { read: (path) => start.files.again(path), warnings: new Warnings() });
+  return { name, tree: normalize(withKeys(merged, { services }), name), inactive, reading, reload };
 }
 
 const usualNames = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
@@ -90,9 +102,13 @@ function nameIn(documents: readonly Tree[], reading: Reading): string | undefine
   const given = documents.map((document) => child(document, "name")).findLast((name) => name !== undefined);
   const name = given && interpolate(textOf(given) ?? "", given.place, reading);
   if (given === undefined || !name) return undefined;
-  return /^[a-zA-Z0-9][\w-]*$/.test(name)
-    ? name
-    : refuse(given.place, `must consist of letters, digits, _ and -, not ${quoted(name)}`);
+  if (/^[a-zA-Z0-9][\w-]*$/.test(name)) return name;
+  // Compose makes the same name, so the stack finds the volumes of the project.
+  const fitted = name
+    .toLowerCase()
+    .replace(/[^\w-]/g, "")
+    .replace(/^[_-]+/, "");
+  return fitted || refuse(given.place, `must consist of letters, digits, _ and -, not ${quoted(name)}`);
 }
 
 const profilesOf = (service: Tree): string[] =>
@@ -108,6 +124,7 @@ function warnOfUnknown(chosen: readonly string[], project: Tree, warnings: Warni
     warnings.add(
       { ...project.place, line: 0 },
       `no service has the profile ${quoted(profile)}.${suggestion(profile, known)}`,
+      { kind: "unknown profile", subject: quoted(profile) },
     );
   }
 }

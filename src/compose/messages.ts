@@ -14,17 +14,51 @@ export function placeText({ file, line, key }: Place): string {
   return `${file}${line === 0 ? "" : `:${line}`}${key === "" ? "" : `: ${key}`}`;
 }
 
-export class Warnings {
-  readonly #texts = new Map<string, string>();
+/** For a message whose words vary. */
+export interface Kind {
+  readonly kind: string;
+  /** The part that varies, such as the name of a variable. */
+  readonly subject: string;
+}
 
-  /** A line that many services share through an anchor gets one warning. */
-  add(place: Place, message: string): void {
-    const key = `${place.file}:${place.line} ${place.key.split(".").at(-1)} ${message}`;
-    if (!this.#texts.has(key)) this.#texts.set(key, `${placeText(place)}: ${message}`);
+interface Group {
+  readonly text: string;
+  readonly file: string;
+  /** The further cases with their places. */
+  readonly others: { readonly subject: string; readonly place: Place }[];
+  readonly seen: Set<string>;
+}
+
+const shownCasesMax = 30;
+
+/** One line for each kind of warning. The line has the first case in full, and lists the others. */
+export class Warnings {
+  readonly #groups = new Map<string, Group>();
+
+  /** A line that many services share through an anchor counts once. */
+  add(place: Place, message: string, varying?: Kind): void {
+    const { kind, subject } = varying ?? { kind: message, subject: place.key };
+    const id = varying ? subject : `${place.file}:${place.line} ${place.key.split(".").at(-1)}`;
+    const group = this.#groups.get(kind);
+    if (group === undefined) {
+      const text = `${placeText(place)}: ${message}`;
+      this.#groups.set(kind, { text, file: place.file, others: [], seen: new Set([id]) });
+    } else if (!group.seen.has(id)) {
+      group.seen.add(id);
+      group.others.push({ subject, place });
+    }
   }
 
   get all(): readonly string[] {
-    return [...this.#texts.values()];
+    return [...this.#groups.values()].map(({ text, file, others }) => {
+      if (others.length === 0) return text;
+      const shown = others.slice(0, shownCasesMax).map(({ subject, place }) => {
+        const where = place.file === file ? `line ${place.line}` : placeText({ ...place, key: "" });
+        return place.line === 0 ? subject : `${subject} (${where})`;
+      });
+      const more = others.length > shown.length ? ` and ${others.length - shown.length} more` : "";
+      return `${text.replace(/\.?$/, text.endsWith("?") ? "" : ".")} Likewise: ${shown.join(", ")}${more}`;
+    });
   }
 }
 

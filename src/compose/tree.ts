@@ -11,7 +11,7 @@ export interface Place {
 interface Placed {
   readonly place: Place;
   readonly tag?: "!reset" | "!override" | undefined;
-  /** The warning for a value that no request carries. */
+  /** The warning for a value that no request carries. Empty: the user loses nothing, so there is no warning. */
   readonly instead?: string;
 }
 

@@ -72,7 +72,7 @@ export {
 } from "./underlay.js";
 export { usagePeriodMs, usageTasksMax } from "./usage.js";
 export { clusterName, validateCluster } from "./validation/cluster.js";
-export { attemptsMax, refuseExcess, replicasMax, tasksMax } from "./validation/excess.js";
+export { attemptsMax, portsMax, refuseExcess, replicasMax, tasksMax } from "./validation/excess.js";
 export { splitSecurityOption } from "./validation/host-access.js";
 export {
   ingressVxlanId,
@@ -85,6 +85,7 @@ export {
 export { ipv6MtuMin } from "./validation/network-ipv6.js";
 export { validatePayload } from "./validation/payload.js";
 export { validateService } from "./validation/service.js";
+export { TemplateTrial } from "./validation/start.js";
 export type { CopyOrder, CopyProgress, VolumeCopier } from "./volume-copier.js";
 export * from "./volume-copies.js";
 export type * from "./volumes.js";

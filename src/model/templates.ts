@@ -28,14 +28,7 @@ type Expand = (text: string) => string;
  * Docker's text. It contains the field and the name of the variable, but never its value.
  */
 export function expandContainer(container: ContainerSpec, facts: TemplateFacts, budget?: Budget): ContainerSpec {
-  const context = contextOf(facts);
-  const options = { ...templateOptions, ...(budget && { budget }) };
-  const expand: Expand = (text) => {
-    if (!text.includes("{{")) return text;
-    if (budget?.spend(stepsPerTemplate + text.length * stepsPerCharacter) === false)
-      throw new Error("the templates are too long");
-    return parseTemplate(text, options).execute(context);
-  };
+  const expand = expanderOf(facts, budget);
   return {
     ...container,
     env: container.env.map((entry) => expandEnv(entry, expand)),
@@ -52,6 +45,17 @@ export function expandSource(source: string, facts: TemplateFacts): string | und
   } catch {
     return undefined;
   }
+}
+
+export function expanderOf(facts: TemplateFacts, budget?: Budget): Expand {
+  const context = contextOf(facts);
+  const options = { ...templateOptions, ...(budget && { budget }) };
+  return (text) => {
+    if (!text.includes("{{")) return text;
+    if (budget?.spend(stepsPerTemplate + text.length * stepsPerCharacter) === false)
+      throw new Error("the templates are too long");
+    return parseTemplate(text, options).execute(context);
+  };
 }
 
 /** The separator comes first, then the parts. */

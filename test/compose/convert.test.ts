@@ -78,7 +78,7 @@ test.each([
 test.each([
   ["cpuset: '0'", "cpuset: ignored: tasks share all CPUs"],
   ["networks: {default: {ipv4_address: 10.0.0.5}}", "networks.default.ipv4_address: ignored: the swarm chooses"],
-  ["volumes: ['/a:/a:Z']", "volumes[0]: ignored: z and Z"],
+  ["volumes: ['/a:/a:Z']", "volumes[0]: only Z is ignored"],
   ["volumes: [{target: /a, tmpfs: {size: 1m}}]", "volumes[0].tmpfs: ignored: it has no effect"],
   ["network_mode: host, ports: [80]", "ports: ignored: the network host maps no ports"],
   ["scale: 2, deploy: {replicas: 3}", "scale: ignored: services.web.deploy.replicas applies"],

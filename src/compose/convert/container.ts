@@ -24,7 +24,7 @@ export async function containerOf(key: string, service: Value, scope: Scope): Pr
     Image: service.at("image").text ?? builtImage(key, service, scope),
     Labels: labelsOf(service, scope),
     ...commandOf(service),
-    Hostname: hostnameOf(key, service),
+    Hostname: scope.reading.quirks?.has("hostname") ? service.at("hostname").text : hostnameOf(key, service),
     Env: service
       .at("environment")
       .entries.map(([name, { tree }]) => (textOf(tree) === undefined ? name : `${name}=${textOf(tree)}`))
@@ -71,6 +71,7 @@ function builtImage(key: string, service: Value, scope: Scope): string {
     .at("build")
     .ignore(
       `Skep builds no images. The nodes need the image ${image}, which 'docker compose -p ${project} build' makes`,
+      "unnamed image",
     );
   return image;
 }
@@ -83,7 +84,10 @@ function hostnameOf(key: string, service: Value): string | undefined {
   const called = test.texts?.join(" ").match(hostInCommand);
   const own = [key, service.at("container_name").text].find((name) => name && name !== given && called?.includes(name));
   if (own === undefined) return given;
-  test.warn(`the name ${own} leads only to healthy tasks${given ? ". Use localhost" : ", so it becomes the hostname"}`);
+  test.warn(
+    `the name ${own} leads only to healthy tasks${given ? ". Use localhost" : ", so it becomes the hostname"}`,
+    given ? "unreachable own name" : "own name as hostname",
+  );
   return given ?? own;
 }
 
@@ -107,7 +111,7 @@ function credentialsOf(spec: Value, scope: Scope): { Config: string; File: strin
 
 function healthcheckOf(check: Value): HealthConfig | undefined {
   if (check.at("disable").flag === true) {
-    check.ignoreRest("the healthcheck is disabled");
+    check.accept();
     return { Test: ["NONE"] };
   }
   const test = check.at("test");

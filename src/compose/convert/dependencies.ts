@@ -1,6 +1,7 @@
 // `depends_on`: the order in which the services of a stack start.
 import { quoted, suggestion } from "../messages.js";
-import { type Scope, serviceNameOf } from "./scope.js";
+import { serviceNameOf } from "./names.js";
+import type { Scope } from "./scope.js";
 import type { Value } from "./value.js";
 
 export interface Dependency {
@@ -33,7 +34,11 @@ export function startOrder(scope: Scope): ReadonlyMap<string, readonly Dependenc
       }
       // The stock CLI never reads a plain list. So stacks with such faults are in use.
       if (dependency.isRequired && dependency.condition !== "service_started") entry.refuse(fault);
-      return entry.ignore(`${key} starts without waiting: ${fault}`) ?? [];
+      const instead = `${key} starts without waiting: ${fault}`;
+      // `links` and `volumes_from` imply a dependency, and still have their own effect.
+      if (!entry.place.key.includes(".depends_on")) entry.warn(instead, "no waiting");
+      else entry.ignore(instead, "no waiting");
+      return entry.accept() ?? [];
     });
     order.set(key, dependencies);
   };

@@ -13,7 +13,10 @@ export async function hostAccessOf(service: Value, scope: Scope): Promise<HostAc
     Privileged: service.at("privileged").flag,
     Devices: devices.filter(isFile).map((device) => ({
       PathOnHost: device.at("source").text ?? "",
-      ...defined({ PathInContainer: device.at("target").text, CgroupPermissions: device.at("permissions").text }),
+      ...defined({
+        PathInContainer: device.at("target").text,
+        CgroupPermissions: device.at("permissions").text?.replace(/^ro$/, "r"),
+      }),
     })),
     DeviceCgroupRules: service.at("device_cgroup_rules").texts,
     DeviceRequests: [
@@ -47,11 +50,11 @@ function namespaceOf(mode: Value): string | undefined {
     : mode.text;
 }
 
-const noNewPrivileges = /^no-new-privileges(?:[:=](true|false))?$/;
+const noNewPrivileges = /^no-new-privileges(?:[:=](true|false|[tf10]))?$/i;
 
 export function hasNoNewPrivileges(service: Value): boolean {
   const last = service.at("security_opt").texts?.findLast((option) => noNewPrivileges.test(option));
-  return last !== undefined && !last.endsWith("false");
+  return last !== undefined && !/(false|f|0)$/i.test(last);
 }
 
 /** The engine wants the content of a seccomp profile. */
@@ -59,7 +62,7 @@ async function securityOptions(service: Value, { reading }: Scope): Promise<read
   const options: string[] = [];
   for (const { text = "", place } of service.at("security_opt").items) {
     if (noNewPrivileges.test(text)) continue;
-    const option = text.replace(/^([\w-]+):/, "$1=");
+    const option = text === "disable" ? "label=disable" : text.replace(/^([\w-]+):/, "$1=");
     const file = /^seccomp=(?!unconfined$|builtin$|\{)(.+)/.exec(option)?.[1];
     options.push(file ? `seccomp=${await reading.files.text(resolvePath(reading.folder, file), place)}` : option);
   }

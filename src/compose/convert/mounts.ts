@@ -19,6 +19,7 @@ export function mountsOf(service: Value, scope: Scope): readonly Mount[] {
 function mountOf(mount: Value, scope: Scope): Mount {
   scope.reading.budget.spend(mount.place, 0);
   const type = mount.at("type").word<MountType>() ?? "volume";
+  warnOfOptions(mount, type);
   return {
     Type: type,
     ...defined({
@@ -35,6 +36,16 @@ function mountOf(mount: Value, scope: Scope): Mount {
     }),
     ...(type === "volume" && volumeOf(mount, scope)),
   };
+}
+
+/** In the short form an option has the line and the key of its mount. So "ignored" alone would mean the whole mount. */
+function warnOfOptions(mount: Value, type: MountType): void {
+  const [bind, volume] = [mount.at("bind"), mount.at("volume")];
+  const selinux = bind.at("selinux");
+  const advice = "it is mounted without a new SELinux label. If SELinux denies access, label the files with chcon";
+  selinux.warn(`only ${selinux.text} is ignored: ${advice}`, "selinux");
+  if (type !== "bind") bind.at("propagation").warn("only the propagation is ignored: it applies to bind mounts");
+  if (type !== "volume") volume.at("nocopy").accept();
 }
 
 function absoluteTarget(target: string, mount: Value): string {
@@ -87,7 +98,10 @@ function borrowed(service: Value, scope: Scope, seen: Set<Value>): readonly Moun
     const lender = scope.root.definition("service", key, line);
     if (seen.has(lender)) return [];
     checkDepth(line.place, seen.add(lender).size);
-    line.warn(`the service gets the named volumes and bind mounts of ${key}. Tasks share their data only on one node`);
+    line.warn(
+      `the service gets the named volumes and bind mounts of ${key}. Tasks share their data only on one node`,
+      "volumes_from",
+    );
     const lent = [...borrowed(lender, scope, seen), ...lender.at("volumes").items.map((each) => mountOf(each, scope))];
     return lent.filter(({ Source }) => Source).map((mount) => (access === "ro" ? { ...mount, ReadOnly: true } : mount));
   });

@@ -1,7 +1,9 @@
 // The networks of a stack, and the names of each service in them.
 import type { NetworkAttachmentConfig, NetworkCreateRequest } from "../../docker/index.js";
+import { parseSubnet, subnetText } from "../../model/index.js";
 import { placeText } from "../messages.js";
-import { child } from "../tree.js";
+import { child, entriesOf, itemsOf, textAt } from "../tree.js";
+import { dnsLabel, networkNameOf } from "./names.js";
 import { isExternal, labelsOf, nameOf, type Scope } from "./scope.js";
 import { defined, ifAny, sortedBy, type Value } from "./value.js";
 
@@ -15,10 +17,23 @@ export interface StackNetwork {
 
 export function networksOf(scope: Scope): readonly StackNetwork[] {
   const networks = new Map<string, StackNetwork>();
-  for (const [, network] of scope.root.at("networks").entries) {
-    const [name, origin] = [nameOf(network), placeText(network.place)];
-    if (!scope.used.has(network)) network.ignore("no service uses the network");
-    else if (networks.has(name)) network.ignore(`an earlier entry defines the network ${name}`);
+  const givenNames = new Map<string, string>();
+  for (const [key, network] of scope.root.at("networks").entries) {
+    const [given, name, origin] = [nameOf(network), networkNameOf(network), placeText(network.place)];
+    // Compose does not create an unused network either.
+    if (!scope.used.has(network)) {
+      network.accept();
+      continue;
+    }
+    if ((givenNames.get(name) ?? given) !== given)
+      network.refuse(`another network also gets the name ${name}. Rename one of the two.`);
+    givenNames.set(name, given);
+    if (name !== given && given !== `${scope.name}_${key}`)
+      network.warn(`a swarm does not allow this name, so the network is named ${name}`, {
+        kind: "renamed",
+        subject: name,
+      });
+    if (networks.has(name)) network.ignore(`an earlier entry defines the network ${name}`, "network twice");
     else
       networks.set(name, isExternal(network) ? { name, origin } : { name, origin, request: requestOf(network, scope) });
   }
@@ -27,20 +42,21 @@ export function networksOf(scope: Scope): readonly StackNetwork[] {
 
 function requestOf(network: Value, scope: Scope): NetworkCreateRequest {
   const [driver, options, ipam] = [network.at("driver"), network.at("driver_opts"), network.at("ipam")];
+  // A bridge ends at its host. An overlay network gives the services the same names and ports.
   const isBridge = driver.text === "bridge";
-  if (isBridge) driver.warn("a bridge ends at its host, so this becomes an overlay network");
-  const pools = ipam.at("config").items.map((pool) =>
-    defined({
-      Subnet: pool.at("subnet").text,
-      IPRange: pool.at("ip_range").text,
-      Gateway: pool.at("gateway").text,
-      AuxiliaryAddresses: pool.at("aux_addresses").record,
-    }),
+  const pools = ipam.at("config").items.flatMap(
+    (pool) =>
+      ifAny({
+        Subnet: blockOf(pool.at("subnet").text),
+        IPRange: blockOf(pool.at("ip_range").text),
+        Gateway: pool.at("gateway").text,
+        AuxiliaryAddresses: pool.at("aux_addresses").record,
+      }) ?? [],
   );
   const ipv4 = network.at("enable_ipv4");
   if (ipv4.flag === false) ipv4.ignore("an overlay network always has IPv4");
   return defined({
-    Name: nameOf(network),
+    Name: networkNameOf(network),
     Driver: isBridge ? "overlay" : (driver.text ?? "overlay"),
     Scope: "swarm",
     Options: isBridge ? options.ignore("an overlay network has no options of a bridge") : options.record,
@@ -52,29 +68,75 @@ function requestOf(network: Value, scope: Scope): NetworkCreateRequest {
   });
 }
 
+/** Older engines take `172.20.0.1/16` for `172.20.0.0/16`. */
+function blockOf(typed: string | undefined): string | undefined {
+  const subnet = parseSubnet(typed ?? "");
+  return subnet ? subnetText(subnet) : typed;
+}
+
 /** The networks of every engine. They have no aliases. */
 const engineNetworks = ["host", "none", "bridge"];
 
-/** `names`: the service has them in each of its networks. */
-export function attachmentsOf(
-  service: Value,
-  names: readonly string[],
-  scope: Scope,
-): readonly NetworkAttachmentConfig[] {
+/**
+ * The routing mesh cannot reach the engine's bridge. If one service there publishes a port, all services leave the
+ * bridge, so that they still reach each other.
+ */
+export function mustLeaveBridge({ root }: Scope): boolean {
+  const [services, networks] = [child(root.tree, "services"), child(root.tree, "networks")];
+  return entriesOf(services).some(([, service]) => {
+    if (!itemsOf(child(service, "ports")).some((port) => textAt(port, "mode") === "ingress")) return false;
+    const peer = child(service, "networks") ? undefined : sharedWith(textAt(service, "network_mode"));
+    const owner = peer === undefined ? service : child(services, peer);
+    const joined = entriesOf(child(owner, "networks")).map(([key]) => textAt(child(networks, key), "name"));
+    return joined.length > 0 ? joined.includes("bridge") : isBridgeMode(textAt(owner, "network_mode"));
+  });
+}
+
+const isBridgeMode = (mode: string | undefined): boolean => mode === "bridge" || mode === "default";
+const sharedWith = (mode = ""): string | undefined => /^service:(.+)/.exec(mode)?.[1];
+
+interface Joining {
+  /** The service has these names in each of its networks. */
+  readonly names: readonly string[];
+  readonly leavesBridge: boolean;
+}
+
+export function attachmentsOf(service: Value, joining: Joining, scope: Scope): readonly NetworkAttachmentConfig[] {
   const peer = peerOf(service, scope);
   const owner = peer ?? service;
+  const attachments = askedAttachments(owner, { ...joining, isPeer: peer !== undefined }, scope);
+  const others = attachments.filter(({ Target }) => Target !== "bridge");
+  if (!joining.leavesBridge || others.length === attachments.length) return attachments;
+  const cause = owner.at("networks").exists ? owner.at("networks") : owner.at("network_mode");
+  const reason = "published ports cannot reach the network bridge, so the service";
+  const remedy = "To stay on the bridge, publish with mode: host";
+  const fallback = scope.root.at("networks").at("default");
+  if (others.length > 0 || engineNetworks.includes(nameOf(fallback))) {
+    cause.warn(`${reason} does not join it. ${remedy}`);
+    return others;
+  }
+  cause.warn(`${reason} joins the default network of the stack instead. ${remedy}`);
+  scope.used.add(fallback);
+  return [{ Target: networkNameOf(fallback), Aliases: joining.names }];
+}
+
+function askedAttachments(
+  owner: Value,
+  { names, isPeer }: Joining & { readonly isPeer: boolean },
+  scope: Scope,
+): readonly NetworkAttachmentConfig[] {
   const mode = owner.at("network_mode");
   const joined = owner.at("networks").entries;
   if (joined.length > 0) mode.ignore("the service joins its networks");
   else if (/^(service|container):/.test(mode.text ?? ""))
     mode.ignore("a task cannot share the network of a container. It gets the bridge of its node");
-  else return [{ Target: mode.text === "default" ? "bridge" : (mode.text ?? "") }];
+  else return [{ Target: isBridgeMode(mode.text) ? "bridge" : dnsLabel(mode.text ?? "") }];
   const attachments = joined.map(([key, options]) => {
     const network = scope.root.definition("network", key, options);
     scope.used.add(network);
-    const Target = nameOf(network);
+    const Target = networkNameOf(network);
     if (engineNetworks.includes(Target)) return { Target };
-    const Aliases = [...(peer ? [] : (options.at("aliases").texts ?? [])), ...names];
+    const Aliases = [...(isPeer ? [] : (options.at("aliases").texts ?? [])), ...names];
     return { Target, Aliases, ...defined({ DriverOpts: options.at("driver_opts").record }) };
   });
   return sortedBy(attachments, ({ Target }) => Target);
@@ -82,10 +144,11 @@ export function attachmentsOf(
 
 function peerOf(service: Value, { root }: Scope): Value | undefined {
   const mode = service.at("network_mode");
-  const key = /^service:(.+)/.exec(mode.text ?? "")?.[1];
+  const key = sharedWith(mode.text);
   if (key === undefined || child(service.tree, "networks")) return undefined;
   mode.warn(
     `tasks cannot share an interface. The service joins the networks of ${key}, but localhost and the routes of ${key} are not shared`,
+    "shared network",
   );
   return root.definition("service", key, mode);
 }
@@ -95,9 +158,7 @@ export function serviceNames({ root }: Scope): ReadonlyMap<string, ReadonlySet<s
   const services = root.at("services").entries;
   const names = new Map(services.map(([key]) => [key, new Set([key])]));
   for (const [key, service] of services) {
-    const own = service.at("container_name");
-    own.warn("the swarm names the containers. The name becomes an alias in the networks of the service");
-    names.get(key)?.add(own.text ?? key);
+    names.get(key)?.add(service.at("container_name").text ?? key);
     for (const link of service.at("links").texts ?? []) {
       const [target = "", alias] = link.split(/[:=]/);
       names.get(target)?.add(alias || target);

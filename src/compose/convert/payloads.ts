@@ -1,7 +1,8 @@
 // The secrets and configs of a stack, and their files in a container.
 import type { Driver, FileTarget, Labels, PayloadKind } from "../../docker/index.js";
 import { placeText } from "../messages.js";
-import { isExternal, labelsOf, nameOf, type Scope } from "./scope.js";
+import { payloadNameOf } from "./names.js";
+import { isExternal, labelsOf, type Scope } from "./scope.js";
 import { defined, sortedBy, type Value } from "./value.js";
 
 export interface StackPayload {
@@ -22,7 +23,7 @@ export interface StackPayload {
 export function usePayload(kind: PayloadKind, source: Value, scope: Scope): string {
   const payload = scope.root.definition(kind, source.text ?? "", source);
   scope.used.add(payload);
-  return nameOf(payload);
+  return payloadNameOf(payload);
 }
 
 export function filesOf(
@@ -46,7 +47,7 @@ export function filesOf(
 export async function payloadsOf(kind: PayloadKind, scope: Scope): Promise<readonly StackPayload[]> {
   const payloads = new Map<string, StackPayload>();
   for (const [, payload] of scope.root.at(`${kind}s`).entries) {
-    const head = { kind, name: nameOf(payload), origin: placeText(payload.place) };
+    const head = { kind, name: payloadNameOf(payload), origin: placeText(payload.place) };
     if (isExternal(payload)) {
       if (scope.used.has(payload) && !payloads.has(head.name)) payloads.set(head.name, head);
       continue;
@@ -65,7 +66,9 @@ async function specOf(payload: Value, scope: Scope): Promise<StackPayload["spec"
   if (driver) return { ...common, Driver: defined({ Name: driver, Options: payload.at("driver_opts").record }) };
   const { source, data, lack } = await contentOf(payload, scope);
   if (data.length > 0) return { ...common, Data: Buffer.from(data).toString("base64") };
-  return scope.used.has(payload) ? source.refuse(lack) : payload.ignore(`no service uses it, and ${lack}`);
+  return scope.used.has(payload)
+    ? source.refuse(lack)
+    : payload.ignore(`no service uses it, and ${lack}`, "unused and empty");
 }
 
 /** `lack` explains empty data. */

@@ -2,43 +2,85 @@
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
 import { placeText } from "../messages.js";
 import { portRange } from "../schema/ports.js";
-import { defined, sortedBy, type Value } from "./value.js";
+import { textAt } from "../tree.js";
+import type { Scope } from "./scope.js";
+import { sortedBy, type Value } from "./value.js";
 
-/** The ports of the routing mesh that earlier services have, as `80/tcp`. */
-export type TakenPorts = Map<string, Value>;
-
-export function portsOf(service: Value, taken: TakenPorts): readonly PortConfig[] {
-  const given = service.at("ports").items;
-  const ipv4 = new Set(given.filter((port) => !isIpv6(port)).map(mappingOf));
-  const ports = given.flatMap((port) => {
-    const Protocol = port.at("protocol").word<PortProtocol>();
-    const PublishMode = port.at("mode").word<PublishMode>();
-    if (PublishMode === "ingress" && isIpv6(port) && ipv4.has(mappingOf(port)))
-      return port.ignore("the routing mesh has no IPv6. The port is open for IPv4") ?? [];
-    const published = port.at("published");
-    const { first = 0, length = 1 } = portRange(published.text ?? "") ?? {};
-    if (length > 1) published.warn(`every port of the range leads to the target, not only the first free port`);
-    return Array.from({ length }, (_, at) => {
-      const PublishedPort = first + at;
-      if (PublishMode === "ingress" && PublishedPort !== 0) take(`${PublishedPort}/${Protocol}`, port, taken);
-      return defined({
-        Name: port.at("name").text,
-        Protocol,
-        TargetPort: port.at("target").number,
-        PublishedPort,
-        PublishMode,
-        HostIP: port.at("host_ip").text ?? "",
-      });
-    });
-  });
-  return sortedBy(ports, ({ PublishedPort = 0 }) => PublishedPort);
+interface Published {
+  readonly service: Value;
+  readonly port: Value;
+  readonly config: PortConfig;
 }
 
-const isIpv6 = (port: Value): boolean => port.at("host_ip").text?.includes(":") === true;
-const mappingOf = (port: Value): string => ["published", "target", "protocol"].map((key) => port.at(key).text).join();
+/** The ports of the routing mesh that earlier entries have, as `80/tcp`. */
+export type TakenPorts = Map<string, Published>;
 
-function take(key: string, port: Value, taken: TakenPorts): void {
-  const holder = taken.get(key);
-  if (holder) port.refuse(`port ${key} is published already, at ${placeText(holder.place)}. Choose another port.`);
-  taken.set(key, port);
+export function portsOf(service: Value, taken: TakenPorts, { reading }: Scope): readonly PortConfig[] {
+  const given = service.at("ports").items.flatMap((port) => {
+    const HostIP = reading.quirks?.has("portAddress") ? "" : (textAt(port.tree, "host_ip") ?? "");
+    return configsOf(port, HostIP).map((config) => ({ service, port, config }));
+  });
+  const ports = given.some(({ config }) => config.HostIP) ? withUsableAddresses(given) : given;
+  for (const each of ports) take(each, taken);
+  return sortedBy(
+    ports.map(({ config }) => config),
+    ({ PublishedPort = 0 }) => PublishedPort,
+  );
+}
+
+/** Reads the tree itself, because a range has thousands of entries. `app_protocol` is only a hint. */
+function configsOf(port: Value, HostIP: string): readonly PortConfig[] {
+  const { tree } = port;
+  port.accept();
+  const { first = 0, length = 1 } = portRange(textAt(tree, "published") ?? "") ?? {};
+  if (length > 1) port.warn("every port of the range leads to the target, not only the first free port");
+  const Name = textAt(tree, "name");
+  return Array.from({ length }, (_, at) => ({
+    ...(Name && { Name }),
+    Protocol: textAt(tree, "protocol") as PortProtocol,
+    TargetPort: Number(textAt(tree, "target")),
+    PublishedPort: first + at,
+    PublishMode: textAt(tree, "mode") as PublishMode,
+    HostIP,
+  }));
+}
+
+/** Leaves out an address that another entry of the same port covers. */
+function withUsableAddresses(given: readonly Published[]): readonly Published[] {
+  const addresses = new Map<string, Set<string | undefined>>();
+  for (const { config } of given)
+    addresses.set(routeOf(config), (addresses.get(routeOf(config)) ?? new Set()).add(config.HostIP));
+  const ipv4 = new Set(given.filter(({ config }) => !isIpv6(config)).map(({ config }) => routeOf(config)));
+  return given.flatMap((each) => {
+    const { port, config } = each;
+    const wider = ["", isIpv6(config) ? "::" : "0.0.0.0"].find((ip) => addresses.get(routeOf(config))?.has(ip));
+    if (config.PublishedPort !== 0 && wider !== undefined && wider !== config.HostIP) return [];
+    if (config.PublishMode === "host" || !isIpv6(config)) return [each];
+    if (ipv4.has(routeOf(config))) {
+      port.warn("ignored: the routing mesh has no IPv6. The port is open for IPv4");
+      return [];
+    }
+    port.warn("the routing mesh has no IPv6 addresses, so the port is open only on the node of each task");
+    return [{ ...each, config: { ...config, PublishMode: "host" as const } }];
+  });
+}
+
+const isIpv6 = ({ HostIP = "" }: PortConfig): boolean => HostIP.includes(":");
+
+const routeOf = ({ PublishedPort, TargetPort, Protocol, PublishMode }: PortConfig): string =>
+  `${PublishedPort}:${TargetPort}/${Protocol} ${PublishMode}`;
+
+function take(each: Published, taken: TakenPorts): void {
+  const { service, port, config } = each;
+  if (config.PublishMode === "host" || config.PublishedPort === 0) return;
+  const key = `${config.PublishedPort}/${config.Protocol}`;
+  const holder = taken.get(key) ?? each;
+  taken.set(key, holder);
+  if (holder === each) return;
+  const isElsewhere = config.HostIP && holder.config.HostIP && config.HostIP !== holder.config.HostIP;
+  if (isElsewhere && holder.service === service && holder.config.TargetPort === config.TargetPort) return;
+  const remedy = isElsewhere
+    ? "A swarm reserves a number on all addresses, for one target of one service. Use another number, or mode: host."
+    : "Choose another port.";
+  port.refuse(`port ${key} is published already, at ${placeText(holder.port.place)}. ${remedy}`);
 }

@@ -1,5 +1,6 @@
 // The facts about a stack that the conversion of a service needs.
 import { type Labels, stackLabel } from "../../docker/index.js";
+import type { TemplateTrial } from "../../model/index.js";
 import type { Reading } from "../read/documents.js";
 import type { Value } from "./value.js";
 
@@ -11,22 +12,20 @@ export interface Scope {
   readonly inactive: readonly string[];
   /** The top-level networks, secrets and configs that a service uses. */
   readonly used: Set<Value>;
+  readonly templates: TemplateTrial;
 }
 
 export function labelsOf(object: Value, { name }: Scope): Labels {
   return { ...object.at("labels").record, [stackLabel]: name };
 }
 
-/** The name of a service has no dots. The key stays its name in the networks. */
-export const serviceNameOf = (key: string, { name }: Scope): string => `${name}_${key.replaceAll(".", "-")}`;
-
-/** The name of a network, volume, secret or config in the swarm. */
+/** The name of a network, volume, secret or config as the file gives it. */
 export function nameOf(object: Value): string {
   return object.at("name").text ?? object.at("name").refuse("must be a name, not empty");
 }
 
 export function isExternal(object: Value): boolean {
   if (object.at("external").flag !== true) return false;
-  object.ignoreRest(`${nameOf(object)} is external, and is used as it is`);
+  object.ignoreRest(`${nameOf(object)} is external, and is used as it is`, "external");
   return true;
 }

@@ -8,17 +8,22 @@ import {
   type UpdateConfig,
 } from "../../docker/index.js";
 import { restartConditions } from "../schema/deploy.js";
+import { child } from "../tree.js";
 import { containerOf } from "./container.js";
+import { serviceNameOf } from "./names.js";
 import { attachmentsOf } from "./networks.js";
 import { portsOf, type TakenPorts } from "./ports.js";
 import { resourcesOf } from "./resources.js";
-import { labelsOf, type Scope, serviceNameOf } from "./scope.js";
+import { labelsOf, type Scope } from "./scope.js";
+import { checkTemplates } from "./templates.js";
 import { defined, ifAny, type Value } from "./value.js";
 
 /** The properties of a service that depend on the other services of the stack. */
 export interface Role {
   /** Its names in its networks. */
   readonly names: readonly string[];
+  /** Whether the services on the engine's bridge move to the default network. */
+  readonly leavesBridge: boolean;
   /** Another service waits for its completion, so it becomes a job. */
   readonly mustComplete: boolean;
   readonly takenPorts: TakenPorts;
@@ -30,13 +35,17 @@ export async function serviceSpecOf(key: string, role: Role, scope: Scope): Prom
   const container = await containerOf(key, service, scope);
   const Mode = modeOf(service, role);
   const isJob = Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
-  const Networks = attachmentsOf(service, role.names, scope);
+  const Networks = attachmentsOf(service, role, scope);
   const portless = Networks.find(({ Target }) => Target === "host" || Target === "none");
   // Loading has applied the profiles.
   service.at("profiles");
+  const Name = serviceNameOf(key, scope);
+  const Labels = { ...labelsOf(deploy, scope), [stackImageLabel]: container.Image ?? "" };
+  const volumes = child(scope.root.tree, "volumes");
+  checkTemplates(service.tree, { name: Name, labels: Labels, volumes, trial: scope.templates });
   return {
-    Name: serviceNameOf(key, scope),
-    Labels: { ...labelsOf(deploy, scope), [stackImageLabel]: container.Image ?? "" },
+    Name,
+    Labels,
     TaskTemplate: {
       ForceUpdate: 0,
       ...defined({
@@ -58,8 +67,8 @@ export async function serviceSpecOf(key: string, role: Role, scope: Scope): Prom
     EndpointSpec: defined({
       Mode: deploy.at("endpoint_mode").word<"vip" | "dnsrr">(),
       Ports: portless
-        ? service.at("ports").ignore(`the network ${portless.Target} maps no ports`)
-        : portsOf(service, role.takenPorts),
+        ? service.at("ports").ignore(`the network ${portless.Target} maps no ports`, "no ports")
+        : portsOf(service, role.takenPorts, scope),
     }),
   };
 }
@@ -93,7 +102,7 @@ function restartPolicyOf(service: Value): RestartPolicy | undefined {
 
 function placementOf(service: Value): Placement {
   const placement = service.at("deploy").at("placement");
-  const [OS, Architecture] = service.at("platform").text?.split("/") ?? [];
+  const [OS, Architecture] = platformOf(service.at("platform").text);
   return defined({
     Constraints: placement.at("constraints").texts,
     Preferences: placement
@@ -104,6 +113,12 @@ function placementOf(service: Value): Placement {
     Platforms:
       OS === undefined ? undefined : [defined({ OS, Architecture: Architecture === "arm" ? undefined : Architecture })],
   });
+}
+
+/** Compose also takes an architecture alone, as `amd64`. */
+function platformOf(typed: string | undefined): readonly string[] {
+  const parts = typed?.toLowerCase().split("/") ?? [];
+  return parts.length === 1 && !["linux", "windows"].includes(parts[0] ?? "") ? ["linux", ...parts] : parts;
 }
 
 function rolloutOf(config: Value): UpdateConfig | undefined {

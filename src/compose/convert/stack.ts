@@ -1,15 +1,18 @@
 // Turns a merged Compose file into the objects of a swarm, in Docker's JSON.
 import type { ServiceSpec } from "../../docker/index.js";
+import { TemplateTrial } from "../../model/index.js";
 import type { Project } from "../load.js";
 import { placeText } from "../messages.js";
 import { normalize } from "../read/normalize.js";
 import { checkSources } from "../schema/project.js";
-import { child } from "../tree.js";
+import { child, mapping, withDefaults, withKeys } from "../tree.js";
 import { type Dependency, startOrder } from "./dependencies.js";
 import { warnOfLocalData } from "./locality.js";
-import { networksOf, type StackNetwork, serviceNames } from "./networks.js";
+import { serviceNameOf } from "./names.js";
+import { mustLeaveBridge, networksOf, type StackNetwork, serviceNames } from "./networks.js";
 import { payloadsOf, type StackPayload } from "./payloads.js";
-import { type Scope, serviceNameOf } from "./scope.js";
+import type { TakenPorts } from "./ports.js";
+import type { Scope } from "./scope.js";
 import { serviceSpecOf } from "./service.js";
 import { Value } from "./value.js";
 
@@ -33,8 +36,10 @@ export interface StackService {
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
 export async function stackOf({ tree, inactive, reading }: Project, name: string): Promise<Stack> {
   checkSources(tree);
-  const root = new Value(normalize(tree, name), tree.place, reading.warnings);
-  const scope: Scope = { name, root, reading, inactive, used: new Set() };
+  // A service may need the default network although its file does not say so.
+  const withDefault = withDefaults(child(tree, "networks") ?? mapping(tree.place), { default: {} });
+  const root = new Value(normalize(withKeys(tree, { networks: withDefault }), name), tree.place, reading.warnings);
+  const scope: Scope = { name, root, reading, inactive, used: new Set(), templates: new TemplateTrial() };
   const services = await servicesOf(scope);
   const networks = networksOf(scope);
   const payloads = [...(await payloadsOf("secret", scope)), ...(await payloadsOf("config", scope))];
@@ -47,7 +52,8 @@ export async function stackOf({ tree, inactive, reading }: Project, name: string
           : 'nothing to deploy. Add a service under "services".',
       );
   }
-  root.at("volumes").ignoreRest("no service uses the volume");
+  // Compose does not create an unused volume either.
+  root.at("volumes").ignoreRest("");
   warnOfLocalData(services, scope);
   // Loading has applied the name, and the specification gives the version no meaning.
   for (const key of ["name", "version"]) root.at(key);
@@ -60,7 +66,8 @@ async function servicesOf(scope: Scope): Promise<ReadonlyMap<string, StackServic
   const names = serviceNames(scope);
   const awaited = [...order.values()].flat().filter(({ condition }) => condition === "service_completed_successfully");
   const jobs = new Set(awaited.map(({ service }) => service));
-  const takenPorts = new Map<string, Value>();
+  const takenPorts: TakenPorts = new Map();
+  const leavesBridge = mustLeaveBridge(scope);
   const takenNames = new Set<string>();
   const services = new Map<string, StackService>();
   for (const [key, dependencies] of order) {
@@ -72,7 +79,7 @@ async function servicesOf(scope: Scope): Promise<ReadonlyMap<string, StackServic
     const name = serviceNameOf(key, scope);
     if (takenNames.has(name)) service.refuse(`another service also gets the name ${name}. Rename one of the two.`);
     takenNames.add(name);
-    const role = { names: [...(names.get(key) ?? [])], mustComplete: jobs.has(name), takenPorts };
+    const role = { names: [...(names.get(key) ?? [])], mustComplete: jobs.has(name), takenPorts, leavesBridge };
     services.set(key, {
       name,
       origin: placeText(service.place),

@@ -1,6 +1,6 @@
 // Reads a merged file, and remembers which keys were read. Every other key becomes a warning (Y2).
 import { parseBytes, parseDuration, parseNanoCpus } from "../../base/index.js";
-import { quoted, refuse, suggestion, type Warnings } from "../messages.js";
+import { type Kind, quoted, refuse, suggestion, type Warnings } from "../messages.js";
 import { child, entriesOf, itemsOf, type Place, type Tree, textOf } from "../tree.js";
 
 /** A value that the schema has checked. It may be absent. */
@@ -78,7 +78,7 @@ export class Value {
   /** For two keys with one meaning. This key wins. */
   or(other: Value): Value {
     if (!this.exists) return other;
-    if (other.text !== this.text) other.ignore(`${this.place.key} applies`);
+    if (other.text !== this.text) other.ignore(`${this.place.key} applies`, "two keys");
     return this;
   }
 
@@ -96,19 +96,28 @@ export class Value {
     return refuse(this.place, message);
   }
 
-  warn(message: string): void {
-    if (this.exists) this.#warnings.add(this.place, message);
+  /** `kind`: joins messages whose words vary into one line. The line lists their keys, or their subjects. */
+  warn(message: string, kind?: string | Kind): void {
+    const varying = typeof kind === "string" ? { kind, subject: this.place.key } : kind;
+    if (this.exists) this.#warnings.add(this.place, message, varying);
   }
 
-  ignore(instead: string): undefined {
-    if (!this.#isSettled) this.warn(`ignored: ${instead}`);
+  /** An empty reason gives no warning. */
+  ignore(instead: string, kind?: string): undefined {
+    if (!this.#isSettled && instead !== "") this.warn(`ignored: ${instead}`, kind);
+    this.accept();
+  }
+
+  /** Gives no warning for this value and its keys. */
+  accept(): undefined {
     this.#isSettled = true;
   }
 
   /** Gives the reason for the keys of this mapping that were not read. */
-  ignoreRest(instead: string): void {
+  ignoreRest(instead: string, kind?: string): void {
     for (const [key, tree] of entriesOf(this.tree)) {
-      if (!this.#read.has(key) && !key.startsWith("x-")) this.at(key).ignore(tree.instead ?? instead);
+      if (!this.#read.has(key) && !key.startsWith("x-"))
+        this.at(key).ignore(tree.instead ?? instead, tree.instead ? undefined : kind);
     }
   }
 

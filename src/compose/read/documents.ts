@@ -18,9 +18,11 @@ import {
   textOf,
   withKeys,
 } from "../tree.js";
+import { withAbsoluteDevices } from "./devices.js";
 import { parseDotenv } from "./dotenv.js";
 import { withEnvironment } from "./environment.js";
 import type { Files } from "./files.js";
+import type { Includes } from "./includes.js";
 import { interpolate, type Lookup } from "./interpolate.js";
 import { parseYaml } from "./yaml.js";
 
@@ -28,6 +30,7 @@ export interface Reading extends Context {
   readonly files: Files;
   /** The files that include the present file. */
   readonly includers: readonly string[];
+  readonly includes: Includes;
   /** Whether the chosen profiles switch the service on. */
   readonly isActive: (service: Tree) => boolean;
 }
@@ -40,13 +43,17 @@ export interface Source {
 
 export const composeFileCharactersMax = 4 * 1024 * 1024;
 
-export async function parseFiles(sources: readonly Source[], { files, budget }: Reading): Promise<readonly Tree[]> {
+export async function parseFiles(sources: readonly Source[], reading: Reading): Promise<readonly Tree[]> {
+  const { files, budget, includes } = reading;
   const trees: (readonly Tree[])[] = [];
   for (const { path, from } of sources) {
     const [text, file] = [await files.text(path, from), files.name(path)];
     const start = { file, line: 1, key: "" };
     if (text.length > composeFileCharactersMax) refuse(start, `longer than ${composeFileCharactersMax} characters`);
-    const documents = parseYaml(text, file, budget);
+    const known = includes.parsed.get(path);
+    for (const document of known ?? []) budget.spendOnCopy(document);
+    const documents = known ?? parseYaml(text, file, budget);
+    includes.parsed.set(path, documents);
     if (documents.length + trees.length === 0)
       refuse(start, 'the file is empty. A Compose file starts with "services:".');
     trees.push(documents);
@@ -61,7 +68,7 @@ export async function mergeDocuments(documents: readonly Tree[], reading: Readin
     const tree = await withIncluded(longForm(document, reading), reading);
     trees.push(await new Extender(reading).extendAll(tree));
   }
-  const merged = withoutTags(trees.reduce((base, over) => merge(project, base, over)));
+  const merged = withAbsoluteDevices(withoutTags(trees.reduce((base, over) => merge(project, base, over))), reading);
   return reading.interpolates ? withEnvironment(merged, reading) : merged;
 }
 
@@ -69,14 +76,16 @@ export async function mergeDocuments(documents: readonly Tree[], reading: Readin
 export async function withDotenv(given: readonly Source[], reading: Reading): Promise<Lookup> {
   const { files } = reading;
   const usual = resolvePath(reading.folder, ".env");
-  const sources: readonly Source[] = given.length === 0 && (await files.exists(usual)) ? [{ path: usual }] : given;
+  const readsUsual = given.length === 0 && !reading.quirks?.has("dotenv");
+  const sources: readonly Source[] = readsUsual && (await files.exists(usual)) ? [{ path: usual }] : given;
   const values = new Map<string, string>();
   const lookup: Lookup = (name) => reading.lookup(name) ?? values.get(name);
   for (const { path, from } of sources) {
     const read = parseDotenv(await files.text(path, from), files.name(path), { ...reading, lookup });
-    for (const [name, value] of read) values.set(name, value);
+    for (const [name, value] of read) values.set(name, value.text);
   }
-  return lookup;
+  // With the same function, `Includes` sees that the variables are the same.
+  return [...values.keys()].every((name) => reading.lookup(name) !== undefined) ? reading.lookup : lookup;
 }
 
 function longForm(document: Tree, reading: Reading): Tree {
@@ -89,10 +98,11 @@ async function withIncluded(tree: Tree, reading: Reading): Promise<Tree> {
   const found = new Map(sections.map((section) => [section, new Map<string, Tree>()]));
   for (const entry of itemsOf(child(tree, "include"))) {
     const included = await readIncluded(entry, reading);
+    reading.budget.spendOnCopy(included);
     for (const [section, known] of found) {
       for (const [key, value] of entriesOf(child(included, section))) {
         const twin = known.get(key);
-        if (twin !== undefined && JSON.stringify(plainOf(twin)) !== JSON.stringify(plainOf(value))) {
+        if (twin !== undefined && twin !== value && JSON.stringify(plainOf(twin)) !== JSON.stringify(plainOf(value))) {
           refuse(value.place, `conflicts with ${placeText(twin.place)}. Rename one of the two.`);
         }
         known.set(key, value);
@@ -117,7 +127,10 @@ async function readIncluded(entry: Tree, outer: Reading): Promise<Tree> {
   const folder = textAt(entry, "project_directory") ?? folderOf(path);
   const reading = { ...outer, folder, includers: [...outer.includers, path] };
   const lookup = await withDotenv(sourcesAt("env_file"), reading);
-  return mergeDocuments(await parseFiles(sources, reading), { ...reading, lookup });
+  const key = JSON.stringify([folder, ...sources.map((source) => source.path)]);
+  return outer.includes.once(key, lookup, entry.place, async () =>
+    mergeDocuments(await parseFiles(sources, reading), { ...reading, lookup }),
+  );
 }
 
 /** Resolves `extends`. The paths in another file are relative to that file. */

@@ -3,10 +3,15 @@ import { refuse } from "../messages.js";
 import type { Place } from "../tree.js";
 import { interpolate, type Variables } from "./interpolate.js";
 
+export interface DotenvValue {
+  readonly text: string;
+  readonly place: Place;
+}
+
 /** `isRaw`: quotes, `#` and `$` are part of the value, as for `docker run --env-file`. */
-export function parseDotenv(text: string, file: string, outer: Variables, isRaw = false): Map<string, string> {
-  const values = new Map<string, string>();
-  const variables = { ...outer, lookup: (name: string) => outer.lookup(name) ?? values.get(name) };
+export function parseDotenv(text: string, file: string, outer: Variables, isRaw = false): Map<string, DotenvValue> {
+  const values = new Map<string, DotenvValue>();
+  const variables = { ...outer, lookup: (name: string) => outer.lookup(name) ?? values.get(name)?.text };
   const lines = text.split(/\r?\n/).entries();
   for (const [at, line] of lines) {
     if (/^\s*(#|$)/.test(line)) continue;
@@ -15,7 +20,7 @@ export function parseDotenv(text: string, file: string, outer: Variables, isRaw 
     if (key === "") refuse(place, "must be NAME=value, with a name of letters, digits and _ . -");
     outer.budget.spend(place, 0);
     const value = rest === undefined ? outer.lookup(key) : isRaw ? rest : valueOf(rest, lines, place, variables);
-    if (value !== undefined) values.set(key, value);
+    if (value !== undefined) values.set(key, { text: value, place });
   }
   return values;
 }

@@ -9,9 +9,10 @@ import {
   scalar,
   type Tree,
   textAt,
+  textOf,
   withKeys,
 } from "../tree.js";
-import { parseDotenv } from "./dotenv.js";
+import { type DotenvValue, parseDotenv } from "./dotenv.js";
 import type { Files } from "./files.js";
 import type { Variables } from "./interpolate.js";
 
@@ -31,8 +32,10 @@ export async function withEnvironment(
     if (!parts.isActive(service)) continue;
     const build = child(service, "build");
     const args = inherited(child(build, "args"), parts);
+    const own = inherited(child(service, "environment"), parts);
+    const environment = await overFiles(own, child(service, "env_file"), parts);
     const resolved = withKeys(service, {
-      environment: await overFiles(inherited(child(service, "environment"), parts), child(service, "env_file"), parts),
+      environment: parts.quirks?.has("emptyValue") ? filled(environment, parts) : environment,
       labels: await overFiles(child(service, "labels"), child(service, "label_file"), parts),
       build: build && withKeys(build, { args: args && mapChildren(args, (arg) => (isNull(arg) ? undefined : arg)) }),
       env_file: undefined,
@@ -49,19 +52,29 @@ function inherited(pairs: Tree | undefined, { lookup }: Variables): Tree | undef
   );
 }
 
+function filled(pairs: Tree | undefined, { lookup }: Variables): Tree | undefined {
+  return (
+    pairs && mapChildren(pairs, (each, name) => (textOf(each) === "" ? scalar(each.place, lookup(name) ?? "") : each))
+  );
+}
+
 /** A later file wins over an earlier file, and the service's own values win over both. */
 async function overFiles(own: Tree | undefined, sources: Tree | undefined, parts: Parts): Promise<Tree | undefined> {
   if (sources === undefined) return own;
   const { files } = parts;
-  const values = new Map<string, string>();
-  const variables = { ...parts, lookup: (name: string) => parts.lookup(name) ?? textAt(own, name) ?? values.get(name) };
+  const values = new Map<string, DotenvValue>();
+  const variables = {
+    ...parts,
+    lookup: (name: string) => parts.lookup(name) ?? textAt(own, name) ?? values.get(name)?.text,
+  };
   for (const source of itemsOf(sources)) {
     const path = textAt(source, "path") ?? "";
     if (textAt(source, "required") === "false" && !(await files.exists(path, source.place))) continue;
     const text = await files.text(path, source.place);
-    const read = parseDotenv(text, files.name(path), variables, textAt(source, "format") === "raw");
+    const isRaw = textAt(source, "format") === "raw" || parts.quirks?.has("envFile");
+    const read = parseDotenv(text, files.name(path), variables, isRaw);
     for (const [name, value] of read) values.set(name, value);
   }
-  const fromFiles = [...values].map(([name, value]) => [name, scalar(sources.place, value)] as const);
+  const fromFiles = [...values].map(([name, { place, text }]) => [name, scalar(place, text)] as const);
   return mapping(sources.place, [...fromFiles, ...entriesOf(own)]);
 }

@@ -33,6 +33,11 @@ export class Files {
     return this.#known.get(path) !== undefined;
   }
 
+  /** For a second reading. Standard input gives its bytes only once. */
+  async again(path: string): Promise<Uint8Array | undefined> {
+    return this.#known.has(path) ? this.#known.get(path) : this.#read(path);
+  }
+
   async bytes(path: string, from?: Place): Promise<Uint8Array> {
     await this.exists(path, from);
     const place = from ?? this.#whole(path);

@@ -1,6 +1,7 @@
 // Replaces `$NAME` and `${NAME}` with its operators `:-`, `-`, `:+`, `+`, `:?` and `?`. `$$` is a dollar sign.
 import { type Budget, checkDepth } from "../budget.js";
 import { refuse, type Warnings } from "../messages.js";
+import type { Quirk } from "../quirks.js";
 import type { Place } from "../tree.js";
 
 export type Lookup = (name: string) => string | undefined;
@@ -9,6 +10,7 @@ export interface Variables {
   readonly lookup: Lookup;
   readonly warnings: Warnings;
   readonly budget: Budget;
+  readonly quirks?: ReadonlySet<Quirk> | undefined;
 }
 
 const invalid = "invalid interpolation format: write ${NAME} or ${NAME:-default}, or $$ for a dollar sign";
@@ -21,7 +23,7 @@ export function interpolate(text: string, place: Place, variables: Variables, de
   for (let match = start.exec(text); match !== null; match = start.exec(text)) {
     let expression = match[1] ?? "";
     if (expression === "{") {
-      const end = closingBrace(text, start.lastIndex) ?? refuse(place, invalid);
+      const end = closingBrace(text, start.lastIndex, variables) ?? refuse(place, invalid);
       expression = text.slice(start.lastIndex, end);
       start.lastIndex = end + 1;
     }
@@ -41,9 +43,10 @@ export function interpolate(text: string, place: Place, variables: Variables, de
   return result + text.slice(from);
 }
 
-function closingBrace(text: string, from: number): number | undefined {
+function closingBrace(text: string, from: number, { quirks }: Variables): number | undefined {
+  const nests = !quirks?.has("plainDefault");
   for (let at = from, open = 1; at < text.length; at++) {
-    if (text[at] === "{") open++;
+    if (text[at] === "{" && nests) open++;
     else if (text[at] === "}" && --open === 0) return at;
   }
   return undefined;
@@ -54,11 +57,15 @@ function evaluate(expression: string, place: Place, variables: Variables, depth:
   if (name === undefined) refuse(place, invalid);
   const value = variables.lookup(name);
   const isSet = value !== undefined && (value !== "" || colon !== ":");
-  const operand = (): string => interpolate(rest, place, variables, depth + 1);
+  const operand = (): string =>
+    variables.quirks?.has("plainDefault") ? rest : interpolate(rest, place, variables, depth + 1);
   if (operator === "+") return isSet ? operand() : "";
   if (isSet) return value;
   if (operator === "-") return operand();
   if (operator === "?") refuse(place, `required variable ${name} is missing a value${rest && `: ${operand()}`}`);
-  variables.warnings.add(place, `the variable ${name} is not set, so it is empty`);
+  variables.warnings.add(place, `the variable ${name} is not set, so it is empty`, {
+    kind: "unset variable",
+    subject: name,
+  });
   return "";
 }

@@ -1,6 +1,7 @@
 // Runs the YAML parser. It accepts the same files as Docker's parser, and explains the usual mistakes.
 import { type Document, LineCounter, parseAllDocuments, visit, type YAMLError } from "yaml";
 import { refuse } from "../messages.js";
+import { repaired } from "./yaml-repair.js";
 
 export interface Parsed {
   readonly documents: readonly Document.Parsed[];
@@ -8,17 +9,17 @@ export interface Parsed {
   readonly error: YAMLError | undefined;
 }
 
-/** Each repair parses the file again. */
-const repairsMax = 100;
-const repairedCharactersMax = 2 * 1024 * 1024;
-
 export function parseSyntax(text: string, file: string): Parsed {
-  const parsed = parse(text, file);
-  const { error } = parsed;
-  if (error === undefined) return parsed;
+  const first = parse(text, file);
+  const mended = first.error && repaired(text);
+  const second = mended === undefined || mended === text ? first : parse(mended, file);
+  if (second.error === undefined) return second;
+  // After an unclosed quote, the repair swallows the next lines and only moves the error.
+  const parsed = first.error?.code === "MISSING_CHAR" ? first : second;
+  const error = parsed.error ?? second.error;
   const line = parsed.lineAt(startOf(error, parsed));
   const reason = pastingFault(text.split("\n")[line - 1] ?? "") ?? explain(error);
-  return repaired(text, file, parsed) ?? refuse({ file, line, key: "" }, `invalid YAML: ${reason}`);
+  return refuse({ file, line, key: "" }, `invalid YAML: ${reason}`);
 }
 
 /** The parser misses a closing quote far below the opening quote. */
@@ -49,31 +50,6 @@ function parse(text: string, file: string): Parsed {
     if (!(error instanceof RangeError)) throw error;
     return refuse({ file, line: lineCounter.lineStarts.length, key: "" }, "invalid YAML: nested too deeply");
   }
-}
-
-/** Indents lines within quotes and brackets. YAML demands that, but Docker's parser does not. */
-function repaired(text: string, file: string, first: Parsed): Parsed | undefined {
-  const lines = text.split("\n");
-  const tries = Math.min(repairsMax, repairedCharactersMax / text.length);
-  let parsed = first;
-  for (let count = 0, last = -1; count < tries; count++) {
-    const at = shallowLine(parsed, lines);
-    if (at <= last || at >= lines.length) return undefined;
-    last = at;
-    lines[at] = `${" ".repeat(32)}${lines[at]}`;
-    parsed = parse(lines.join("\n"), file);
-    if (parsed.error === undefined) return parsed;
-  }
-  return undefined;
-}
-
-/** The index of the line at which quotes or brackets broke off; -1 for other errors. */
-function shallowLine({ error, lineAt }: Parsed, lines: readonly string[]): number {
-  if (error === undefined) return -1;
-  const line = lineAt(error.pos[0]);
-  if (error.message.includes("sufficiently indented")) return line - 1;
-  if (!error.message.startsWith("Missing closing")) return -1;
-  return lines.findIndex((text, at) => at >= line && text.trim() !== "");
 }
 
 const indentation = "Check the indentation: keys of one level start in the same column.";

@@ -100,6 +100,6 @@ const below = (parent: string, key: string): string => (parent === "" ? key : `$
 
 function tagOf(tag: string | undefined, place: Place): Tree["tag"] {
   if (tag === undefined || tag === "!reset" || tag === "!override") return tag;
-  if (/^tag:yaml\.org,2002:(str|int|float|bool|null|seq|map|merge)$/.test(tag)) return undefined;
+  if (/^tag:yaml\.org,2002:(str|int|float|bool|null|seq|map|merge|timestamp)$/.test(tag)) return undefined;
   return refuse(place, "unknown tag: only !reset and !override exist. Put a text that starts with ! in quotes.");
 }

@@ -6,7 +6,7 @@ import { bytes, count, cpus, duration, integer, oneOf, pairs, ratio, text, texts
 export const deviceRequests = setOf(
   struct({
     driver: text,
-    count: orText(integer(-1), (typed) => (typed === "all" ? -1 : typed)),
+    count: orText(integer(-1), (typed) => (typed.toLowerCase() === "all" ? -1 : typed)),
     device_ids: texts,
     capabilities: texts,
     options: pairs,

@@ -2,7 +2,7 @@
 import { quoted, refuse, suggestion } from "../messages.js";
 import { resolvePath } from "../paths.js";
 import { child, type Place, type Plain, textAt, textOf, withDefaults, withKeys } from "../tree.js";
-import { type Context, expand, ignored, orText, type Shape, setOf, struct } from "./shape.js";
+import { type Context, expand, orText, type Shape, setOf, struct } from "./shape.js";
 import { bytes, fileMode, flag, oneOf, pairs, path, text } from "./values.js";
 
 const propagations = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];
@@ -20,10 +20,7 @@ const fields = struct(
       propagation: oneOf(...propagations),
       create_host_path: flag,
       recursive: oneOf("enabled", "disabled", "writable", "readonly"),
-      selinux: ignored(
-        "z and Z do not change SELinux labels. Label the files on each node with chcon",
-        oneOf("z", "Z"),
-      ),
+      selinux: oneOf("z", "Z"),
     }),
     volume: struct({ nocopy: flag, subpath: text, labels: pairs }),
     tmpfs: struct({ size: bytes, mode: fileMode }),
@@ -57,7 +54,10 @@ function shortMount(typed: string, place: Place, { warnings }: Context): Plain {
   if (target === undefined) return { type: "volume", target: source };
   const options = listed?.split(",") ?? [];
   for (const option of options.filter((each) => !shortOptions.includes(each))) {
-    warnings.add(place, `ignored: the mount has no option ${quoted(option)}.${suggestion(option, shortOptions)}`);
+    warnings.add(place, `only the unknown option ${quoted(option)} is ignored.${suggestion(option, shortOptions)}`, {
+      kind: "unknown mount option",
+      subject: quoted(option),
+    });
   }
   const chosen = (...words: readonly string[]): string | undefined => options.findLast((each) => words.includes(each));
   const type = typeOf(source);

@@ -1,6 +1,8 @@
 // `ports`: the long form, and `[[IP:]PUBLISHED:]TARGET[/PROTOCOL]` with ranges.
-import { list, type Tree, textAt, textOf, treeOf, withDefaults } from "../tree.js";
-import { ignored, refuseValue, type Shape, setOf, struct } from "./shape.js";
+import { portsMax } from "../../model/index.js";
+import { refuse } from "../messages.js";
+import { itemsOf, list, scalar, type Tree, textAt, textOf, treeOf, withDefaults, withKeys } from "../tree.js";
+import { needless, prepared, refuseValue, type Shape, setOf, struct } from "./shape.js";
 import { address, integer, oneOf, single, text } from "./values.js";
 
 const portMax = 65_535;
@@ -17,28 +19,56 @@ const longPort = struct(
       return range && (range.length === 1 ? range.first : typed);
     }),
     protocol: oneOf("tcp", "udp", "sctp"),
-    app_protocol: ignored("the port carries any protocol"),
+    app_protocol: needless(),
   },
   { required: ["target"] },
 );
 
 const port: Shape = {
   expand: (tree, context) => {
-    const all = tree.kind === "mapping" ? [tree] : shortPorts(tree);
-    const published = portRange(textAt(all[0], "published") ?? "")?.length ?? 0;
-    context.budget.spend(tree.place, 0, (all.length + published) * valuesPerPort);
-    return list(
-      tree.place,
-      all.map((each) => withDefaults(longPort.expand(each, context), { protocol: "tcp", mode: "ingress" })),
+    const { first, length } = runOf(tree);
+    context.budget.spend(tree.place, 0, (length + publishedOf(first)) * valuesPerPort);
+    const long = withDefaults(longPort.expand(first, context), { protocol: "tcp", mode: "ingress" });
+    if (length === 1) return long;
+    const after = (key: string, by: number): Tree | undefined =>
+      textAt(long, key) === undefined ? undefined : scalar(tree.place, Number(textAt(long, key)) + by);
+    const all = Array.from({ length }, (_, at) =>
+      withKeys(long, { target: after("target", at), published: after("published", at) }),
     );
+    return list(tree.place, all);
   },
 };
 
-export const ports = setOf(
+const portSet = setOf(
   port,
   (each) =>
     textOf(each) ?? ["host_ip", "published", "target", "protocol"].flatMap((key) => textAt(each, key) ?? []).join(":"),
 );
+
+/** Counts before any range is written out. The same range on a second address counts once. */
+export const ports = prepared(portSet, (tree) => {
+  const counts = new Map<string, number>();
+  for (const item of tree.kind === "scalar" ? [tree] : itemsOf(tree)) {
+    const typed = textOf(item) ?? textAt(item, "published") ?? "";
+    if (!typed.includes("-") || typed.includes("$") || item.tag === "!reset") continue;
+    const { first, length } = runOf(item);
+    const key = [length, ...["published", "target", "protocol"].map((each) => textAt(first, each))].join();
+    counts.set(key, Math.max(length, publishedOf(first)));
+  }
+  const count = [...counts.values()].reduce((sum, each) => sum + each, 0);
+  if (count <= portsMax) return tree;
+  return refuse(tree.place, `${count} ports exceed the limit of ${portsMax} for a service. Use network_mode: host.`);
+});
+
+const publishedOf = (long: Tree): number => portRange(textAt(long, "published") ?? "")?.length ?? 0;
+
+/** Ports with consecutive targets, by the long form of the first port. */
+interface Run {
+  readonly first: Tree;
+  readonly length: number;
+}
+
+const runOf = (tree: Tree): Run => (tree.kind === "mapping" ? { first: tree, length: 1 } : shortPorts(tree));
 
 export function portRange(typed: string): { readonly first: number; readonly length: number } | undefined {
   const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(typed) ?? [];
@@ -46,7 +76,7 @@ export function portRange(typed: string): { readonly first: number; readonly len
   return first <= last && last <= portMax ? { first, length: last - first + 1 } : undefined;
 }
 
-function shortPorts(tree: Tree): readonly Tree[] {
+function shortPorts(tree: Tree): Run {
   const [numbers = "", protocol] = (textOf(tree) ?? "").trim().split(/\/(.*)/s);
   const parts = numbers.split(":");
   const targets = portRange(parts.pop() ?? "");
@@ -58,12 +88,11 @@ function shortPorts(tree: Tree): readonly Tree[] {
   const isPaired = published !== undefined && targets.length > 1;
   if (isPaired && outer.length !== targets.length) refuseValue(tree, "two ranges of the same length");
   const ip = parts.join(":").replace(/^\[(.*)\]$/, "$1") || undefined;
-  return Array.from({ length: targets.length }, (_, at) =>
-    treeOf(tree.place, {
-      host_ip: ip,
-      target: targets.first + at,
-      published: isPaired ? outer.first + at : published,
-      protocol,
-    }),
-  );
+  const first = {
+    host_ip: ip,
+    target: targets.first,
+    published: isPaired ? outer.first : published,
+    protocol: protocol || undefined,
+  };
+  return { first: treeOf(tree.place, first), length: targets.length };
 }

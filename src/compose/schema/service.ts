@@ -3,15 +3,27 @@ import { isAddress } from "../../model/index.js";
 import { quoted, refuse } from "../messages.js";
 import { resolvePath } from "../paths.js";
 import { entriesOf, list, scalar, textAt, textOf, treeOf } from "../tree.js";
+import { command } from "./command.js";
 import { deploy, deviceRequests } from "./deploy.js";
 import { mounts } from "./mounts.js";
 import { ports } from "./ports.js";
-import { ignored, mapOf, merge, orText, prepared, refuseValue, type Shape, setOf, struct, whole } from "./shape.js";
+import {
+  ignored,
+  mapOf,
+  merge,
+  needless,
+  orText,
+  prepared,
+  refuseValue,
+  type Shape,
+  setOf,
+  struct,
+  whole,
+} from "./shape.js";
 import {
   address,
   bytes,
   bytesOrUnlimited,
-  command,
   count,
   cpus,
   duration,
@@ -142,6 +154,16 @@ const restart = single("one of no, always, unless-stopped, on-failure, on-failur
   return /^(|no|always|unless-stopped|on-failure(:\d{1,9})?)$/.test(word) ? word : undefined;
 });
 
+const otherPullPolicy = ignored(
+  "nodes pull the image when they need it. --resolve-image decides when a tag is looked up",
+);
+const pullPolicy: Shape = {
+  expand: (tree, context) => {
+    const isUsual = ["always", "missing", "if_not_present"].includes(textOf(tree) ?? "");
+    return (isUsual ? needless() : otherPullPolicy).expand(tree, context);
+  },
+};
+
 const cpuTuning = ignored("tasks share all CPUs of a node. Set cpus, or deploy.resources.reservations.cpus");
 const engineDefault = ignored("the default of each node's engine applies");
 const hooks = (advice: string): Shape =>
@@ -149,7 +171,7 @@ const hooks = (advice: string): Shape =>
 
 export const service = struct({
   annotations: ignored("containers get no annotations. Use labels", pairs),
-  attach: ignored("'skep stack logs' shows every service, or the services that you name", flag),
+  attach: needless(flag),
   blkio_config: ignored("disk access is not limited"),
   build: ignored("Skep builds no images. The nodes must have the image, or pull it", build),
   cap_add: texts,
@@ -172,7 +194,7 @@ export const service = struct({
   credential_spec: struct({ config: text, file: text, registry: text }),
   depends_on: namesWith(dependency),
   deploy,
-  develop: ignored("Skep watches no files. Deploy again after a change"),
+  develop: needless(),
   device_cgroup_rules: texts,
   devices: setOf(whole(device), (each) => textAt(each, "target") ?? textAt(each, "source")),
   dns: setOf(address),
@@ -182,7 +204,7 @@ export const service = struct({
   entrypoint: command,
   env_file: envFiles,
   environment: pairs,
-  expose: ignored("services on one network reach all ports of each other", texts),
+  expose: needless(texts),
   extends: orText(struct({ service: text, file: path }, { required: ["service"] }), (name) => ({ service: name })),
   external_links: ignored("other services are found by their own names on a shared network", texts),
   extra_hosts: extraHosts,
@@ -201,7 +223,7 @@ export const service = struct({
   mac_address: chosenMac,
   mem_limit: bytes,
   mem_reservation: bytes,
-  mem_swappiness: integer(0, 100),
+  mem_swappiness: integer(-1, 100),
   memswap_limit: bytesOrUnlimited,
   models: ignored(
     "Skep starts no models. Run the model's server as a service",
@@ -221,7 +243,7 @@ export const service = struct({
   privileged: flag,
   profiles: texts,
   provider: ignored("Skep calls no providers. Create the resource before the stack"),
-  pull_policy: ignored("nodes pull the image when they need it. --resolve-image decides when a tag is looked up"),
+  pull_policy: pullPolicy,
   pull_refresh_after: ignored("--resolve-image decides when a tag is looked up"),
   read_only: flag,
   restart,

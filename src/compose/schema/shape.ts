@@ -28,6 +28,8 @@ export interface Shape {
   readonly expand: (tree: Tree, context: Context) => Tree;
   /** Absent: the later value replaces the earlier value. */
   readonly merge?: (base: Tree, over: Tree) => Tree;
+  /** Whether an empty text, as from `${NAME:-}`, counts as absent. */
+  readonly mayBeEmpty?: boolean;
 }
 
 export function expand(shape: Shape, tree: Tree, context: Context): Tree {
@@ -78,7 +80,8 @@ export function struct(fields: Readonly<Record<string, Shape>>, { required = [],
       const long = mapChildren(asMapping(tree), (value, key) => {
         if (!shapes.has(key) && !isOpen && !key.startsWith("x-"))
           refuse(value.place, unknownKey(key, [...shapes.keys()]));
-        return isNull(value) && value.tag !== "!reset" ? undefined : expand(shapeOf(key), value, context);
+        const isAbsent = isNull(value) || (shapeOf(key).mayBeEmpty && textOf(value) === "");
+        return isAbsent && value.tag !== "!reset" ? undefined : expand(shapeOf(key), value, context);
       });
       const missing = required.find((key) => child(long, key) === undefined || child(long, key)?.tag === "!reset");
       return missing === undefined ? long : refuse(tree.place, `needs the key ${quoted(missing)}`);
@@ -145,7 +148,10 @@ export function setOf(shape: Shape, identity?: (item: Tree) => string | undefine
 export function setLast(values: Map<string, Tree>, key: string, value: Tree, { warnings }: Context): void {
   const earlier = values.get(key);
   if (earlier !== undefined && JSON.stringify(plainOf(earlier)) !== JSON.stringify(plainOf(value))) {
-    warnings.add(value.place, `replaces line ${earlier.place.line}, which also sets ${quoted(key)}`);
+    warnings.add(value.place, `replaces line ${earlier.place.line}, which also sets ${quoted(key)}`, {
+      kind: "set twice",
+      subject: value.place.key,
+    });
   }
   values.set(key, value);
 }
@@ -170,3 +176,6 @@ export const whole = (shape: Shape): Shape => ({ expand: shape.expand });
 export function ignored(instead: string, shape: Shape = anything): Shape {
   return { ...shape, expand: (tree, context) => ({ ...shape.expand(tree, context), instead }) };
 }
+
+/** For a key that a swarm does not need. It gets no warning. */
+export const needless = (shape: Shape = anything): Shape => ignored("", shape);

@@ -1,10 +1,11 @@
 // The shapes of single values, and of the lists that many keys share.
-import { parseBytes, parseDuration, parseNanoCpus, splitCommand } from "../../base/index.js";
+import { parseBytes, parseDuration, parseNanoCpus } from "../../base/index.js";
 import { isAddress } from "../../model/index.js";
 import { quoted, refuse } from "../messages.js";
 import { resolvePath } from "../paths.js";
+import { stockNumber } from "../quirks.js";
 import { isNull, mapChildren, mapping, type Place, type Scalar, scalar, type Tree, textOf } from "../tree.js";
-import { type Context, mapOf, orText, prepared, refuseValue, type Shape, setLast, setOf } from "./shape.js";
+import { type Context, mapOf, prepared, refuseValue, type Shape, setLast, setOf } from "./shape.js";
 
 /** `read` returns undefined for a wrong text. */
 export function single(wanted: string, read: (text: string) => Scalar["value"] | undefined): Shape {
@@ -28,7 +29,9 @@ export const flag = single("true or false", (word) => {
 
 export function integer(min: number, max = Number.MAX_SAFE_INTEGER): Shape {
   return single(`a whole number from ${min}${max === Number.MAX_SAFE_INTEGER ? "" : ` to ${max}`}`, (digits) => {
-    const value = /^[+-]?\d[\d_]*(\.0)?$/.test(digits) ? Number(digits.replaceAll("_", "")) : Number.NaN;
+    const value = /^([+-]?\d[\d_]*(\.0)?|0x[\da-fA-F]+|0o[0-7]+)$/.test(digits)
+      ? Number(digits.replaceAll("_", ""))
+      : Number.NaN;
     return value >= min && value <= max ? value : undefined;
   });
 }
@@ -40,14 +43,16 @@ export const ratio = single("a number from 0 to 1", (digits) =>
 export const address = single("an IP address", (ip) => (isAddress(ip) ? ip : undefined));
 
 export function oneOf(...words: readonly string[]): Shape {
-  return single(`one of ${words.join(", ")}`, (word) =>
+  const shape = single(`one of ${words.join(", ")}`, (word) =>
     words.includes(word) ? word : words.find((each) => each === word.toLowerCase()),
   );
+  return { ...shape, mayBeEmpty: true };
 }
 
-/** Keeps the text, which is easier to read than nanoseconds or bytes. */
-function quantity(wanted: string, parse: (text: string) => number): Shape {
-  return single(wanted, (typed) => {
+/** Keeps the text, which is easier to read than nanoseconds or bytes. `usual` rewrites forms that only Compose takes. */
+function quantity(wanted: string, parse: (text: string) => number, usual = (typed: string) => typed): Shape {
+  return single(wanted, (given) => {
+    const typed = usual(given);
     try {
       const value = parse(typed);
       return value >= 0 && value < 2 ** 63 ? typed : undefined;
@@ -57,10 +62,18 @@ function quantity(wanted: string, parse: (text: string) => number): Shape {
   });
 }
 
-export const duration = quantity("a duration with a unit, as 30s or 1m30s", parseDuration);
-export const bytes = quantity("a size, as 512m or 2g", parseBytes);
+const inHours = (typed: string): string =>
+  typed.replace(
+    /(?<![\d.])([\d.]{1,12})([dw])/g,
+    (_, amount, unit) => `${Number(amount) * (unit === "d" ? 24 : 168)}h`,
+  );
+const withoutExponent = (typed: string): string => (/^[\d.]+e\+?\d+$/i.test(typed) ? String(Number(typed)) : typed);
+const inNanos = (typed: string): string => typed.replace(/^(\d*\.\d{9})\d+$/, "$1");
+
+export const duration = quantity("a duration with a unit, as 30s or 1m30s", parseDuration, inHours);
+export const bytes = quantity("a size, as 512m or 2g", parseBytes, withoutExponent);
 export const bytesOrUnlimited = quantity("a size, as 2g, or -1", (size) => (size === "-1" ? 0 : parseBytes(size)));
-export const cpus = quantity("a number of CPUs, as 0.5", parseNanoCpus);
+export const cpus = quantity("a number of CPUs, as 0.5", parseNanoCpus, inNanos);
 
 /**
  * Permission bits, as an octal text. A bare number is decimal in YAML, and `docker stack config` prints modes that way.
@@ -76,7 +89,10 @@ export const fileMode: Shape = {
     if (!fitsDecimal) refuseValue(tree, "an octal file mode, as 0440");
     const mode = `0${Number(typed).toString(8)}`;
     if (octal !== undefined)
-      warnings.add(tree.place, `${typed} is decimal and means ${mode}. Write 0${typed} for octal.`);
+      warnings.add(tree.place, `${typed} is decimal and means ${mode}. Write 0${typed} for octal.`, {
+        kind: "decimal mode",
+        subject: tree.place.key,
+      });
     return scalar(tree.place, mode);
   },
 };
@@ -101,15 +117,13 @@ export const words: Shape = {
       : refuseValue(tree, "a text or a list"),
 };
 
-export const command = orText(words, (line, place) => {
-  try {
-    return splitCommand(line);
-  } catch {
-    return refuse(place, "a quote or a backslash is not closed. Close it, or write the command as a list.");
-  }
-});
-
-const textOrNull: Shape = { expand: (tree, context) => (isNull(tree) ? tree : text.expand(tree, context)) };
+const textOrNull: Shape = {
+  expand: (tree, context) => {
+    if (isNull(tree)) return tree;
+    const isRewritten = context.quirks?.has("number") && tree.kind === "scalar" && tree.isUnquoted;
+    return isRewritten ? scalar(tree.place, stockNumber(requireText(tree))) : text.expand(tree, context);
+  },
+};
 
 /** A mapping, or a list of `key=value`. */
 export const pairs = prepared(mapOf(textOrNull), (tree, context) => {

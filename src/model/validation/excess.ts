@@ -10,7 +10,7 @@ export const replicasMax = 200_000;
 export const tasksMax = 1_000_000;
 /** The most restarts that are counted. A higher `max_attempts` is never reached. */
 export const attemptsMax = 1_000;
-const portsMax = 20_000;
+export const portsMax = 20_000;
 /** The maximum number of constraints, preferences, mounts and so on. Each of them is checked for every node or task. */
 const partsMax = 1_000;
 

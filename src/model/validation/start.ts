@@ -7,7 +7,7 @@ import { Budget } from "../../gotemplate/index.js";
 import { isAddress } from "../address.js";
 import { validateMount } from "../mounts.js";
 import { isSignal } from "../signals.js";
-import { expandContainer, type TemplateFacts } from "../templates.js";
+import { expandContainer, expanderOf, type TemplateFacts } from "../templates.js";
 
 /**
  * The maximum work for all templates of a container together. It takes less than half a second, and a thousand
@@ -37,6 +37,23 @@ function expanded(container: ContainerSpec, facts: TemplateFacts): ContainerSpec
     return expandContainer(container, facts, new Budget(templateStepsMax));
   } catch (error) {
     throw rpcError("InvalidArgument", messageOf(error));
+  }
+}
+
+/** The work for all texts of one `TemplateTrial`. */
+const trialStepsMax = 10 * templateStepsMax;
+
+/** Tries single texts as the manager does, so that a client can tell which text is wrong. */
+export class TemplateTrial {
+  readonly #budget = new Budget(trialStepsMax);
+
+  accepts(text: string, name: string, labels: Readonly<Record<string, string>>): boolean {
+    try {
+      expanderOf({ ...aTask(name), service: { id: anId, name, labels } }, this.#budget)(text);
+      return true;
+    } catch {
+      return false;
+    }
   }
 }
 

@@ -1,0 +1,64 @@
+// Applies the checks of the managers that need no swarm.
+import { SwarmError } from "../base/index.js";
+import {
+  decodeNetwork,
+  decodePayloadSpec,
+  decodeService,
+  parseJson,
+  Reader,
+  type ServiceSpec,
+  withoutCleared,
+} from "../docker/index.js";
+import {
+  type PortHolder,
+  refuseExcess,
+  refusePortConflicts,
+  validateHealthTest,
+  validateNetwork,
+  validatePayload,
+  validateService,
+} from "../model/index.js";
+import type { Stack } from "./convert/stack.js";
+import { ComposeError } from "./messages.js";
+
+/** @throws ComposeError for the first object that every swarm would refuse */
+export function checkStack({ networks, payloads, services }: Stack): void {
+  for (const { origin, request } of networks) {
+    if (request) at(origin, () => validateNetwork(decodeNetwork(readerOf(request))));
+  }
+  for (const { origin, kind, name: Name, spec } of payloads) {
+    if (spec) at(origin, () => validatePayload(kind, decodePayloadSpec(kind, readerOf({ Name, ...spec }))));
+  }
+  const holders: PortHolder[] = [];
+  for (const { origin, name, spec } of services) {
+    at(origin, () => {
+      const model = modelOf(withNamesAsIds(spec));
+      validateService(model);
+      validateHealthTest(model);
+      refuseExcess(model);
+      const ports = model.endpoint?.ports ?? [];
+      refusePortConflicts(ports, holders);
+      holders.push({ id: origin, name, ports });
+    });
+  }
+}
+
+export const modelOf = (spec: ServiceSpec): ReturnType<typeof decodeService> =>
+  withoutCleared(decodeService(readerOf(spec)));
+
+const readerOf = (value: object): Reader => Reader.of(parseJson(JSON.stringify(value)), "request");
+
+function withNamesAsIds(spec: ServiceSpec): ServiceSpec {
+  const { ContainerSpec: given } = spec.TaskTemplate;
+  const Secrets = (given?.Secrets ?? []).map((each) => ({ ...each, SecretID: each.SecretName }));
+  const Configs = (given?.Configs ?? []).map((each) => ({ ...each, ConfigID: each.ConfigName }));
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...given, Secrets, Configs } } };
+}
+
+function at(origin: string, check: () => void): void {
+  try {
+    check();
+  } catch (error) {
+    throw error instanceof SwarmError ? new ComposeError(`${origin}: ${error.message}`) : error;
+  }
+}

@@ -1,0 +1,25 @@
+// Remembers included files. A file that two files include would otherwise double the work at each level (Y3).
+import { refuse } from "../messages.js";
+import type { Place, Tree } from "../tree.js";
+import type { Lookup } from "./interpolate.js";
+
+/** A file counts again for each other folder or set of variables. */
+export const includesMax = 2_000;
+
+export class Includes {
+  /** The documents of each file, by its path. */
+  readonly parsed = new Map<string, readonly Tree[]>();
+  readonly #merged = new Map<Lookup, Map<string, Tree>>();
+  #count = 0;
+
+  /** `key`: the paths and the folder. */
+  async once(key: string, lookup: Lookup, place: Place, read: () => Promise<Tree>): Promise<Tree> {
+    const known = this.#merged.get(lookup) ?? new Map<string, Tree>();
+    this.#merged.set(lookup, known);
+    if (!known.has(key) && ++this.#count > includesMax)
+      refuse(place, `the stack includes files more than ${includesMax} times`);
+    const tree = known.get(key) ?? (await read());
+    known.set(key, tree);
+    return tree;
+  }
+}

@@ -1,0 +1,76 @@
+// `command` and `entrypoint`: a list of words, or a line that is split as Docker Compose splits it.
+import { splitCommand } from "../../base/index.js";
+import { refuse } from "../messages.js";
+import type { Place } from "../tree.js";
+import { type Context, orText } from "./shape.js";
+import { words } from "./values.js";
+
+export const command = orText(words, (line, place, context) => {
+  try {
+    return context.quirks?.has("command") ? splitCommand(line) : wordsOf(line, place, context);
+  } catch {
+    return refuse(place, "a quote or a backslash is not closed. Close it, or write the command as a list.");
+  }
+});
+
+/**
+ * Compose has no comments, and drops all from `;`, `&`, `|`, `<` or `>` on. `docker stack` keeps these characters,
+ * and drops all from `#` on. Here nothing is lost, except text that looks like a comment. Both cases get a warning.
+ */
+function wordsOf(line: string, place: Place, { warnings }: Context): readonly string[] {
+  const found: string[] = [];
+  let word: string | undefined;
+  let isLineStart = false;
+  for (let at = 0; at < line.length; ) {
+    const character = line.charAt(at);
+    if (" \t\r\n".includes(character)) {
+      if (word !== undefined) found.push(word);
+      word = undefined;
+      isLineStart ||= character === "\n";
+      at++;
+    } else if (character === "#" && word === undefined && isComment(line, at, isLineStart)) {
+      warnings.add(
+        place,
+        "the text from # to the end of its line is dropped as a comment. Put a # in quotes to keep it",
+      );
+      at = line.includes("\n", at) ? line.indexOf("\n", at) : line.length;
+    } else {
+      if (";&|<>".includes(character))
+        warnings.add(place, "no shell runs the command, so ; & | < and > are plain text. For a shell write sh -c '…'");
+      const { text, end } = partAt(line, at);
+      [word, at, isLineStart] = [(word ?? "") + text, end, false];
+    }
+  }
+  return word === undefined ? found : [...found, word];
+}
+
+/** `#ff0000` is a word. `# note`, and a line of a longer command that starts with `#`, are comments. */
+function isComment(line: string, at: number, isLineStart: boolean): boolean {
+  return isLineStart || /^#+\s+\S/.test(line.slice(at)) || (at === 0 && line.trimEnd().includes("\n"));
+}
+
+const escapes: Readonly<Record<string, string>> = { n: "\n", t: "\t" };
+const substitution = /`[^`"'\\]*`|\$\([^()\\]*\)/y;
+
+/** One character, or a part that spaces do not split. */
+function partAt(line: string, start: number): { readonly text: string; readonly end: number } {
+  const first = line.charAt(start);
+  if (first === "\\") return { text: escaped(line, start), end: start + 2 };
+  if (first !== '"' && first !== "'") {
+    substitution.lastIndex = start;
+    const text = substitution.exec(line)?.[0] ?? first;
+    return { text, end: start + text.length };
+  }
+  let text = "";
+  for (let at = start + 1; at < line.length; at++) {
+    if (line[at] === first) return { text, end: at + 1 };
+    text += line[at] === "\\" && first === '"' ? escaped(line, at++) : line.charAt(at);
+  }
+  throw new Error("the quote is not closed");
+}
+
+function escaped(line: string, backslash: number): string {
+  const next = line[backslash + 1];
+  if (next === undefined) throw new Error("nothing follows the backslash");
+  return escapes[next] ?? next;
+}

@@ -1,0 +1,128 @@
+// Finds the values that a deploy changes only because the stock CLI reads the same files differently. The files are
+// read again with the stock CLI's quirks. A value counts if the swarm has it exactly as that reading gives it.
+import { encodeServiceSpec, type ServiceSpec, stackImageLabel } from "../docker/index.js";
+import { modelOf } from "./check.js";
+import { type Stack, stackOf } from "./convert/stack.js";
+import type { Project } from "./load.js";
+import { ComposeError } from "./messages.js";
+import { allQuirks, type Quirk, quirkTexts } from "./quirks.js";
+
+export interface Takeover {
+  /** One for each cause. They name values and never show them. */
+  readonly warnings: readonly string[];
+  /** The variables that change, by the name of their service. */
+  readonly variables: ReadonlyMap<string, ReadonlySet<string>>;
+}
+
+/** The values of a service by their names for users, as `variable TOKEN`. */
+type Values = ReadonlyMap<string, string>;
+type Reading = ReadonlyMap<string, Values>;
+
+interface Change {
+  readonly service: string;
+  readonly name: string;
+}
+
+/** `present`: the specs that the stock CLI may have sent. They refer to networks by name. */
+export async function takeoverOf(project: Project, stack: Stack, present: readonly ServiceSpec[]): Promise<Takeover> {
+  const names = new Set(present.map(({ Name }) => Name));
+  const readingOf = ({ services }: Stack): Reading =>
+    new Map(services.filter(({ name }) => names.has(name)).map(({ name, spec }) => [name, valuesOf(spec)]));
+  const readWith = async (quirks: readonly Quirk[]): Promise<Reading | undefined> => {
+    try {
+      return readingOf(await stackOf(await project.reload(new Set(quirks)), stack.name));
+    } catch (error) {
+      if (error instanceof ComposeError) return undefined;
+      throw error;
+    }
+  };
+  const ours = readingOf(stack);
+  const swarm: Reading = new Map(present.map((spec) => [spec.Name ?? "", valuesOf(spec)]));
+  const all = [...ours].flatMap(([service, values]) =>
+    [...new Set([...values.keys(), ...(swarm.get(service)?.keys() ?? [])])].map((name) => ({ service, name })),
+  );
+  const changes = all.filter((change) => !agree(swarm, ours, change));
+  if (changes.length === 0) return { warnings: [], variables: new Map() };
+  // If the files need `.env`, the user of the stock CLI has exported its variables.
+  const stock = (await readWith(allQuirks)) ?? (await readWith(allQuirks.filter((quirk) => quirk !== "dotenv")));
+  const inherited = stock ? changes.filter((change) => agree(swarm, stock, change)) : [];
+  const warnings: string[] = [];
+  let open = inherited;
+  for (const quirk of allQuirks) {
+    const reading = open.length > 0 ? await readWith([quirk]) : undefined;
+    if (reading === undefined) continue;
+    const caused = open.filter((change) => !agree(reading, ours, change));
+    if (caused.length > 0) warnings.push(warningOf(caused, quirkTexts[quirk]));
+    open = open.filter((change) => agree(reading, ours, change));
+  }
+  if (open.length > 0) warnings.push(warningOf(open, "reads the files differently"));
+  const variables = inherited.flatMap(({ service, name }) =>
+    name.startsWith(variablePrefix) ? [{ service, name: name.slice(variablePrefix.length) }] : [],
+  );
+  return { warnings, variables: byService(variables) };
+}
+
+const agree = (one: Reading, other: Reading, { service, name }: Change): boolean =>
+  one.get(service)?.get(name) === other.get(service)?.get(name);
+
+function byService(changes: readonly Change[]): ReadonlyMap<string, ReadonlySet<string>> {
+  const groups = new Map<string, Set<string>>();
+  for (const { service, name } of changes) groups.set(service, (groups.get(service) ?? new Set()).add(name));
+  return groups;
+}
+
+function warningOf(changes: readonly Change[], cause: string): string {
+  const listed = [...byService(changes)].map(([service, names]) => `${service} (${[...names].join(", ")})`);
+  return `the deploy changes ${listed.join(", ")}, because 'docker stack deploy' ${cause}`;
+}
+
+const variablePrefix = "variable ";
+
+/** The Compose keys of Docker's fields, where the two differ by more than case. */
+const keysOfFields: Readonly<Record<string, string>> = {
+  Args: "command",
+  Command: "entrypoint",
+  Dir: "working_dir",
+  Hosts: "extra_hosts",
+  DNSConfig: "dns",
+  StopSignal: "stop_signal",
+  StopGracePeriod: "stop_grace_period",
+  CapabilityAdd: "cap_add",
+  CapabilityDrop: "cap_drop",
+  ShmSize: "shm_size",
+  SecurityOpt: "security_opt",
+  PidMode: "pid",
+  IpcMode: "ipc",
+  LogDriver: "logging",
+  UpdateConfig: "update_config",
+  RollbackConfig: "rollback_config",
+};
+
+type Entry = readonly [name: string, value: unknown];
+
+/** Leaves out what reaches no container or only adds a name, and what the deploy takes from the swarm. */
+function valuesOf(given: ServiceSpec): Values {
+  const { Labels, TaskTemplate, EndpointSpec, Mode, UpdateConfig, RollbackConfig } = encodeServiceSpec(modelOf(given));
+  const { ContainerSpec, RestartPolicy, Placement, Networks, Resources, LogDriver } = TaskTemplate;
+  const { Image: _, Env, Labels: own, Mounts, Secrets, Configs, HostAccess, Privileges, ...rest } = ContainerSpec ?? {};
+  const { [stackImageLabel]: image, ...labels } = Labels ?? {};
+  const fields = { ...rest, ...HostAccess, Resources, LogDriver, UpdateConfig, RollbackConfig };
+  const entries: readonly Entry[] = [
+    ["image", image],
+    ...(Env ?? []).map((line): Entry => [variablePrefix + line.split("=", 1)[0], line]),
+    ...Object.entries(own ?? {}).map(([key, value]): Entry => [`label ${key}`, value]),
+    ...Object.entries(labels).map(([key, value]): Entry => [`deploy label ${key}`, value]),
+    ...(Mounts ?? []).map((mount): Entry => [`mount ${mount.Target}`, { ...mount, BindOptions: undefined }]),
+    ...(Secrets ?? []).map(({ File, SecretName }): Entry => [`secret ${File?.Name}`, [SecretName, File]]),
+    ...(Configs ?? []).map(({ File, ConfigName }): Entry => [`config ${File?.Name}`, [ConfigName, File]]),
+    ["ports", EndpointSpec?.Ports?.map((port) => JSON.stringify(port)).sort()],
+    ["networks", Networks?.map(({ Target }) => Target)],
+    ["no-new-privileges", Privileges?.NoNewPrivileges],
+    ["restart", { Condition: "any", MaxAttempts: 0, ...RestartPolicy }],
+    ["placement", [Placement?.Constraints, Placement?.Preferences, Placement?.MaxReplicas]],
+    ["replicas", Mode],
+    ...Object.entries(fields).map(([field, value]): Entry => [keysOfFields[field] ?? field.toLowerCase(), value]),
+  ];
+  const texts = entries.map(([name, value]) => [name, JSON.stringify(value ?? {})] as const);
+  return new Map(texts.filter(([, text]) => text !== "{}"));
+}
