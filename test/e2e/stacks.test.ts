@@ -102,6 +102,43 @@ onRealHosts("stacks", () => {
     expect(plan).toBe("keep service old_web\nNothing would change.\n");
   });
 
+  describe("the two CLIs take turns", () => {
+    const serve = `image: busybox, command: "sh -c 'echo up > /tmp/index.html; exec httpd -f -h /tmp'", stop_signal: KILL`;
+    const fileWith = (keys: string) => `version: "3.8"\nservices: {web: {${serve}, ${keys}}}`;
+    const deploy = "stack deploy --resolve-image never -c - turns";
+    const stock = (input: string) => hosts.host(1).docker(deploy.split(" "), { to: "skep", input });
+    const containers = () => serviceContainers(hosts, "turns_web");
+    const ids = async () => (await containers()).map(({ id }) => id);
+    afterAll(() => skep("stack rm turns"));
+
+    test("a task stays in both directions, gets its alias, and is not stopped without a replacement", async () => {
+      const file = fileWith("container_name: front, restart: always, volumes: ['/usr/share:/s:ro']");
+      await skep(deploy, file);
+      const [container = expect.fail()] = await containers();
+      await stock(file);
+      expect(await skep(deploy, file)).toContain("Updating service turns_web");
+      const call = ["exec", container.id, "wget", "-Y", "off", "-qO-", "http://front"];
+      const answer = await eventually(() => hostOf(container).docker(call, { to: "engine" }), {
+        what: "the alias answers",
+        withinMs,
+      });
+      expect(answer.value.stdout).toBe("up\n");
+      const withDevice = file.replace("restart: always", "devices: ['/dev/null:/dev/thing']");
+      await stock(withDevice);
+      await expect(skep(deploy, withDevice)).rejects.toThrow(/changes turns_web \(devices\).*--allow devices/s);
+      expect(await ids()).toEqual([container.id]);
+    });
+
+    test("a service from the bridge answers on both addresses of its port, and on no other", async () => {
+      const { address } = hosts.host(2);
+      await skep(deploy, fileWith(`network_mode: bridge, ports: ['127.0.0.1:82:80', '${address}:82:80']`));
+      expect(await fetched("http://127.0.0.1:82")).toBe("up\n");
+      expect(await fetched(`http://${address}:82`, hosts.host(1))).toBe("up\n");
+      const other = ["busybox", "wget", "-Y", "off", "-qO-", `http://${hosts.host(3).address}:82`];
+      await expect(hosts.host(1).exec(other, { timeoutMs: 10_000 })).rejects.toThrow("refused");
+    });
+  });
+
   describe.skipIf(!hasPublicStacks).each(groups.map((names, at) => [at + 1, names] as const))(
     `public stacks, group %i ${whereAbsent}`,
     (_, names) => {

@@ -1,10 +1,11 @@
 // Compares a stack with the swarm. The leader tries each service on a draft, so a refusal comes before any change.
-import type { Stack, StackService } from "../../../compose/index.js";
+import type { StackService, Takeover } from "../../../compose/index.js";
 import type { Plan, Service, ServiceSpec, Task } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";
 import { oneOf, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
+import type { ReadStack } from "./files.js";
 import { Images } from "./images.js";
 import { byName, currentTasksOf, membersOf, nameOf, type Parts } from "./members.js";
 import { blaming } from "./origin.js";
@@ -14,10 +15,13 @@ import {
   forced,
   imageOf,
   isJob,
+  isMarked,
+  marked,
   payloadKey,
   payloadKeysOf,
   portKey,
   wholeSpecPrefix,
+  withNetworkNames,
   withPayloadIds,
   withTemplate,
 } from "./specs.js";
@@ -26,6 +30,7 @@ import { outcomeOf } from "./standing.js";
 const resolveWords = ["always", "changed", "never"];
 
 export const changeFlags = {
+  force: toggle("Stop running tasks even if no node can take their replacements"),
   prune: toggle("Prune services that are no longer referenced"),
   "resolve-image": oneOf(
     resolveWords,
@@ -40,6 +45,7 @@ export interface StackChanges {
   readonly services: readonly ServiceChange[];
   /** Services of the stack that the file no longer has. */
   readonly orphans: readonly Service[];
+  readonly takeover: Takeover;
 }
 
 interface Candidate extends StackService {
@@ -68,7 +74,7 @@ interface Survey {
 }
 
 export async function stackChanges(
-  stack: Stack,
+  stack: ReadStack,
   flags: FlagValues<typeof changeFlags>,
   parts: Parts,
 ): Promise<StackChanges> {
@@ -88,8 +94,14 @@ export async function stackChanges(
   const tasks = await currentTasksOf(stack.name, client);
   const survey: Survey = { client, resources, tasks, freed: freedPorts(changing, wanted), earlier: new Map() };
   for (const candidate of candidates) survey.earlier.set(candidate.name, await changeOf(candidate, survey));
+  const present = candidates.flatMap(({ present }) =>
+    present && !isMarked(present.Spec) ? withNetworkNames(present.Spec, resources.networkNames) : [],
+  );
+  const takeover = await stack.takeover(present);
+  for (const warning of takeover.warnings) parts.world.stderr.write(`WARNING: ${warning}\n`);
   return {
     resources,
+    takeover,
     services: [...survey.earlier.values()],
     orphans: members.filter((service) => !wanted.has(nameOf(service))),
   };
@@ -99,7 +111,13 @@ async function candidateOf(service: StackService, present: Service | undefined, 
   const pinned = await images.pin(service.spec, present?.Spec);
   const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
   const spec = present ? following(pinned, present.Spec, RunningTasks >= DesiredTasks) : pinned;
-  return { ...service, spec, present, auth: await images.auth(imageOf(spec)) };
+  // The mark alone is no reason for an update.
+  return {
+    ...service,
+    spec: present && isMarked(present.Spec) ? marked(spec) : spec,
+    present,
+    auth: await images.auth(imageOf(spec)),
+  };
 }
 
 function freedPorts(

@@ -2,7 +2,7 @@
 import { verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { oneOf, toggle } from "../../flags/basic.js";
-import { fileFlags, withProject } from "./files.js";
+import { checkStackName, fileFlags, withProject } from "./files.js";
 
 export const config = verb({
   name: "config",
@@ -14,20 +14,26 @@ export const config = verb({
   flags: {
     ...fileFlags,
     format: oneOf(["yaml", "json"], 'Format of the output ("yaml", "json")', { shown: '"yaml"' }),
+    quiet: toggle("Only check the files, and exit with 1 if they cannot be deployed", { short: "q" }),
     "skip-interpolation": toggle("Skip interpolation and output only merged config"),
   },
   async run({ flags, args: [name], world }) {
     const { format = "yaml" } = flags;
     if (format !== "yaml" && format !== "json") throw new CliError(`invalid format "${format}": use yaml or json`);
-    await withProject(name, flags, world, async (project, { printProject, stackOf, ComposeError }) => {
-      world.stdout.write(printProject(project, format));
+    const onlyChecks = flags.quiet === true;
+    if (onlyChecks && flags["skip-interpolation"] === true)
+      throw new CliError("--quiet checks the values of variables, so it cannot be used with --skip-interpolation");
+    await withProject(name, flags, world, async (project, { printProject, stackOf, checkStack, ComposeError }) => {
+      if (!onlyChecks) world.stdout.write(printProject(project, format));
       if (flags["skip-interpolation"] === true) return;
-      // The conversion finds the keys that a deploy ignores. A file that is only a part of a stack is not an error
-      // here.
-      await stackOf(project, project.name ?? "STACK").catch((error: unknown) => {
-        if (!(error instanceof ComposeError)) throw error;
+      if (onlyChecks && project.name !== undefined) checkStackName(project.name);
+      try {
+        checkStack(await stackOf(project, project.name ?? "STACK"));
+      } catch (error) {
+        // A file that is only a part of a stack can be printed.
+        if (onlyChecks || !(error instanceof ComposeError)) throw error;
         world.stderr.write(`WARNING: cannot be deployed as it is: ${error.message}\n`);
-      });
+      }
     });
     return undefined;
   },

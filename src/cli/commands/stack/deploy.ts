@@ -1,11 +1,13 @@
 // `skep stack deploy`
 import { verb } from "../../command.js";
+import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
 import { changeFlags, stackChanges } from "./changes.js";
 import { Deployment } from "./deployment.js";
 import { fileFlags, readStack } from "./files.js";
+import { refusalOf } from "./losses.js";
 import { nameOf } from "./members.js";
 import { applyResources } from "./resources.js";
 import { withPayloadIds } from "./specs.js";
@@ -27,14 +29,18 @@ export const deploy = verb({
   async run({ flags, args: [name], client, world }) {
     const parts = { client, world };
     const stack = await readStack(name, flags, world);
-    const { resources, services, orphans } = await stackChanges(stack, flags, parts);
+    const changes = await stackChanges(stack, flags, parts);
+    const refusal = flags.force === true ? undefined : refusalOf(changes, flags.prune === true);
+    if (refusal !== undefined) throw new CliError(refusal);
+    const { resources, services, orphans } = changes;
     const ids = await applyResources(resources, stack, parts);
-    for (const orphan of orphans) {
-      if (flags.prune === true) {
-        world.stdout.write(`Removing service ${nameOf(orphan)}\n`);
-        await client.delete(`/services/${orphan.ID}`);
-      } else world.stderr.write(`WARNING: the service ${nameOf(orphan)} is not in the file: --prune removes it\n`);
+    for (const orphan of flags.prune === true ? orphans : []) {
+      world.stdout.write(`Removing service ${nameOf(orphan)}\n`);
+      await client.delete(`/services/${orphan.ID}`);
     }
+    const [first, ...others] = flags.prune === true ? [] : orphans.map(nameOf);
+    const likewise = others.length === 0 ? "" : `. Likewise: ${others.join(", ")}`;
+    if (first) world.stderr.write(`WARNING: the service ${first} is not in the file: --prune removes it${likewise}\n`);
     const options = {
       stack: stack.name,
       changes: services.map((change) => ({ ...change, spec: withPayloadIds(change.spec, ids) })),

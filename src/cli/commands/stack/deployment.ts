@@ -85,9 +85,9 @@ export class Deployment {
     for (let member = this.#all.find(isReady); member !== undefined; member = this.#all.find(isReady)) {
       this.#stop.signal.throwIfAborted();
       this.#view.erase();
-      for (const name of this.#behind(member.change, "waived")) {
-        world.stderr.write(`WARNING: ${member.change.name} starts although ${name} is not ready\n`);
-      }
+      const late = this.#behind(member.change, "waived");
+      const subject = `${late.join(", ")} ${late.length === 1 ? "is" : "are"}`;
+      if (late.length > 0) world.stderr.write(`WARNING: ${member.change.name} starts although ${subject} not ready\n`);
       const id = await sendService(member.change, this.#parts);
       member.sent = { id, explainer: new Explainer(id, { ...this.#parts, view: this.#view }, "") };
     }

@@ -1,6 +1,7 @@
 // Reads the Compose files of a command line, and prints their warnings.
 import { resolve } from "node:path";
 import type * as Compose from "../../../compose/index.js";
+import type { ServiceSpec } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { list } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
@@ -20,14 +21,25 @@ export const fileFlags = {
 
 type FileValues = FlagValues<typeof fileFlags> & { readonly "skip-interpolation"?: boolean };
 
-export function readStack(given: string | undefined, flags: FileValues, world: World): Promise<Compose.Stack> {
-  return withProject(given, flags, world, (project, { stackOf }) => {
+export interface ReadStack extends Compose.Stack {
+  /** `present`: the services in the swarm, with the names of their networks. */
+  readonly takeover: (present: readonly ServiceSpec[]) => Promise<Compose.Takeover>;
+}
+
+export function readStack(given: string | undefined, flags: FileValues, world: World): Promise<ReadStack> {
+  return withProject(given, flags, world, async (project, { stackOf, takeoverOf }) => {
     const { name } = project;
     if (name === undefined)
       throw new CliError('the stack needs a name: give it as an argument, or as "name" in the file');
-    if (/^[a-zA-Z0-9][\w-]*$/.test(name)) return stackOf(project, name);
-    throw new CliError(`invalid stack name: "${name}". Use letters, digits, _ and -.`);
+    checkStackName(name);
+    const stack = await stackOf(project, name);
+    return { ...stack, takeover: (present) => takeoverOf(project, stack, present) };
   });
+}
+
+export function checkStackName(name: string): void {
+  if (!/^[a-zA-Z0-9][\w-]*$/.test(name))
+    throw new CliError(`invalid stack name: "${name}". Use letters, digits, _ and -.`);
 }
 
 export async function withProject<T>(

@@ -8,6 +8,7 @@ import { renderOne } from "../render-one.js";
 import { planLines } from "../service/plan-text.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
 import { fileFlags, readStack } from "./files.js";
+import { refusalOf } from "./losses.js";
 import { nameOf } from "./members.js";
 
 export const plan = verb({
@@ -19,12 +20,22 @@ export const plan = verb({
   flags: { ...fileFlags, ...changeFlags, format: inspectFormat },
   async run({ flags, args: [name], client, world }) {
     const stack = await readStack(name, flags, world);
-    const Steps = stepsOf(await stackChanges(stack, flags, { client, world }), flags.prune === true);
-    const answer = { Name: stack.name, Changed: Steps.some(({ Action }) => Action !== "keep"), Steps };
+    const changes = await stackChanges(stack, flags, { client, world });
+    const Steps = stepsOf(changes, flags.prune === true);
+    const Refusal = flags.force === true ? undefined : refusalOf(changes, flags.prune === true);
+    const answer = {
+      Name: stack.name,
+      Changed: Steps.some(({ Action }) => Action !== "keep"),
+      Steps,
+      ...(Refusal && { Refusal }),
+    };
     const end = answer.Changed
       ? "Nothing was changed. Run 'skep stack deploy' with the same flags to do it."
       : "Nothing would change.";
-    const lines = [...Steps.flatMap((step) => stepLines(step, paintFor(world))), end];
+    const lines = [
+      ...Steps.flatMap((step) => stepLines(step, paintFor(world))),
+      Refusal ? `The deploy would be refused:\n${Refusal}` : end,
+    ];
     world.stdout.write(
       flags.format === undefined ? `${lines.join("\n")}\n` : renderOne(flags.format, answer, () => goJson(answer)),
     );
@@ -40,7 +51,7 @@ interface Step {
   readonly Plan?: Plan;
 }
 
-function stepsOf({ resources, services, orphans }: StackChanges, prunes: boolean): readonly Step[] {
+function stepsOf({ resources, services, orphans, takeover }: StackChanges, prunes: boolean): readonly Step[] {
   const step = (Action: string, Kind: string, Name: string, Notes: readonly string[] = []): Step => ({
     Action,
     Kind,
@@ -65,11 +76,26 @@ function stepsOf({ resources, services, orphans }: StackChanges, prunes: boolean
         prunes ? [] : ["not in the file: --prune removes it"],
       ),
     ),
-    ...services.map(({ action, name, causes, plan: Plan }) => ({
+    ...services.map(({ action, name, causes, plan }) => ({
       ...step(action, "service", name, causes),
-      ...(action !== "keep" && { Plan }),
+      ...(action !== "keep" && { Plan: withoutValues(plan, takeover.variables.get(name)) }),
     })),
   ];
+}
+
+/** Hides the values of variables that only the other CLI read differently. They often are passwords with quotes. */
+function withoutValues(plan: Plan, names: ReadonlySet<string> | undefined): Plan {
+  const hidden = (lines: unknown, word: string): readonly string[] =>
+    ((lines ?? []) as readonly string[]).map((line) => {
+      const [name = ""] = line.split("=", 1);
+      return names?.has(name) ? `${name}=(${word})` : line;
+    });
+  const Changes = plan.Changes.map((change) =>
+    names && change.Field === "TaskTemplate.ContainerSpec.Env"
+      ? { ...change, Old: hidden(change.Old, "old"), New: hidden(change.New, "new") }
+      : change,
+  );
+  return { ...plan, Changes };
 }
 
 function stepLines({ Action, Kind, Name, Notes, Plan }: Step, paint: Paint): readonly string[] {

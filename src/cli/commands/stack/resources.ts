@@ -15,6 +15,8 @@ import { payloadKey } from "./specs.js";
 
 export interface ResourceChanges {
   readonly newNetworks: readonly StackNetwork[];
+  /** The names of the present networks, by id. */
+  readonly networkNames: ReadonlyMap<string | undefined, string>;
   readonly payloads: readonly PayloadChange[];
   /** The present ids of secrets and configs, by `payloadKey`. */
   readonly ids: ReadonlyMap<string, string>;
@@ -27,7 +29,8 @@ export interface PayloadChange extends StackPayload {
 }
 
 export async function resourceChanges(stack: Stack, parts: Parts): Promise<ResourceChanges> {
-  const newNetworks = await missingNetworks(stack, parts);
+  const networks = await parts.client.get<readonly Network[]>("/networks");
+  const newNetworks = missingNetworks(stack, networks, parts);
   const ids = new Map<string, string>();
   const payloads: PayloadChange[] = [];
   for (const payload of stack.payloads) {
@@ -36,11 +39,10 @@ export async function resourceChanges(stack: Stack, parts: Parts): Promise<Resou
     const change = await payloadChange(payload, present, stack, parts.client);
     if (change) payloads.push(change);
   }
-  return { newNetworks, payloads, ids };
+  return { newNetworks, networkNames: new Map(networks.map(({ Id, Name }) => [Id, Name])), payloads, ids };
 }
 
-async function missingNetworks({ networks }: Stack, { client, world }: Parts): Promise<readonly StackNetwork[]> {
-  const all = await client.get<readonly Network[]>("/networks");
+function missingNetworks({ networks }: Stack, all: readonly Network[], { world }: Parts): readonly StackNetwork[] {
   const known = new Map(all.filter(({ Scope }) => Scope === "swarm").map((network) => [network.Name, network]));
   return networks.filter(({ name, origin, request }) => {
     if (["host", "bridge", "none"].includes(name)) return false;

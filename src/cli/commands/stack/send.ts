@@ -5,12 +5,12 @@ import { DaemonError } from "../../errors.js";
 import type { ServiceChange } from "./changes.js";
 import type { Parts } from "./members.js";
 import { blaming } from "./origin.js";
-import { wholeSpecPrefix } from "./specs.js";
+import { marked, wholeSpecPrefix } from "./specs.js";
 
 /** Returns the id of the service. */
 export async function sendService(change: ServiceChange, { client, world }: Parts): Promise<string> {
   const { action, name, present, spec, auth } = change;
-  const request = { body: spec, headers: auth === undefined ? {} : { "X-Registry-Auth": auth } };
+  const request = { body: marked(spec), headers: auth === undefined ? {} : { "X-Registry-Auth": auth } };
   const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
     Warnings?.forEach((text) => world.stderr.write(`${text}\n`));
   if (present && action === "keep") {

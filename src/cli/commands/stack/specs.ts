@@ -26,6 +26,23 @@ export function withContainer(spec: ServiceSpec, changes: ContainerSpec): Servic
   return withTemplate(spec, { ContainerSpec: { ...spec.TaskTemplate.ContainerSpec, ...changes } });
 }
 
+export function withNetworkNames(spec: ServiceSpec, names: ReadonlyMap<string | undefined, string>): ServiceSpec {
+  const Networks = (spec.TaskTemplate.Networks ?? []).map((each) => ({
+    ...each,
+    Target: names.get(each.Target) ?? each.Target ?? "",
+  }));
+  return withTemplate(spec, { Networks });
+}
+
+/** Tells that `skep stack` read the service's file. A deploy with the stock CLI removes the label. */
+const clientLabel = "skep.stack.client";
+
+export const isMarked = ({ Labels }: ServiceSpec): boolean => Labels?.[clientLabel] !== undefined;
+export const marked = (spec: ServiceSpec): ServiceSpec => ({
+  ...spec,
+  Labels: { ...spec.Labels, [clientLabel]: "skep" },
+});
+
 export const forced = (spec: ServiceSpec): ServiceSpec =>
   withTemplate(spec, { ForceUpdate: spec.TaskTemplate.ForceUpdate + 1 });
 
