@@ -11,7 +11,7 @@ async function warningsOf(stock: string, file: string, others: Record<string, st
   const files = new Map(Object.entries({ "-": file, ...others }));
   const read = async (path: string) => {
     const text = files.get(path);
-    files.delete("-");
+    if (path === "-") files.delete(path);
     return text === undefined ? undefined : Buffer.from(text);
   };
   const options = { paths: ["-"], workingFolder: "/app", env: { SHELL: "sh" } };
