@@ -87,7 +87,9 @@ class SchedulingMember {
     }
     this.#scheduling = new AbortController();
     const world = { clock: systemClock, log: silentLog, metrics: silentMetrics };
-    new Scheduler({}, { store, writer, ...world }).run(this.#scheduling.signal).catch(() => undefined);
+    new Scheduler({}, { store, writer, ...world, volumes: { list: async () => [] } })
+      .run(this.#scheduling.signal)
+      .catch(() => undefined);
   }
 
   /** Creates new services with PENDING tasks. Resolves with the seconds until all tasks are ASSIGNED. */

@@ -72,7 +72,7 @@ export class Leading {
     this.#parts = {
       orchestrator: new Orchestrator({}, modulesOf("orchestrator")),
       allocator: new Allocator({}, modulesOf("allocator")),
-      scheduler: new Scheduler({}, modulesOf("scheduler")),
+      scheduler: new Scheduler({}, { ...modulesOf("scheduler"), volumes: this.dispatcher.volumes }),
       dispatcher: this.dispatcher,
       enforcer: new Enforcer({}, modulesOf("enforcer")),
       reaper: new Reaper({}, modulesOf("reaper")),

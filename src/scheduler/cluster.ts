@@ -26,8 +26,6 @@ export class ClusterState {
   readonly homebound = new Homebound();
   /** Tasks that were never placed and that nobody wants any more. */
   readonly stale = new Set<string>();
-  /** Tasks with local mounts that have started. Their data may need a new home, or its first home. */
-  readonly started = new Set<string>();
   /** Nodes that may now take tasks they refused before. */
   readonly freed = new Set<NodeInfo>();
   /** Whether a node changed since: the reasons shown for waiting tasks may be out of date. */
@@ -35,14 +33,17 @@ export class ClusterState {
   /** Tasks whose placement is being written and not committed yet. */
   readonly inFlight = new Set<string>();
   readonly #view: View;
+  readonly #onStarted: (taskId: string) => void;
   /** What tasks ask, by service and revision. */
   readonly #asks = new Map<string, Asks>();
   readonly #kinds = new Map<string, Asks>();
   /** During a rebuild: tasks whose failure was counted already, since a rebuild may meet a task twice. */
   #failed: Set<string> | undefined;
 
-  constructor(view: View) {
+  /** `onStarted` is called for each task with local mounts that has started. */
+  constructor(view: View, onStarted: (taskId: string) => void = () => undefined) {
     this.#view = view;
+    this.#onStarted = onStarted;
   }
 
   /**
@@ -54,7 +55,6 @@ export class ClusterState {
     this.pending = new Pending();
     this.preassigned.clear();
     this.homebound.clear();
-    this.started.clear();
     this.stale.clear();
     this.freed.clear();
     this.#asks.clear();
@@ -129,7 +129,7 @@ export class ClusterState {
     else this.#forgetWait(taskId);
     if (task !== undefined && isStale(task)) this.stale.add(taskId);
     else this.stale.delete(taskId);
-    if (task !== undefined && hasStarted(task) && this.#asksOf(task).hasLocalMounts) this.started.add(taskId);
+    if (task !== undefined && hasStarted(task) && this.#asksOf(task).hasLocalMounts) this.#onStarted(taskId);
   }
 
   #place(taskId: string, task: Task | undefined): void {

@@ -2,20 +2,19 @@
 // All work is done in slices, so that a large cluster or service does not hold the process.
 
 import { type Clock, type Counter, type Log, type Metrics, Wake, type WallTime, wallTime } from "../base/index.js";
-import type { Task } from "../gen/skep/v1/objects.js";
+import type { NodeVolumes } from "../model/index.js";
 import {
   type ControlLoop,
   type RowChange,
   runControlLoop,
   type Store,
   type Transaction,
-  volumesOf,
   type Writer,
 } from "../store/index.js";
 import { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/candidates.js";
-import { type Departure, recordStart } from "./homes/record.js";
-import { nothingFound } from "./homes/stay.js";
+import { Locator } from "./homes/locator.js";
+import type { Departure } from "./homes/record.js";
 import type { PendingGroup } from "./pending.js";
 import { Reasons, type Told } from "./reasons.js";
 import { Round, roundMax } from "./round.js";
@@ -36,6 +35,7 @@ export interface SchedulerModules {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
+  readonly volumes: Pick<NodeVolumes, "list">;
   /** Calls `fn` once everything that is ready now has run. Absent: the clock's next moment is used. */
   readonly nextTurn?: (fn: () => void) => void;
 }
@@ -46,6 +46,7 @@ export class Scheduler implements ControlLoop {
   readonly #modules: SchedulerModules;
   readonly #cluster: ClusterState;
   readonly #reasons: Reasons;
+  readonly #locator: Locator;
   readonly #placed: Counter;
   readonly #departed: Counter;
   /** Whether all rows must be read before anything is decided. */
@@ -56,7 +57,12 @@ export class Scheduler implements ControlLoop {
 
   constructor(_options: Readonly<Record<never, never>>, modules: SchedulerModules) {
     this.#modules = modules;
-    this.#cluster = new ClusterState(modules.store);
+    this.#cluster = new ClusterState(modules.store, (taskId) => this.#locator.started(taskId));
+    const onNews = (id: string): void => {
+      this.#cluster.homebound.wake(id);
+      this.bell.ring();
+    };
+    this.#locator = new Locator({ ...modules, onNews, warn: (departure) => this.#warn(departure) });
     this.#reasons = new Reasons(this.#cluster, modules.clock, () => this.bell.ring());
     this.#placed = modules.metrics.counter("skep_scheduler_placements_total", "Tasks that were given a node.");
     this.#departed = modules.metrics.counter(
@@ -71,6 +77,7 @@ export class Scheduler implements ControlLoop {
       await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
     } finally {
       this.#reasons.stop();
+      this.#locator.stop();
     }
   }
 
@@ -85,6 +92,11 @@ export class Scheduler implements ControlLoop {
 
   onChanges(changes: readonly RowChange[]): void {
     this.#cluster.note(changes);
+    for (const change of changes) {
+      this.#locator.note(change);
+      // Running tasks get their homes when the swarm's format begins to have them.
+      if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#mustRebuild = true;
+    }
     this.bell.ring();
   }
 
@@ -94,10 +106,11 @@ export class Scheduler implements ControlLoop {
     for (;;) {
       this.#wakeBlocked();
       if (this.#cluster.stale.size > 0) await this.#shutDownStale();
-      while (this.#cluster.started.size > 0) await this.#recordStarts();
+      if (this.#locator.hasWork) await this.#follow(this.#locator.step());
       const { pending, preassigned, homebound } = this.#cluster;
-      if (!pending.hasHungry && !preassigned.hasHungry && !homebound.hasHungry) break;
-      await this.#follow(this.#write(await this.#decide()));
+      if (pending.hasHungry || preassigned.hasHungry || homebound.hasHungry)
+        await this.#follow(this.#write(await this.#decide()));
+      else if (!this.#locator.hasWork) break;
     }
     await this.#writing;
     if (this.#reasons.isDue()) await this.#refreshReasons();
@@ -107,6 +120,7 @@ export class Scheduler implements ControlLoop {
     // Tasks that are being written would be counted twice, or not at all.
     await this.#writing.catch(() => undefined);
     this.#mustRebuild = false;
+    this.#locator.scan();
     await this.#modules.store.turns.run(this.#rebuilding(), signal);
   }
 
@@ -157,8 +171,10 @@ export class Scheduler implements ControlLoop {
     const { homebound } = this.#cluster;
     while (homebound.hasHungry && !round.isFull && !this.#isSliceOver) {
       const task = store.table("task").get(homebound.nextHungry());
-      if (task !== undefined && isSchedulable(task)) round.decideHomebound(store, task, nothingFound, clock.now());
+      if (task === undefined || !isSchedulable(task)) continue;
+      round.decideHomebound(store, task, (data) => this.#locator.find(data, task), clock.now());
     }
+    this.#locator.ask();
   }
 
   /** Updates the indexes that find nodes for this group. */
@@ -179,6 +195,7 @@ export class Scheduler implements ControlLoop {
   async #write({ assignments, told, refused }: Round): Promise<void> {
     const now = this.#now();
     const departures: Departure[] = [];
+    for (const { basis, info } of assignments) basis?.findings.forEach((_, id) => this.#locator.expect(id, info.id));
     try {
       await Promise.all([
         this.#update(assignments, (tx, assignment) => assign(tx, assignment, now, departures)),
@@ -230,20 +247,6 @@ export class Scheduler implements ControlLoop {
     for (const id of ids) this.#cluster.stale.delete(id);
     const now = this.#now();
     await this.#update(ids, (tx, id) => shutDown(tx, id, now));
-  }
-
-  async #recordStarts(): Promise<void> {
-    const { store } = this.#modules;
-    const { started } = this.#cluster;
-    const successors: Task[] = [];
-    for (const id of started) {
-      started.delete(id);
-      const task = store.table("task").get(id);
-      if (task !== undefined && volumesOf(store, task).some(({ successor }) => successor === id)) successors.push(task);
-      if (successors.length >= roundMax || this.#isSliceOver) break;
-    }
-    await this.#update(successors, (tx, { id }) => recordStart(tx, id));
-    await this.#breathe();
   }
 
   get #isSliceOver(): boolean {

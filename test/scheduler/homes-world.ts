@@ -2,9 +2,11 @@
 
 import { afterEach } from "vitest";
 import { silentLog, silentMetrics, wallTime } from "../../src/base/index.js";
-import { type Service, type Task, TaskState, type TaskStatus } from "../../src/gen/skep/v1/objects.js";
-import { Mount, MountType, NodeAvailability, ServiceSpec } from "../../src/gen/skep/v1/specs.js";
+import { VolumeCopy } from "../../src/gen/skep/v1/copies.js";
+import { Node, type Service, type Task, TaskState, type TaskStatus } from "../../src/gen/skep/v1/objects.js";
+import { type DeepPartial, Mount, MountType, NodeAvailability, ServiceSpec } from "../../src/gen/skep/v1/specs.js";
 import { Volume } from "../../src/gen/skep/v1/volume.js";
+import type { CopiesQuery } from "../../src/model/index.js";
 import { Scheduler } from "../../src/scheduler/index.js";
 import type { Transaction } from "../../src/store/index.js";
 import {
@@ -14,6 +16,7 @@ import {
   aServiceSpec,
   aTask,
   memoryStore,
+  type NodeOptions,
   putRevision,
   putService,
   type ServiceOptions,
@@ -43,6 +46,19 @@ afterEach(async () => {
 
 export async function homesWorld({ level = 3 } = {}) {
   const m = memoryStore();
+  /** By "node volume". */
+  const copies = new Map<string, VolumeCopy>();
+  /** The nodes that never answer. */
+  const mute = new Set<string>();
+  const questions: CopiesQuery[] = [];
+  const list = async (query: CopiesQuery) => {
+    questions.push(query);
+    const { nodeIds: [id = ""] = [], names = [] } = query;
+    const node = m.store.table("node").get(id) as Node;
+    if (node.description?.level !== 3) return [{ node, unanswered: { kind: "old", message: "" } as const }];
+    if (mute.has(id)) await new Promise(() => undefined);
+    return [{ node, copies: names.flatMap((name) => copies.get(`${id} ${name}`) ?? []) }];
+  };
   const warnings: string[] = [];
   const counted: Record<string, number> = {};
   const write = async (fn: (tx: Transaction) => unknown) => {
@@ -51,10 +67,28 @@ export async function homesWorld({ level = 3 } = {}) {
     await m.clock.settle();
   };
   const task = (id: string) => m.store.table("task").get(id) as Task;
+  const nodeRow = (id: string, options: NodeOptions & { level?: number } = {}): Node => {
+    const { description, status, ...node } = aNode({ id, ...options });
+    const since = wallTime(m.clock.now());
+    return Node.fromPartial({
+      ...node,
+      description: { ...description, level: options.level ?? 3 },
+      status: { ...status, since },
+    } as never);
+  };
   const world = {
     ...m,
     warnings,
     counted,
+    copies,
+    mute,
+    questions,
+    /** Gives the node a copy that was last written at this second; 0: an empty copy. */
+    copy(nodeId: string, seconds: number, more: DeepPartial<VolumeCopy> = {}) {
+      const usage = seconds > 0 ? { files: 1, lastWrite: { seconds } } : {};
+      const copy = VolumeCopy.fromPartial({ name: "data", driver: "local", usage, ...more });
+      copies.set(`${nodeId} ${copy.name}`, copy);
+    },
     write,
     task,
     row: (id = "data") => m.store.table("volume").get(id) as Volume,
@@ -64,7 +98,9 @@ export async function homesWorld({ level = 3 } = {}) {
       const stop = new AbortController();
       const log = { ...silentLog, warn: (_text: string, fields?: any) => warnings.push(fields.reason) };
       const counter = (name: string) => ({ add: (amount = 1) => void (counted[name] = (counted[name] ?? 0) + amount) });
-      const run = new Scheduler({}, { ...m, log, metrics: { ...silentMetrics, counter } }).run(stop.signal);
+      const run = new Scheduler({}, { ...m, log, volumes: { list }, metrics: { ...silentMetrics, counter } }).run(
+        stop.signal,
+      );
       const ended = run.catch((error) => {
         if (!stop.signal.aborted) throw error;
       });
@@ -97,14 +133,14 @@ export async function homesWorld({ level = 3 } = {}) {
         tx.put("task", { ...row, desiredState, status });
       }),
     end: (id: string) => world.become(id, "SHUTDOWN", "SHUTDOWN"),
-    node: (id: string, options = {}) => write((tx) => tx.put("node", aNode({ id, ...options }))),
+    node: (id: string, options = {}) => write((tx) => tx.put("node", nodeRow(id, options))),
     home: (home: string, more = {}) =>
       write((tx) => tx.put("volume", Volume.fromPartial({ id: "data", home, service: "db", slot: 1, ...more }))),
   };
   await write((tx) => {
     const cluster = aCluster();
     tx.put("cluster", { ...cluster, level, spec: cluster.spec && { ...cluster.spec, dataPolicy: "follow" } });
-    for (const id of ["n1", "n2", "n3"]) tx.put("node", aNode({ id }));
+    for (const id of ["n1", "n2", "n3"]) tx.put("node", nodeRow(id));
   });
   return world;
 }

@@ -86,6 +86,7 @@ describe.each(["follow", "pin"])("under %s a task", (policy) => {
     await w.home("gone", { hostname: "old" });
     await w.add("db1");
     expect(w.where("db1")).toBe("waiting for its data (volume data is on old, which has left the swarm)");
+    for (const id of ["n1", "n2", "n3"]) w.copy(id, 1);
     await w.home("", { stale: ["n1", "n2", "n3"] });
     expect(w.where("db1")).toContain("volume data was forgotten, and no suitable node is without a stale copy");
     await w.node("n4");

@@ -9,6 +9,7 @@ import {
   RestartCondition,
   ServiceSpec,
 } from "../../src/gen/skep/v1/specs.js";
+import type { NodeVolumes } from "../../src/model/index.js";
 import { isJob } from "../../src/model/index.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { type ReplicatedLog, revisionId, Store, type Transaction, type Writer } from "../../src/store/index.js";
@@ -20,6 +21,8 @@ export interface MemoryStore {
   readonly random: SeededRandom;
   readonly log: typeof silentLog;
   readonly metrics: typeof silentMetrics;
+  /** Each node answers that it has no volumes. */
+  readonly volumes: Pick<NodeVolumes, "list">;
   /** The handle of the current term. */
   readonly writer: Writer;
   /** Another member takes over. Queued writes are rejected, and the handle of the next term is returned. */
@@ -48,6 +51,10 @@ export function memoryStore(clock = new VirtualClock(), seed = 1, options: Memor
   );
   let writer = store.lead(1);
   return {
+    volumes: {
+      list: async ({ nodeIds = [] }) =>
+        nodeIds.flatMap((id) => store.table("node").get(id) ?? []).map((node) => ({ node, copies: [] })),
+    },
     store,
     clock,
     random: new SeededRandom(seed),

@@ -75,7 +75,10 @@ export async function restoredSnapshot(
   manager: RestoredManager,
 ): Promise<Iterable<Uint8Array>> {
   const writer = store.lead(1);
-  await writer.update((tx) => makeOnlyManager(tx, header, manager));
+  await writer.update((tx) => {
+    makeOnlyManager(tx, header, manager);
+    doubtHomes(tx);
+  });
   store.unlead();
   return store.snapshot();
 }
@@ -91,6 +94,12 @@ function makeOnlyManager(tx: Transaction, header: BackupHeader, { raftId, addr, 
       tx.put("node", { ...asRole(node, NodeRole.MANAGER, tx), certificate, manager: { raftId, addr } });
     else if (isManager(node)) tx.put("node", { ...asRole(node, NodeRole.WORKER, tx), manager: undefined });
   }
+}
+
+/** Data may have moved since the backup. A move that went on would copy the old data over the new. */
+function doubtHomes(tx: Transaction): void {
+  for (const row of [...tx.table("volume").all()])
+    tx.put("volume", { ...row, isUnverified: true, move: undefined, successor: "" });
 }
 
 function asRole(node: Node, role: NodeRole, tx: Transaction): Node {

@@ -6,10 +6,15 @@ import { createdAtMs, isOnNode, isWanted, stateOf } from "../../model/index.js";
 import { slotKey, type View } from "../../store/index.js";
 
 /** The youngest other task of the slot that got a node. A task that its node rejected wrote nothing there. */
-export function lastPlaced(view: View, task: Pick<Task, "id" | "serviceId" | "slot">): Task | undefined {
+export function lastPlaced(
+  view: View,
+  task: Pick<Task, "id" | "serviceId" | "slot">,
+  counts = (_other: Task): boolean => true,
+): Task | undefined {
   let last: Task | undefined;
   for (const other of view.table("task").by("slot", slotKey(task.serviceId, task.slot, ""))) {
-    if (other.id === task.id || other.nodeId === "" || stateOf(other) === TaskState.REJECTED) continue;
+    if (other.id === task.id || other.nodeId === "" || stateOf(other) === TaskState.REJECTED || !counts(other))
+      continue;
     if (last === undefined || createdAtMs(other) > createdAtMs(last) || other.restart?.replaces === last.id)
       last = other;
   }

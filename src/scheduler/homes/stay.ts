@@ -49,7 +49,7 @@ export interface Finding {
 }
 
 /** Undefined: the nodes are being asked. */
-export type Findings = (data: LocalData, user: DataUser) => Finding | undefined;
+export type Findings = (data: LocalData) => Finding | undefined;
 
 export const nothingFound: Findings = () => ({ isShared: false, holders: [], silent: [], isFinal: true });
 
@@ -87,7 +87,14 @@ function signatureOf(view: View, user: DataUser): string {
   const rows = user.data.map((data) => {
     const row = view.table("volume").get(data.id);
     return row
-      ? [row.home, row.successor, isSwitching(row), row.isUnverified, isBoundBy(view, user, data, row)]
+      ? [
+          row.home,
+          row.home === "" && row.stale,
+          row.successor,
+          isSwitching(row),
+          row.isUnverified,
+          isBoundBy(view, user, data, row),
+        ]
       : data.isOnlyCopy;
   });
   return JSON.stringify([user.policy, mayWrite(view, "volume"), rows]);
@@ -141,14 +148,16 @@ class Decision {
   #lookUp(data: LocalData, row: Volume | undefined): Choice | undefined {
     const { view, findings } = this.#scene;
     const isWorthAsking = data.isOnlyCopy || (data.isOwn && !isBindFolder(data.id));
-    if (row === undefined ? !isWorthAsking || !mayWrite(view, "volume") : !row.isUnverified) return undefined;
-    const finding = findings(data, this.#user);
+    const isUnsure =
+      row === undefined ? isWorthAsking && mayWrite(view, "volume") : row.isUnverified || row.home === "";
+    if (!isUnsure) return undefined;
+    const finding = findings(data);
     if (finding?.isFinal === false) {
       const names = finding.silent.slice(0, namedMax).map((id) => nameOfNode(view, id));
       const text = `${dataName(data.id)} may be on a node that has not answered: ${names.join(", ")}`;
       return waiting("unanswered", data.id, text);
     }
-    if (finding === undefined || row !== undefined)
+    if (finding === undefined || row?.isUnverified)
       return waiting("asking", data.id, `the nodes are being asked for ${dataName(data.id)}`);
     this.basis.findings.set(data.id, finding);
     return undefined;

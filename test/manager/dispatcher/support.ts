@@ -89,6 +89,7 @@ export function aSlowStore(): SlowStore {
   const world = { store, clock, writer, random: new SeededRandom(1), log: silentLog, metrics: silentMetrics };
   return {
     ...world,
+    volumes: { list: async () => [] },
     changeLeader: () => writer,
     hold: () => {
       let go: () => void = () => {};

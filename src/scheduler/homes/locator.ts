@@ -1,0 +1,230 @@
+// Keeps the rows of the table `volume` in line with the nodes. It asks them about data without a row and about rows in
+// doubt, writes the result, and moves a home after a task that has started elsewhere.
+
+import { type Clock, type Log, wallTime } from "../../base/index.js";
+import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import {
+  hasLocalMounts,
+  isAnswering,
+  isBindFolder,
+  isWanted,
+  type LocalData,
+  type NodeVolumes,
+  stateOf,
+} from "../../model/index.js";
+import {
+  dataUserOf,
+  mayWrite,
+  type RowChange,
+  specOf,
+  type Transaction,
+  type View,
+  type Writer,
+} from "../../store/index.js";
+import { isInDoubt, judge, type Question } from "./judge.js";
+import { type Departure, putRow, recordStart } from "./record.js";
+import type { Finding } from "./stay.js";
+import { Survey } from "./survey.js";
+
+/** The tasks, and the rows, that one step looks at. */
+const stepMax = 100;
+
+export interface LocatorModules {
+  readonly store: View;
+  readonly writer: Writer;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly volumes: Pick<NodeVolumes, "list">;
+  /** Something is known about this data that its row does not show. */
+  readonly onNews: (id: string) => void;
+  readonly warn: (departure: Departure) => void;
+}
+
+export class Locator {
+  readonly #modules: LocatorModules;
+  readonly #survey: Survey;
+  /** Tasks with local mounts that have started. */
+  readonly #started = new Set<string>();
+  /** The data whose row may have to be written, with the id of the task that needs it, or "". */
+  readonly #open = new Map<string, string>();
+  /** Those of `#open` that have news. */
+  readonly #due = new Set<string>();
+  #mustScan = false;
+
+  constructor(modules: LocatorModules) {
+    this.#modules = modules;
+    const onNews = (id: string): void => {
+      if (this.#open.has(id)) this.#due.add(id);
+      modules.onNews(id);
+    };
+    this.#survey = new Survey({ ...modules, onNews });
+  }
+
+  get hasWork(): boolean {
+    return this.#mustScan || this.#started.size > 0 || this.#due.size > 0;
+  }
+
+  /** Looks at all rows again. */
+  scan(): void {
+    this.#mustScan = true;
+  }
+
+  started(taskId: string): void {
+    this.#started.add(taskId);
+  }
+
+  note(change: RowChange): void {
+    if (change.table === "volume") {
+      if (change.row === undefined || change.row.home !== change.previous?.home) this.#survey.forget(change.id);
+      if (change.row !== undefined && isInDoubt(this.#modules.store, change.row)) this.#reopen(change.id, "");
+    } else if (change.table === "node") {
+      if (standingOf(change.row) !== standingOf(change.previous)) this.#mustScan = true;
+    } else if (change.table === "service" && change.row?.revision !== change.previous?.revision) {
+      this.#noteService(change.id);
+    }
+  }
+
+  /** What the nodes said about a waiting task's data. Undefined: it is too early to tell. */
+  find(data: LocalData, task: Task): Finding | undefined {
+    const question = this.#question(data.id, task);
+    const { finding, next } = judge(this.#modules.store, question);
+    if (next !== undefined) this.#reopen(data.id, task.id);
+    else if (finding.isFinal) this.#survey.conclude(data.id);
+    else this.#survey.prolong(data.id);
+    // A reason is a write, and most answers take a few milliseconds.
+    if (next !== undefined || (!finding.isFinal && question.answers.waitedMs < reasonAfterMs)) return undefined;
+    const expected = isBindFolder(data.id) ? undefined : question.answers.expectedOn;
+    return finding.holders.length === 0 && expected !== undefined ? { ...finding, holders: [expected] } : finding;
+  }
+
+  /** A task has been sent to a node with data that has no home. That node is about to have a copy. */
+  expect(id: string, nodeId: string): void {
+    this.#survey.expect(id, nodeId);
+  }
+
+  /** Sends the questions that `find` has noted. */
+  ask(): void {
+    this.#survey.send();
+  }
+
+  /** Does a bounded part of the work. */
+  async step(): Promise<void> {
+    const { store, writer, clock, warn, log } = this.#modules;
+    if (this.#mustScan) this.#scan();
+    const successors = take(this.#started, stepMax).filter((id) => this.#lookAtStarted(id));
+    const questions = take(this.#due, stepMax).flatMap((id) => this.#decided(id) ?? []);
+    this.ask();
+    if (successors.length === 0 && questions.length === 0) return;
+    const homes = questions.map(({ id }) => store.table("volume").get(id)?.home);
+    const departures = await writer.update((tx) => {
+      for (const id of successors) recordStart(tx, id);
+      return questions.flatMap((question) => write(tx, question, clock.now()));
+    });
+    for (const departure of departures) warn(departure);
+    questions.forEach(({ id }, at) => {
+      const node = store.table("volume").get(id)?.home;
+      if (node !== homes[at]) log.info("volume found", { volume: id, node });
+      this.#modules.onNews(id);
+    });
+  }
+
+  stop(): void {
+    this.#survey.stop();
+  }
+
+  #scan(): void {
+    this.#mustScan = false;
+    const { store } = this.#modules;
+    for (const row of store.table("volume").all()) {
+      if (!isInDoubt(store, row)) continue;
+      // The answers may be older than the node that changed.
+      if (!row.isUnverified) this.#survey.forget(row.id);
+      this.#reopen(row.id, "");
+    }
+  }
+
+  /** A service that is scaled down to one replica gives its volume a home. */
+  #noteService(id: string): void {
+    const { store } = this.#modules;
+    const service = store.table("service").get(id);
+    if (service === undefined || !hasLocalMounts(specOf(store, service))) return;
+    for (const task of store.table("task").by("service", id)) if (isRunning(task)) this.#started.add(task.id);
+  }
+
+  /** Opens a question for each volume of the task without a row. True: a home moves after the task. */
+  #lookAtStarted(taskId: string): boolean {
+    const { store } = this.#modules;
+    const task = store.table("task").get(taskId);
+    if (task === undefined || !mayWrite(store, "volume")) return false;
+    const { data } = dataUserOf(store, task);
+    for (const { id, isOnlyCopy } of data) {
+      const isNew = isOnlyCopy && !isBindFolder(id) && store.table("volume").get(id) === undefined;
+      if (isNew && isRunning(task)) this.#reopen(id, taskId);
+    }
+    return data.some(({ id }) => store.table("volume").get(id)?.successor === taskId);
+  }
+
+  /** A running task is the better witness, so a waiting task does not displace it. */
+  #reopen(id: string, taskId: string): void {
+    const known = this.#modules.store.table("task").get(this.#open.get(id) ?? "");
+    if (known === undefined || !isRunning(known)) this.#open.set(id, taskId);
+    this.#due.add(id);
+  }
+
+  /** The question about this data, if its row must be written now. */
+  #decided(id: string): Question | undefined {
+    const { store } = this.#modules;
+    const row = store.table("volume").get(id);
+    if (row !== undefined && row.home !== "" && !isInDoubt(store, row)) {
+      this.#open.delete(id);
+      return undefined;
+    }
+    const question = this.#question(id, store.table("task").get(this.#open.get(id) ?? ""));
+    const { finding, next } = judge(store, question);
+    if (!finding.isFinal) {
+      this.#survey.prolong(id);
+      return undefined;
+    }
+    this.#open.delete(id);
+    this.#survey.conclude(id);
+    if (next === undefined) this.#modules.onNews(id);
+    return next && question;
+  }
+
+  #question(id: string, task: Task | undefined): Question {
+    const { store, clock } = this.#modules;
+    const row = store.table("volume").get(id);
+    const isOnlyCopy =
+      task !== undefined && dataUserOf(store, task).data.some((each) => each.id === id && each.isOnlyCopy);
+    const measure = row === undefined ? isOnlyCopy && !isBindFolder(id) : row.isUnverified || row.home !== "";
+    return { id, task, answers: this.#survey.answersOf(id, measure), nowMs: clock.now() };
+  }
+}
+
+const reasonAfterMs = 900;
+
+function write(tx: Transaction, question: Question, nowMs: number): readonly Departure[] {
+  const task = question.task && tx.table("task").get(question.task.id);
+  const { next } = judge(tx, { ...question, task });
+  return next === undefined ? [] : putRow(tx, next, wallTime(nowMs));
+}
+
+function isRunning(task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING && isWanted(task);
+}
+
+/** The facts of a node on which a doubt depends. */
+function standingOf(node: Node | undefined): string {
+  if (node === undefined) return "";
+  return `${node.status?.state} ${isAnswering(node)} ${node.description?.level} ${node.description?.hostname}`;
+}
+
+function take(ids: Set<string>, max: number): readonly string[] {
+  const taken: string[] = [];
+  for (const id of ids) {
+    if (taken.length >= max) break;
+    ids.delete(id);
+    taken.push(id);
+  }
+  return taken;
+}

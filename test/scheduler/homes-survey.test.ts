@@ -1,0 +1,291 @@
+import { describe, expect, test } from "vitest";
+import type { Cluster } from "../../src/gen/skep/v1/objects.js";
+import { down, folder, homesWorld, volume } from "./homes-world.js";
+
+async function started(options = {}, level = 3) {
+  const w = await homesWorld({ level });
+  await w.start();
+  await w.service("db", options);
+  return w;
+}
+
+const inUse = { containers: [{ name: "c", isRunning: true }] };
+const hadContainer = { task: { status: { state: 640, container: { containerId: "c" } } }, desired: "SHUTDOWN" };
+
+describe("a volume without a row", () => {
+  test("gets its home where it was written last, and the other copies are stale", async () => {
+    const w = await started();
+    w.copy("n1", 0);
+    w.copy("n2", 100);
+    w.copy("n3", 200);
+    await w.add("db1");
+    expect([w.where("db1"), w.row().home, w.row().stale, w.warnings]).toEqual(["n3", "n3", ["n2", "n1"], []]);
+  });
+
+  test("holds its task back if that node does not fit", async () => {
+    const w = await started({ constraints: ["node.id!=n3"] });
+    w.copy("n3", 200);
+    await w.add("db1");
+    expect(w.where("db1")).toContain("volume data is on n3, but node.id");
+  });
+
+  test("is only preferred while it is empty", async () => {
+    const w = await started();
+    await w.service("other", { constraints: ["node.id!=n3"], mounts: [volume("second")] });
+    w.copy("n3", 0);
+    w.copy("n3", 0, { name: "second" });
+    await w.add("db1", "other1");
+    expect([w.where("db1"), w.where("other1")]).toEqual(["n3", "n1"]);
+  });
+
+  test.each([
+    ["NFS", { options: { type: "nfs", o: "addr=10.0.0.9" } }],
+    ["another driver", { driver: "rexray" }],
+  ])("gets no home if a node reports %s, and waits for no silent node", async (_name, more) => {
+    const w = await started();
+    for (const id of ["n1", "n2"]) w.copy(id, 1, more);
+    await w.node("n3", down);
+    await w.add("db1");
+    await w.become("db1", "RUNNING");
+    expect([w.where("db1"), w.row()]).toEqual(["n1", undefined]);
+  });
+
+  test("draws a reader to its copy without a home", async () => {
+    const w = await started({ mounts: [volume("data", { readOnly: true })] });
+    w.copy("n3", 1);
+    await w.add("db1");
+    expect([w.where("db1"), w.row(), w.questions[0]?.measure]).toEqual(["n3", undefined, false]);
+  });
+
+  test("goes to a reader that was placed a moment earlier", async () => {
+    const w = await started();
+    await w.service("web", { mounts: [volume("data", { readOnly: true })] });
+    await w.add("web1");
+    await w.add("db1");
+    expect(w.where("db1")).toBe(w.where("web1"));
+  });
+
+  test("costs no question in a task without such a volume", async () => {
+    const w = await started({ mounts: [] });
+    await w.service("clock", { mounts: [folder("/etc/localtime", { readOnly: true })] });
+    await w.service("web", { replicas: 2 });
+    await w.add("db1", "clock1", "web1");
+    expect(w.questions).toEqual([]);
+  });
+
+  test("shares one question for each node with other new volumes", async () => {
+    const w = await started({ replicas: 30, mounts: [volume("data-{{.Task.Slot}}")] });
+    await w.add(...Array.from({ length: 30 }, (_, at): [string, object] => [`db${at}`, { slot: at + 1 }]));
+    expect([[...w.store.table("volume").all()].length, w.questions.length]).toEqual([30, 3]);
+  });
+});
+
+describe("a node that does not answer", () => {
+  test.each(["frozen", "down"])("and is %s delays a new volume by 15 s, with a reason and a warning", async (how) => {
+    const w = await started();
+    if (how === "down") await w.node("n3", down);
+    else w.mute.add("n3");
+    await w.add("db1");
+    await w.clock.advance(14_000);
+    expect(w.where("db1")).toBe("waiting for its data (volume data may be on a node that has not answered: n3)");
+    await w.clock.advance(1_100);
+    expect([w.where("db1"), w.row().unasked]).toEqual(["n1", ["n3"]]);
+    expect(w.warnings).toEqual(["db.1 was placed on n1 with a new volume data, while n3 did not answer"]);
+  });
+
+  test("gets the task if it returns with the data in time", async () => {
+    const w = await started();
+    w.copy("n3", 5);
+    await w.node("n3", down);
+    await w.add("db1");
+    await w.clock.advance(5_000);
+    await w.node("n3");
+    await w.clock.advance(1_000);
+    expect([w.where("db1"), w.warnings]).toEqual(["n3", []]);
+  });
+
+  test("delays nothing if it has long been down, is too old, or the policy is prefer", async () => {
+    for (const [node, policy, ms] of [
+      [down, "pin", 301_000],
+      [{ level: 2 }, "pin", 0],
+      [down, "prefer", 0],
+    ] as const) {
+      const w = await started({ policy });
+      await w.node("n3", node);
+      await w.clock.advance(ms);
+      await w.add("db1");
+      expect([w.where("db1"), w.warnings.length]).toEqual(["n1", 1]);
+    }
+  });
+
+  test("becomes the home if the slot last had a container there", async () => {
+    const w = await started();
+    await w.node("n3", down);
+    await w.add(["db1", { nodeId: "n3", ...hadContainer }], "db2");
+    await w.clock.advance(16_000);
+    expect(w.where("db2")).toBe("waiting for its data (volume data is on n3, which is down)");
+  });
+
+  test("is asked when it returns, and its copy is reported while a task uses the home", async () => {
+    const w = await started({ policy: "prefer" });
+    w.copy("n3", 5);
+    await w.node("n3", down);
+    await w.add("db1");
+    await w.node("n3");
+    expect(w.row()).toMatchObject({ home: "n1", stale: ["n3"], unasked: [] });
+    expect(w.warnings[1]).toBe("n3 has returned with another copy of volume data, but tasks use the copy on n1");
+  });
+
+  test("becomes the home when it returns with the last write, and no task is placed", async () => {
+    const w = await started();
+    w.copy("n1", 4);
+    w.copy("n3", 5);
+    await w.node("n3", down);
+    await w.home("n1", { unasked: ["n3"] });
+    await w.node("n3");
+    expect(w.row()).toMatchObject({ home: "n3", stale: ["n1"], unasked: [] });
+  });
+});
+
+describe("a running task gives its volume a home", () => {
+  test("when the swarm reaches format 3, even beside a later copy", async () => {
+    const w = await started({}, 2);
+    w.copy("n1", 9);
+    w.copy("n2", 1, inUse);
+    await w.add(["db1", { nodeId: "n2", state: "RUNNING" }]);
+    expect(w.row()).toBeUndefined();
+    await w.write((tx) => tx.put("cluster", { ...(tx.cluster as Cluster), level: 3 }));
+    expect(w.row()).toMatchObject({ home: "n2", stale: ["n1"], service: "db" });
+  });
+
+  test("on a worker that is too old to answer", async () => {
+    const w = await started();
+    await w.node("n2", { level: 2 });
+    await w.add(["db1", { nodeId: "n2", state: "RUNNING" }]);
+    await w.clock.advance(1_000);
+    expect([w.row().home, w.warnings]).toEqual(["n2", []]);
+  });
+
+  test("when its service is scaled down to it", async () => {
+    const w = await started({ replicas: 3 });
+    w.copy("n2", 1, inUse);
+    await w.add(["db2", { nodeId: "n2", slot: 2, state: "RUNNING" }]);
+    expect(w.row()).toBeUndefined();
+    await w.service("db", { replicas: 1 });
+    expect(w.row()).toMatchObject({ home: "n2", slot: 2 });
+  });
+
+  test("but not if it ran only in an old backup", async () => {
+    const w = await started();
+    w.copy("n1", 9);
+    w.copy("n2", 1);
+    await w.add(["db1", { nodeId: "n2", state: "RUNNING" }]);
+    expect(w.row()).toMatchObject({ home: "n1", stale: ["n2"] });
+  });
+});
+
+describe("a row from a backup", () => {
+  test("holds tasks back until the nodes are back, and the last write wins", async () => {
+    const w = await started();
+    w.copy("n1", 1);
+    w.copy("n3", 2);
+    await w.node("n3", { state: "UNKNOWN" });
+    await w.home("n1", { isUnverified: true });
+    await w.add("db1");
+    await w.clock.advance(40_000);
+    expect(w.where("db1")).toContain("has not answered: n3");
+    await w.node("n3");
+    await w.clock.advance(1_000);
+    expect([w.where("db1"), w.row().stale, w.row().isUnverified, w.warnings]).toEqual(["n3", ["n1"], false, []]);
+  });
+
+  test("keeps a home that stays away", async () => {
+    const w = await started();
+    w.copy("n1", 1);
+    await w.node("n3", down);
+    await w.home("n3", { isUnverified: true });
+    await w.add("db1");
+    await w.clock.advance(61_000);
+    expect(w.where("db1")).toBe("waiting for its data (volume data is on n3, which is down)");
+  });
+
+  test("is trusted after a minute, with a warning", async () => {
+    const w = await started();
+    w.copy("n1", 1);
+    await w.node("n3", down);
+    await w.home("n1", { isUnverified: true });
+    await w.add("db1");
+    await w.clock.advance(61_000);
+    expect(w.where("db1")).toBe("n1");
+    expect(w.warnings).toEqual(["after the restore volume data has its home on n1, although n3 did not answer"]);
+  });
+});
+
+describe("a node that rejoins under a new id", () => {
+  test.each(["down", "removed"])("is the home again while its former self is %s", async (how) => {
+    const w = await started();
+    await w.home("n3", { hostname: "n3" });
+    await w.node("n3", down);
+    if (how === "removed") await w.write((tx) => tx.delete("node", "n3"));
+    await w.add("db1");
+    w.copy("again", 1);
+    await w.node("again", { hostname: "n3" });
+    expect([w.where("db1"), w.row().stale]).toEqual(["again", []]);
+  });
+
+  test("is not the home without the volume, or under another hostname", async () => {
+    const w = await started();
+    await w.home("n3");
+    await w.node("n3", down);
+    await w.add("db1");
+    w.copy("other", 1);
+    await w.node("other");
+    await w.node("again", { hostname: "n3" });
+    expect(w.where("db1")).toContain("which is down");
+  });
+
+  test("is not confused with an older node of the same hostname", async () => {
+    const w = await started();
+    await w.home("n3");
+    w.copy("twin", 1);
+    await w.node("twin", { hostname: "n3" });
+    await w.clock.advance(120_000);
+    await w.node("n3", down);
+    expect(w.row().home).toBe("n3");
+  });
+
+  test("does not bring forgotten data back", async () => {
+    const w = await started();
+    w.copy("n1", 1);
+    await w.home("");
+    await w.add("db1");
+    expect([w.where("db1"), w.row().stale]).toEqual(["n2", ["n1"]]);
+  });
+});
+
+describe("a bind folder", () => {
+  const name = "/srv/db";
+  const mounts = [folder(name)];
+
+  test("has a home if Skep creates it", async () => {
+    const w = await started({ mounts });
+    await w.add("db1");
+    expect([w.row(name).home, w.warnings]).toEqual(["n1", []]);
+  });
+
+  test("has none if it existed, and the task goes to a node that has it", async () => {
+    const w = await started({ mounts });
+    w.copy("n3", 0, { name, driver: "" });
+    await w.node("n2", down);
+    await w.add("db1");
+    await w.become("db1", "RUNNING");
+    expect([w.where("db1"), w.row(name), w.questions[0]?.measure]).toEqual(["n3", undefined, false]);
+  });
+
+  test("is created with a warning if the node that has it does not fit", async () => {
+    const w = await started({ mounts, constraints: ["node.id!=n3"] });
+    w.copy("n3", 0, { name, driver: "" });
+    await w.add("db1");
+    expect(w.warnings).toEqual(["db.1 was placed on n1 with a new folder /srv/db, but n3 has that folder"]);
+  });
+});
