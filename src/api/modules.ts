@@ -12,7 +12,7 @@ import type {
   UsageHistory,
 } from "../docker/index.js";
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
-import type { ClusterSpec, NodeAvailability } from "../gen/skep/v1/specs.js";
+import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
 import type { Control, ServiceWish, View } from "../manager/control/index.js";
 import type { Execs, LogPart, LogSelector, NetworkAttacher, NodeVolumes, Quorum } from "../model/index.js";
 import type { ApiRequest, ApiResponse } from "./http.js";
@@ -61,7 +61,11 @@ export interface Insight {
   ): Promise<readonly TaskOutput[]>;
   /** Refuses what the change itself would refuse, with the same texts. Writes nothing. */
   plan(control: Control, wish: ServiceWish, nowMs: number): Promise<Planned>;
-  planDrain(view: View, node: string, nowMs: number): Promise<DrainPlan>;
+  planNode(
+    control: Control,
+    wish: { readonly node: string; readonly spec: NodeSpec },
+    nowMs: number,
+  ): Promise<DrainPlan>;
   /** For one reader. `changes` first gives all rows, and then the rows that changed since its last call. */
   overview(control: Control): { changes(nowMs: number): Iterable<OverviewChange> };
 }

@@ -6,7 +6,7 @@ import type { SystemStatus } from "../docker/index.js";
 import type { Engine } from "../engine/index.js";
 import { NodeState } from "../gen/skep/v1/objects.js";
 import type { Manager } from "../manager/index.js";
-import { summarizeTasks } from "../manager/insight/index.js";
+import { summarizeData, summarizeTasks } from "../manager/insight/index.js";
 import type { View } from "../store/index.js";
 import type { Member } from "./member.js";
 import { leftoverTexts, noSessionText } from "./standing-text.js";
@@ -29,9 +29,11 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
   const member = modules.member();
   const manager = member?.manager;
   const view = manager?.store;
+  const data = view?.cluster && summarizeData(view);
   return {
     ...(manager &&
       view?.cluster && { Swarm: swarmSummary(view, manager), Tasks: summarizeTasks(view.table("task").all()) }),
+    ...(data && { Data: data.summary }),
     ...(member && !manager && { Member: memberStatus(member) }),
     Node: {
       ...(member && { NodeID: member.membership.nodeId }),
@@ -43,7 +45,7 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
       Engine: { Address: modules.engineAddress, ...engine },
       ...(member && { CertificateExpiry: new Date(member.identity.notAfterMs).toISOString() }),
     },
-    Warnings: [...warnings(modules, engine.Error), ...ofContainers],
+    Warnings: [...warnings(modules, engine.Error), ...ofContainers, ...(data?.warnings ?? [])],
   };
 }
 

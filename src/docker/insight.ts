@@ -2,6 +2,7 @@
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { TaskState } from "./task.js";
+import type { VolumeRecord } from "./volume.js";
 
 export type ServiceModeWord = "replicated" | "global" | "replicated-job" | "global-job";
 
@@ -23,6 +24,8 @@ export interface Explanation {
   readonly Failures: readonly ExplainedFailure[];
   /** For a global service: the nodes without a task of it, and the reasons. */
   readonly Lacking: readonly LackingNodes[];
+  /** Absent: no data of the service has a home. */
+  readonly Data?: ExplainedData;
   /** How much was left out of the lists above. */
   readonly LeftOut: { readonly Waits: number; readonly Failures: number };
   /** Commands and instructions, the most promising first. */
@@ -44,6 +47,13 @@ export interface TaskOutput {
   readonly Missing?: string;
 }
 
+export interface ExplainedData {
+  /** `follow`, `pin` or `prefer`. */
+  readonly Policy: string;
+  readonly Volumes: readonly VolumeRecord[];
+  readonly LeftOut: number;
+}
+
 /** `restart`: the restart delay is not over. `predecessor`: the task it replaces has not stopped. */
 export type WaitStage = "allocator" | "scheduler" | "node" | "restart" | "predecessor";
 
@@ -51,6 +61,8 @@ export interface ExplainedWait {
   readonly Stage: WaitStage;
   readonly State: TaskState;
   readonly Reason: string;
+  /** Why the tasks wait for their data: `down`, `drained`, `moving` … */
+  readonly DataCause?: string;
   /** When the oldest of these tasks started waiting. */
   readonly Since: string;
   /** When the wait ends by itself. */
@@ -141,7 +153,7 @@ export interface PlanRequest {
 }
 
 /** The answer: what the change would do. Nothing was changed. */
-export interface Plan {
+export interface Plan extends PlannedData {
   readonly Action: "create" | "update" | "rollback";
   readonly Name: string;
   readonly Mode: ServiceModeWord;
@@ -159,6 +171,27 @@ export interface Plan {
   /** Each warning is a whole sentence. */
   readonly Warnings: readonly string[];
   readonly WouldHelp: readonly string[];
+}
+
+/** Both fields are absent if the change concerns no data. */
+export interface PlannedData {
+  /** The worst effects come first. */
+  readonly Data?: readonly DataStep[];
+  readonly DataLeftOut?: number;
+}
+
+/** What a change does to one volume or bind folder of one task. */
+export interface DataStep {
+  readonly Volume: string;
+  /** `db.1` */
+  readonly Task: string;
+  readonly Effect: "stays" | "copied" | "new" | "unused" | "cannot move" | "waits" | "left behind";
+  /** The hostname of the home. */
+  readonly From?: string;
+  /** The hostname of the new task's node. */
+  readonly To?: string;
+  /** Why the volume cannot move. */
+  readonly Reason?: string;
 }
 
 export interface PlannedChange {

@@ -1,11 +1,12 @@
-// The answers of /skep/v1/overview and /skep/v1/nodes/{id}/drain-plan. Docker has no such calls.
+// The answers of /skep/v1/overview, and the plans for nodes. Docker has no such calls.
 
 import type { Labels } from "./fields.js";
-import type { Explanation, PlacedTasks, ServiceModeWord } from "./insight.js";
+import type { Explanation, PlacedTasks, PlannedData, ServiceModeWord } from "./insight.js";
 import type { NodeAvailability, NodeRole, NodeState, Reachability } from "./node.js";
 import type { UpdateStatus } from "./service.js";
 import type { PortConfig } from "./service-spec.js";
 import type { TaskState } from "./task.js";
+import type { VolumeRecord } from "./volume.js";
 
 /**
  * One line of JSON. The stream consists of batches, and `At` ends a batch. The first batch has all rows, and later
@@ -18,6 +19,7 @@ export interface OverviewRows {
   readonly services: ServiceOverview;
   readonly tasks: TaskOverview;
   readonly networks: NetworkOverview;
+  readonly volumes: VolumeOverview;
 }
 
 /** A change without `Row` removes the row. */
@@ -89,8 +91,15 @@ export interface NetworkOverview {
   readonly Ingress: boolean;
 }
 
-/** The effect of a drain on the tasks of a node. */
-export interface DrainPlan {
+/** A volume or a bind folder that has a home, or had one. Its ID is its name. */
+export interface VolumeOverview extends VolumeRecord {
+  readonly ID: string;
+  /** As in `volume ls`. */
+  readonly State: string;
+}
+
+/** The effect of a drain, or of another change, on the tasks of a node. */
+export interface DrainPlan extends PlannedData {
   readonly Services: readonly DrainedService[];
   /** Tasks that were not placed on trial. */
   readonly LeftOut: number;

@@ -6,6 +6,8 @@ export interface SystemStatus {
   /** For a node that is not a manager. */
   readonly Member?: MemberStatus;
   readonly Tasks?: TasksSummary;
+  /** Absent: the swarm keeps no data on its nodes. */
+  readonly Data?: DataSummary;
   readonly Node: LocalNodeStatus;
   /** Whole sentences. Each says what is wrong, and what would help. */
   readonly Warnings: readonly string[];
@@ -55,6 +57,15 @@ export interface TasksSummary {
   readonly FailingSince?: string;
   /** Pending tasks by the stage in which they wait, the largest number first. */
   readonly Waiting: readonly { readonly Stage: string; readonly Count: number; readonly OldestSince: string }[];
+}
+
+export interface DataSummary {
+  /** The volumes and bind folders that have a home, or had one. */
+  readonly Volumes: number;
+  readonly Moving: number;
+  readonly Problems: number;
+  /** The services with an only copy under the policy `prefer`. */
+  readonly AtRisk: readonly string[];
 }
 
 export interface LocalNodeStatus {

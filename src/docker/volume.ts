@@ -29,6 +29,17 @@ export interface VolumeRecord {
     readonly At: string;
     readonly Count: number;
   };
+  /** The last time that a task started, or may have started, without this data. */
+  readonly Warning?: { readonly Message: string; readonly At: string };
+  /** The worst problem comes first. */
+  readonly Problems: readonly VolumeProblem[];
+}
+
+export interface VolumeProblem {
+  readonly Kind: "lost home" | "left behind" | "failed move";
+  /** Whole sentences. */
+  readonly Message: string;
+  readonly WouldHelp: readonly string[];
 }
 
 export interface SwarmVolume extends VolumeRecord {
@@ -82,7 +93,7 @@ export interface VolumeRemoval {
 
 export const copyStates = [
   ...["home", "stale", "local", "remote", "set aside", "staging", "unfinished"],
-  ...["moving", "failed move", "node down", "node removed", "missing"],
+  ...["moving", "failed move", "node down", "node removed", "missing", "warning", "backup", "forgotten"],
 ] as const;
 
 /** The STATE of `volume ls`: the copy's role, unless something is wrong with the home. */
@@ -92,9 +103,12 @@ export function stateOfCopy(volume: VolumeRecord, { Role, Presence }: SwarmVolum
   return state === "home" && Presence === "missing" ? "missing" : state;
 }
 
-export function stateOfHome({ Home, Move, Failure }: VolumeRecord): (typeof copyStates)[number] {
-  if (Home?.State === "down") return "node down";
-  if (Home?.State === "removed") return "node removed";
-  if (Move) return "moving";
+export function stateOfHome({ Home, Move, Failure, Warning }: VolumeRecord): (typeof copyStates)[number] {
+  if (Home === undefined) return "forgotten";
+  if (Home.State === "down") return "node down";
+  if (Home.State === "removed") return "node removed";
+  // A backup or a restore stops the tasks through a move to the home itself.
+  if (Move) return Move.To.ID === Home.ID ? "backup" : "moving";
+  if (Warning) return "warning";
   return Failure ? "failed move" : "home";
 }

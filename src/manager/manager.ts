@@ -28,6 +28,7 @@ import { NotLeader, Store, UnknownOutcome, type Writer } from "../store/index.js
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
 import { type Control, type ManagerStatuses } from "./control/index.js";
+import { exposeData } from "./insight/index.js";
 import { Leading } from "./leading.js";
 import { localControl } from "./local-control.js";
 import {
@@ -149,6 +150,7 @@ export class Manager {
       { ...modules, stateMachine: stateMachineOf(this.store) },
     );
     this.#self = { nodeId, raftId, addr };
+    exposeData(metrics, () => this.leading && this.store);
     this.#directory = new Directory(this.#self, peers, this.store);
     this.#heard = new Heard(clock);
     const seen = { raftId, directory: this.#directory, heard: this.#heard };

@@ -102,6 +102,7 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   "node update": [
     "--allow list Allow tasks these kinds of host access (privileged, devices, gpus, security-opt, pid, ipc, all)",
     "--disallow list Withdraw kinds of host access, and stop the tasks that use them",
+    "--plan Show what would happen to tasks and data, without doing it",
     "--drain-timeout duration Time a drain waits for replacements of start-first tasks to run (ns|us|ms|s|m|h) (default 10m)",
   ],
   service: [

@@ -169,5 +169,5 @@ function matches(event: SwarmEvent, filters: Filters): boolean {
   );
 }
 
-const ownKinds = ["node", "service", "network", "secret", "config"];
-const othersKinds = ["container", "image", "volume", "plugin", "daemon"];
+const ownKinds = ["node", "service", "network", "secret", "config", "volume"];
+const othersKinds = ["container", "image", "plugin", "daemon"];

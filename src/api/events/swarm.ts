@@ -1,13 +1,22 @@
 // Turns a change of a row into the event that Docker would send.
 
-import { availabilityWords, nodeStateWords, roleWords, updateStateWords, wordOf } from "../../docker/index.js";
+import {
+  availabilityWords,
+  encodeVolumeRecord,
+  nodeStateWords,
+  roleWords,
+  stateOfHome,
+  updateStateWords,
+  wordOf,
+} from "../../docker/index.js";
 import type { Network, Node, Payload, Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole } from "../../gen/skep/v1/specs.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
 import { type RowChange, revisionId, type View } from "../../manager/control/index.js";
-import { type PayloadKind, payloadName } from "../../model/index.js";
+import { deepEqual, type PayloadKind, payloadName } from "../../model/index.js";
 
 export interface SwarmEvent {
-  readonly type: "node" | "service" | "network" | PayloadKind;
+  readonly type: "node" | "service" | "network" | "volume" | PayloadKind;
   readonly action: "create" | "update" | "remove";
   readonly id: string;
   readonly attributes: Readonly<Record<string, string>>;
@@ -18,6 +27,7 @@ export interface SwarmEvent {
 /** Undefined for changes that have no event. `now`: the time of a removal. */
 export function eventOf(change: RowChange, view: View, now: SwarmEvent["time"]): SwarmEvent | undefined {
   if (change.table === "network") return networkEvent(change.previous, change.row, now);
+  if (change.table === "volume") return volumeEvent(view, change.previous, change.row, now);
   if (change.table === "secret" || change.table === "config") {
     return payloadEvent(change.table, change.previous, change.row, now);
   }
@@ -49,6 +59,32 @@ function payloadEvent(
   const event = { type, id: known.id, attributes: { name: payloadName(known) } };
   if (row === undefined) return { ...event, action: "remove", time: now };
   return { ...event, action: previous ? "update" : "create", time: row.meta?.updatedAt ?? now };
+}
+
+/** Docker's engines send events of their own volumes too, with the scope `local`. */
+function volumeEvent(
+  view: View,
+  previous: Volume | undefined,
+  row: Volume | undefined,
+  now: SwarmEvent["time"],
+): SwarmEvent | undefined {
+  const id = (row ?? previous)?.id ?? "";
+  if (row === undefined) return { type: "volume", action: "remove", id, attributes: { name: id }, time: now };
+  const factsOf = (volume: Volume) => {
+    const record = encodeVolumeRecord(volume, [], view.table("node"));
+    return { node: record.Home?.Hostname ?? "", state: stateOfHome(record), stale: String(volume.stale.length) };
+  };
+  const [old, facts] = [previous && factsOf(previous), factsOf(row)];
+  const changed = {
+    ...difference("node", old?.node, facts.node),
+    ...difference("state", old?.state, facts.state),
+    ...difference("stale", old?.stale, facts.stale),
+    ...(row.failure && !deepEqual(row.failure, previous?.failure) && { error: row.failure.message }),
+    ...(row.warning && !deepEqual(row.warning, previous?.warning) && { warning: row.warning.message }),
+  };
+  if (Object.keys(changed).length === 0) return undefined;
+  const action = previous ? "update" : "create";
+  return { type: "volume", action, id, attributes: { name: id, ...changed }, time: row.meta?.updatedAt ?? now };
 }
 
 /** A removed network keeps its row while containers in it stop. */

@@ -1,6 +1,7 @@
-// Explains a service's state, and a change of a service or a drain before it is made. Docker has no such calls.
+// Explains a service's state, and a change of a service or a node before it is made. Docker has no such calls.
 
 import {
+  decodeNodeSpec,
   decodeService,
   differences,
   encodeServiceSpec,
@@ -11,8 +12,8 @@ import {
   toJson,
   withoutCleared,
 } from "../../docker/index.js";
-import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { findService, type ServiceWish, specOf } from "../../manager/control/index.js";
+import { NodeAvailability, NodeSpec, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { findNode, findService, type ServiceWish, specOf } from "../../manager/control/index.js";
 import { withDefaults } from "../../model/index.js";
 import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
 import { readBody } from "../decode/body.js";
@@ -22,6 +23,9 @@ export const insightRoutes: readonly RouteSpec[] = [
   atLeader("GET", "/skep/v1/services/{id}/explain", explain),
   atLeader("POST", "/skep/v1/services/plan", plan),
   atLeader("GET", "/skep/v1/nodes/{id}/drain-plan", planDrain),
+  atLeader("POST", "/skep/v1/nodes/{id}/plan", (call) =>
+    planNode(call, decodeNodeSpec(readBody(call.request, "NodeSpec"))),
+  ),
 ];
 
 async function explain({ control, id, shared, query, request }: LeaderCall): Promise<ApiResponse> {
@@ -45,10 +49,15 @@ async function plan(call: LeaderCall): Promise<ApiResponse> {
   return jsonText(toJson(answer));
 }
 
-async function planDrain({ control, id, shared }: LeaderCall): Promise<ApiResponse> {
+function planDrain(call: LeaderCall): Promise<ApiResponse> {
+  const { spec } = findNode(call.control.view, call.id);
+  return planNode(call, NodeSpec.fromPartial({ ...spec, availability: NodeAvailability.DRAIN }));
+}
+
+async function planNode({ control, id, shared }: LeaderCall, spec: NodeSpec): Promise<ApiResponse> {
   const { clock } = shared.modules;
   const insight = await shared.insight();
-  return jsonText(JSON.stringify(await insight.planDrain(control.view, id, clock.now())));
+  return jsonText(JSON.stringify(await insight.planNode(control, { node: id, spec }, clock.now())));
 }
 
 function wishOf({ control, request, version }: LeaderCall, nowMs: number): ServiceWish {

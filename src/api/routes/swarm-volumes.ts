@@ -13,7 +13,7 @@ import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
 import { askerOf } from "../changes.js";
 import { printable, readBody } from "../decode/body.js";
 import { Filters } from "../filters.js";
-import { type ApiResponse, jsonText } from "../http.js";
+import { type ApiResponse, done, jsonText } from "../http.js";
 import { filtered, volumeFilterKeys } from "../volumes/filters.js";
 import { removeCopies, survey } from "../volumes/nodes.js";
 import { copiesToPrune, copiesToRemove } from "../volumes/removable.js";
@@ -25,6 +25,7 @@ export const swarmVolumeRoutes: readonly RouteSpec[] = [
   atLeader("GET", "/skep/v1/volumes/{id}", inspect),
   atLeader("DELETE", "/skep/v1/volumes/{id}", remove),
   atLeader("POST", "/skep/v1/volumes/{id}/forget", forget),
+  atLeader("POST", "/skep/v1/volumes/{id}/dismiss", dismiss),
 ];
 
 async function list(call: LeaderCall): Promise<ApiResponse> {
@@ -99,6 +100,12 @@ async function forget(call: LeaderCall): Promise<ApiResponse> {
   await control.volumeRecords.forget(request.id, name, options);
   shared.modules.log.info("volume forgotten", { name, node: before.Home.Hostname, ...askerOf(call) });
   return json(before);
+}
+
+async function dismiss(call: LeaderCall): Promise<ApiResponse> {
+  await call.control.volumeRecords.dismiss(call.request.id, call.id);
+  call.shared.modules.log.info("volume warning dismissed", { name: call.id, ...askerOf(call) });
+  return done();
 }
 
 /** The path names a volume, or one of its set-aside copies. */

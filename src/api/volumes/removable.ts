@@ -17,7 +17,7 @@ export interface RemovalWish {
 export function copiesToRemove(volume: SwarmVolume, { name, nodeId, force }: RemovalWish): readonly SwarmVolumeCopy[] {
   const copies = volume.Copies.filter(({ Name, Node }) => Name === name && (nodeId === "" || Node.ID === nodeId));
   const refuse = (text: string) => new SwarmError("FailedPrecondition", `remove ${name}: ${text}`);
-  if (volume.Move) throw refuse(`volume ${volume.Name} is moving to ${volume.Move.To.Hostname}`);
+  if (volume.Move) throw refuse(`volume ${volume.Name} is being moved, backed up or restored`);
   const isWhole = nodeId === "" && name === volume.Name;
   if (volume.Services.length > 0 && (isWhole || !copies.every(isSpare))) {
     const stale = copies.find(({ Role }) => Role === "stale");
@@ -62,6 +62,7 @@ function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | unde
   if (copy.Presence !== "present") return undefined;
   const trouble = homeTrouble(volume);
   if (trouble !== undefined || !isOlderCopy(copy)) return trouble;
+  if (volume.Warning) return `a task started without its data, and 'skep volume dismiss ${volume.Name}' accepts that`;
   const [own, home] = [copy.Usage, volume.Copies[0]?.Usage];
   if (own?.LastWrite === undefined || home === undefined) return undefined;
   if (home.LastWrite === undefined) return "the home's copy is empty";

@@ -34,7 +34,7 @@ export function surveyOf(view: View, rows: readonly Volume[], answers: readonly 
     const copies = found.map((each) =>
       encodeCopy(
         each,
-        encodeVolumeNode(each.nodeId, nodes),
+        encodeVolumeNode(each.nodeId, nodes, each.nodeId === stored?.home ? stored.hostname : ""),
         each.copy.name === name ? roleOf(each, stored, named) : extraRoleOf(each, stored),
       ),
     );

@@ -21,7 +21,7 @@ export type Health = "ok" | "idle" | "busy" | "warning" | "failed";
 export interface BoardEvent {
   readonly atMs: number;
   /** The events of tasks belong to their service. */
-  readonly kind: "node" | "service" | "network";
+  readonly kind: "node" | "service" | "network" | "volume";
   readonly id: string;
   readonly name: string;
   readonly health: Health;
@@ -37,13 +37,14 @@ export interface BoardUpdate extends Partial<Omit<Board, keyof Tables>> {
 }
 
 const eventsMax = 500;
-const tableNames = ["nodes", "services", "tasks", "networks"] as const;
+const tableNames = ["nodes", "services", "tasks", "networks", "volumes"] as const;
 
 export const emptyBoard: Board = {
   nodes: new Map(),
   services: new Map(),
   tasks: new Map(),
   networks: new Map(),
+  volumes: new Map(),
   atMs: 0,
   events: [],
   usage: { Nodes: {}, Services: {}, Tasks: {} },

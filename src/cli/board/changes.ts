@@ -1,9 +1,9 @@
 // The changes that a board offers. Each change is planned first, and the planned request is sent after a confirmation.
 
-import type { DrainedService, DrainPlan, Node, Plan } from "../../docker/index.js";
+import type { DrainPlan, Node, Plan } from "../../docker/index.js";
 import { type Client, segment } from "../client.js";
 import { plain } from "../colour.js";
-import { plural } from "../commands/service/explain-text.js";
+import { nodePlanLines } from "../commands/node/plan.js";
 import { planText } from "../commands/service/plan-text.js";
 import { replicasOf, scaledMode } from "../commands/service/scale.js";
 import type { UpdateValues } from "../commands/service/update-flags.js";
@@ -79,15 +79,6 @@ async function prepareNode({ kind, id }: Change, client: Client): Promise<Prepar
   };
 }
 
-function drainLines({ Services, LeftOut }: DrainPlan): readonly string[] {
-  if (Services.length === 0) return ["The node has no tasks, and would get none."];
-  const leftOut = LeftOut === 0 ? [] : [`The plan leaves out ${plural(LeftOut, "task")}.`];
-  return [...Services.flatMap((service) => [...drainedLines(service)]), ...leftOut];
-}
-
-function* drainedLines({ Name, Stopped, Placed, Unplaced, Reason }: DrainedService): Generator<string> {
-  const places = Placed.map(({ Tasks, Hostname }) => `${plural(Tasks, "task")} to ${Hostname}`);
-  if (places.length > 0) yield `${Name} would move ${places.join(", ")}.`;
-  if (Stopped > 0) yield `${Name} is global, so ${plural(Stopped, "task")} would stop without a replacement.`;
-  if (Unplaced > 0) yield `WARNING: ${plural(Unplaced, "task")} of ${Name} would wait: ${Reason}.`;
+function drainLines(plan: DrainPlan): readonly string[] {
+  return plan.Services.length === 0 ? ["The node has no tasks, and would get none."] : nodePlanLines(plan);
 }

@@ -6,6 +6,7 @@ import { timeOf } from "../words.js";
 import type { Board, BoardEvent, Health } from "./board.js";
 import { nodeHealth, taskHealth } from "./health.js";
 import { groupBy, nodeNameOf, taskNameOf } from "./select.js";
+import { volumeNotes } from "./volumes.js";
 
 /** Newest first. */
 export function eventsBetween(before: Board, after: Board, changes: readonly OverviewChange[]): readonly BoardEvent[] {
@@ -30,6 +31,7 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
         events.push({ atMs: after.atMs, kind: "node", id: ID, name: Row.Name, health, text, isReachability: true });
       add("node", Row, nodeNotes(before.nodes.get(ID), Row, after.atMs));
     } else if (Table === "services") add("service", Row, serviceNotes(before.services.get(ID), Row));
+    else if (Table === "volumes") add("volume", Row, volumeNotes(before.volumes.get(ID), Row));
     else if (!before.networks.has(ID)) add("network", Row, [["ok", "was created"]]);
   }
   for (const alike of groupBy(tasks, (task) => `${task.ServiceID} ${taskWord(task)}`).values()) {
@@ -40,7 +42,7 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
   return events.reverse().sort((a, b) => b.atMs - a.atMs);
 }
 
-const kinds = { nodes: "node", services: "service", networks: "network" } as const;
+const kinds = { nodes: "node", services: "service", networks: "network", volumes: "volume" } as const;
 
 type Note = readonly [health: Health, text: string, storedMs?: number];
 

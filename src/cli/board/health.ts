@@ -2,13 +2,24 @@
 
 import type { NodeOverview, ServiceOverview, TaskOverview } from "../../docker/index.js";
 import { plain } from "../colour.js";
-import { failureLine, headline, lackingLine, updateLines, waitLines } from "../commands/service/explain-text.js";
+import {
+  failureLine,
+  headline,
+  lackingLine,
+  plural,
+  updateLines,
+  waitLines,
+} from "../commands/service/explain-text.js";
 import { timeOf } from "../words.js";
 import type { Board, Health, Tables } from "./board.js";
 import { byName, hasEnded, isWanted } from "./select.js";
+import { volumeHealth, volumeProblem } from "./volumes.js";
 
 /** A task or a joining node that waits for longer counts as stuck, whatever the reason is. */
 const stuckAfterMs = 60_000;
+
+/** These waits for data end by themselves. */
+const passingCauses = ["asking", "moving", "unavailable"];
 
 export function nodeHealth({ State, Manager, Availability, Message, Since }: NodeOverview, nowMs: number): Health {
   // A node is unknown from its join until its first session.
@@ -32,15 +43,17 @@ export function serviceHealth({ Explanation }: ServiceOverview, nowMs: number): 
   const isStuck = Waits.some(
     ({ Reason, Since }) => Reason.startsWith("no suitable node") || nowMs - timeOf(Since) > stuckAfterMs,
   );
-  if (isStuck || Failures.length > 0 || Update?.State.endsWith("paused")) return Running === 0 ? "failed" : "warning";
+  const isHeld = Waits.some(({ DataCause }) => DataCause !== undefined && !passingCauses.includes(DataCause));
+  if (isStuck || isHeld || Failures.length > 0 || Update?.State.endsWith("paused"))
+    return Running === 0 ? "failed" : "warning";
   if (Waits.length > 0 || Update?.State === "updating" || Update?.State === "rollback_started") return "busy";
   if (Job === undefined && Running < Desired) return "warning";
   return Running === 0 ? "idle" : "ok";
 }
 
-/** A node or service that is not as asked. */
+/** A node, service or volume that is not as asked. */
 export interface Problem {
-  readonly kind: "node" | "service";
+  readonly kind: "node" | "service" | "volume";
   readonly id: string;
   readonly health: Health;
   /** `web: 2 of 3 tasks running, 1 waiting.` */
@@ -51,7 +64,7 @@ export interface Problem {
 }
 
 /** The worst problems come first. Services that only start or roll out come last, as `busy`. A joining node is no problem. */
-export function problemsOf({ nodes, services, atMs }: Board): readonly Problem[] {
+export function problemsOf({ nodes, services, volumes, atMs }: Board): readonly Problem[] {
   const isProblem = (health: Health): boolean => health !== "ok" && health !== "idle";
   const all = [
     ...byName([...nodes.values()].filter((node) => ["failed", "warning"].includes(nodeHealth(node, atMs)))).map(
@@ -60,8 +73,17 @@ export function problemsOf({ nodes, services, atMs }: Board): readonly Problem[]
     ...byName([...services.values()].filter((service) => isProblem(serviceHealth(service, atMs)))).map((service) =>
       serviceProblem(service, atMs),
     ),
+    ...byName([...volumes.values()].filter((volume) => isProblem(volumeHealth(volume)))).map(volumeProblem),
   ];
   return ["failed", "warning", "busy"].flatMap((wanted) => all.filter(({ health }) => health === wanted));
+}
+
+/** `2 services`, or `1 service and 1 volume`. */
+export function changingText(problems: readonly Problem[]): string {
+  const countOf = (wanted: string): number => problems.filter(({ kind }) => kind === wanted).length;
+  return ["service", "volume"]
+    .flatMap((kind) => (countOf(kind) === 0 ? [] : plural(countOf(kind), kind)))
+    .join(" and ");
 }
 
 export function nodeProblem(node: NodeOverview, nowMs: number): Problem {

@@ -1,10 +1,12 @@
-// The pages that are a text to scroll through: problems, events, a log, a plan, an object and the help.
+// The pages that are a text to scroll through: problems, events, volumes, a log, a plan, an object and the help.
 
 import type { Board, BoardEvent } from "../board/board.js";
 import { type Problem, problemsOf } from "../board/health.js";
 import type { LogEntry } from "../board/log.js";
-import { nodeNameOf, taskNameOf } from "../board/select.js";
+import { byName, nodeNameOf, taskNameOf } from "../board/select.js";
+import { volumeHealth, volumeState } from "../board/volumes.js";
 import { helpLines } from "../commands/service/explain-text.js";
+import { alignTable } from "../table.js";
 import { shortId } from "../words.js";
 import { ageText, clockText } from "./figures.js";
 import { keyHelp } from "./help.js";
@@ -25,6 +27,8 @@ export function documentOf(board: Board, page: Page, width: number): readonly Li
       return shown(problemsOf(board).map((problem) => [...problemLines(problem, width), []]));
     case "events":
       return shown(board.events.map((event) => [eventLine(board, event)]));
+    case "volumes":
+      return shown(volumeLines(board).map((line) => [line]));
     case "help":
       return shown(keyHelp.map((line) => [line]));
     case "message":
@@ -40,6 +44,18 @@ export function problemLines({ health, title, reasons, wouldHelp }: Problem, wid
   return [
     [mark(health, ` ${title}`)],
     ...[...reasons, ...helpLines(wouldHelp)].flatMap((text) => wrap(`  ${text}`, width)),
+  ];
+}
+
+function volumeLines({ volumes }: Board): readonly Line[] {
+  if (volumes.size === 0) return [[span("No volume has a home. 'skep volume ls' lists the volumes of all nodes.")]];
+  const rows = byName(volumes.values());
+  const cells = rows.map((row) => [row.Name, row.Home?.Hostname ?? "", volumeState(row), row.Services.join(",")]);
+  const table = alignTable([["VOLUME", "NODE", "STATE", "USED BY"], ...cells].map((row) => row.join("\t")));
+  const [header = "", ...lines] = table.split("\n");
+  return [
+    [span(`  ${header}`, "title")],
+    ...rows.map((row, at) => [mark(volumeHealth(row), " "), span(lines[at] ?? "")]),
   ];
 }
 

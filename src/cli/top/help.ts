@@ -11,7 +11,7 @@ const keys = [
   ["/", "filter; esc clears the filter"],
   ["o", "sort once by name, state, cpu or memory"],
   ["a", "show ended tasks too"],
-  ["p, e", "all problems, all events"],
+  ["p, e, v", "all problems, all events, the homes of volumes"],
   ["i", "inspect, with labels and environment"],
   ["l", "follow the log; left and right move along long lines"],
   ["x", "open a shell in a task"],

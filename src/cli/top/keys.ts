@@ -10,7 +10,12 @@ import { tablesOf, wholeTables } from "./tables.js";
 import type { Size } from "./text.js";
 
 const promptLengthMax = 4_096;
-const pageKeys: Readonly<Record<string, "help" | "problems" | "events">> = { "?": "help", p: "problems", e: "events" };
+const pageKeys: Readonly<Record<string, "help" | "problems" | "events" | "volumes">> = {
+  "?": "help",
+  p: "problems",
+  e: "events",
+  v: "volumes",
+};
 
 /** `key` is one character, or a name such as `enter` and `ctrl-c`. */
 export function press(before: State, key: string, board: Board, size: Size): Outcome {

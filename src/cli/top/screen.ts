@@ -1,7 +1,7 @@
 // Lays out the whole screen. Tables come before texts of changing length, so their rows stay in place.
 
 import type { Board } from "../board/board.js";
-import { type Problem, problemsOf } from "../board/health.js";
+import { changingText, type Problem, problemsOf } from "../board/health.js";
 import { plain } from "../colour.js";
 import { portRanges } from "../commands/ports.js";
 import { explanationText, plural } from "../commands/service/explain-text.js";
@@ -68,7 +68,7 @@ function summaryLine({ nodes, services, stale }: Board, problems: readonly Probl
 function verdictOf(problems: readonly Problem[]): Span {
   const [worst] = problems;
   if (worst === undefined) return mark("ok", " All is well");
-  if (worst.health === "busy") return mark("busy", ` ${plural(problems.length, "service")} changing`);
+  if (worst.health === "busy") return mark("busy", ` ${changingText(problems)} changing`);
   return mark(worst.health, ` ${plural(problems.filter(({ health }) => health !== "busy").length, "problem")}`);
 }
 

@@ -32,7 +32,7 @@ export interface Page {
 }
 
 export type Subject =
-  | { readonly kind: "cluster" | "problems" | "events" | "help" }
+  | { readonly kind: "cluster" | "problems" | "events" | "volumes" | "help" }
   | { readonly kind: "service" | "node"; readonly id: string; readonly name: string }
   | { readonly kind: "log"; readonly id: string; readonly name: string; readonly taskId?: string | undefined }
   | { readonly kind: "inspect"; readonly path: string; readonly name: string }

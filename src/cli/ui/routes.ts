@@ -70,6 +70,8 @@ export class Routes {
         return sendJson(response, await this.#modules.client.getOwn<UsageHistory>(`/skep/v1/${noun}/${id}/usage`));
       case "GET owners/{id}/usage":
         return sendJson(response, taskUsageOf(this.#modules.feed.board, id));
+      case "GET volumes":
+        return sendJson(response, await this.#modules.client.getOwn("/skep/v1/volumes", { query: { size: true } }));
       case "POST plans":
         return sendJson(response, await this.#plan(changeOf(await readJson(request))));
       case "POST plans/{id}/apply":

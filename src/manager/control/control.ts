@@ -74,7 +74,7 @@ export class Control {
   /** Everything committed from now on in the tables that users see. */
   watch(signal: AbortSignal): AsyncIterable<Batch> {
     return this.#store.watch(
-      { tables: ["service", "node", "network", "secret", "config"] },
+      { tables: ["service", "node", "network", "secret", "config", "volume"] },
       AbortSignal.any([signal, this.signal]),
     );
   }

@@ -53,6 +53,18 @@ export class Nodes {
     });
   }
 
+  /** The rows as `update` would leave them. It fails with the same errors. Nothing is written. */
+  rehearse(input: string, spec: NodeSpec): { readonly draft: Transaction; readonly node: Node } {
+    return this.#store.rehearse((draft) => {
+      const before = findNode(draft, input);
+      this.#refuseRoleChange(draft, before, spec.desiredRole);
+      requireStorableNode(draft, spec);
+      const node = this.#changed(before, spec, draft.version + 1);
+      draft.put("node", node);
+      return { draft, node };
+    });
+  }
+
   /**
    * Removes a node: from now on its certificate is refused, and its tasks are orphaned. This takes several
    * transactions, because a node may have more tasks than one can hold. The node's row goes last, so a removal that was

@@ -1,47 +1,76 @@
-// Tells where the tasks of a node would go if the node were drained.
+// Tells where the tasks of a node and their data would go if the node were drained, or changed in another way.
 
 import type { DrainedService, DrainPlan } from "../../docker/index.js";
-import type { Service, Task } from "../../gen/skep/v1/objects.js";
-import { NodeAvailability } from "../../gen/skep/v1/specs.js";
+import type { Node, Service, Task } from "../../gen/skep/v1/objects.js";
+import { NodeAvailability, type NodeSpec } from "../../gen/skep/v1/specs.js";
 import { isOnNode, isWanted } from "../../model/index.js";
 import { type NodeSet, nodeSetBySteps, planPlacement } from "../../scheduler/index.js";
-import { specOf, type View } from "../../store/index.js";
-import { findNode } from "../control/index.js";
+import { specOf, taskSpecOf, type View } from "../../store/index.js";
+import type { Control } from "../control/index.js";
+import { rejections } from "../orchestrator/index.js";
+import { DataTrial } from "./data-steps.js";
 import { naturally } from "./names.js";
 import { countByNode } from "./placing.js";
 import { inTurns, type Turn } from "./plan.js";
 import { isUnplaced, placedMax, toPlace } from "./trial.js";
 
-/** `input`: id, hostname or id prefix. */
-export async function planDrain(view: View, input: string, nowMs: number, turn: Turn): Promise<DrainPlan> {
-  const node = findNode(view, input);
-  const nodes = await inTurns(nodeSetBySteps(view, nowMs), turn);
-  nodes.put({ ...node, spec: node.spec && { ...node.spec, availability: NodeAvailability.DRAIN } });
-  const all = [...view.table("task").by("node", node.id)].filter((task) => isWanted(task) && isOnNode(task));
+export interface NodeWish {
+  /** An id, a hostname or an id prefix. */
+  readonly node: string;
+  readonly spec: NodeSpec;
+}
+
+/** Refuses what the change itself would refuse. */
+export async function planNode(control: Control, wish: NodeWish, nowMs: number, turn: Turn): Promise<DrainPlan> {
+  const nodes = await inTurns(nodeSetBySteps(control.view, nowMs), turn);
+  const { draft, node } = control.nodes.rehearse(wish.node, wish.spec);
+  // The role follows a moment later, and constraints can name it.
+  const changed = { ...node, role: wish.spec.desiredRole };
+  draft.put("node", changed);
+  nodes.put(changed);
+  const all = leaving(draft, changed);
   const tried = all.slice(0, placedMax);
   const services = [...new Set(tried.map(({ serviceId }) => serviceId))]
-    .flatMap((id) => view.table("service").get(id) ?? [])
+    .flatMap((id) => draft.table("service").get(id) ?? [])
     .sort((a, b) => naturally(a.name, b.name));
   const tasksOf = ({ id }: Service): readonly Task[] => tried.filter(({ serviceId }) => serviceId === id);
+  const data = new DataTrial(draft);
   return {
-    Services: services.map((service) => drained(view, service, tasksOf(service), { nodes, nowMs })),
+    Services: services.map((service) => drained(draft, service, tasksOf(service), { nodes, nowMs, data })),
     LeftOut: all.length - tried.length,
+    ...data.planned,
   };
+}
+
+function leaving(view: View, node: Node): readonly Task[] {
+  const tasks = [...view.table("task").by("node", node.id)].filter((task) => isWanted(task) && isOnNode(task));
+  if (node.spec?.availability === NodeAvailability.DRAIN) return tasks;
+  const placed = tasks.flatMap((task) => {
+    const service = view.table("service").get(task.serviceId);
+    return service ? { task, made: taskSpecOf(view, task), current: specOf(view, service) } : [];
+  });
+  return rejections(node, placed).map(({ task }) => task);
 }
 
 function drained(
   view: View,
   service: Service,
   tasks: readonly Task[],
-  where: { readonly nodes: NodeSet; readonly nowMs: number },
+  { data, ...where }: { readonly nodes: NodeSet; readonly nowMs: number; readonly data: DataTrial },
 ): DrainedService {
+  const spec = specOf(view, service);
+  const global = tasks.filter(({ slot }) => slot === 0);
   const moved = tasks.filter(({ slot }) => slot > 0);
-  const replacements = toPlace(view, { service, spec: specOf(view, service) }, moved);
-  const placements = planPlacement(view, replacements, { ...where, leaving: tasks.map(({ id }) => id) });
+  const replacements = toPlace(view, { service, spec }, moved);
+  const placements = planPlacement(view, replacements, {
+    ...where,
+    leaving: [...global, ...moved].map(({ id }) => id),
+  });
+  data.placed(replacements, placements);
   const unplaced = placements.filter(isUnplaced);
   return {
     Name: service.name,
-    Stopped: tasks.length - moved.length,
+    Stopped: global.length,
     Placed: countByNode(view, placements),
     Unplaced: unplaced.length,
     Reason: unplaced[0]?.reason,

@@ -7,6 +7,7 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isJob, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
 import { slotKey, specOf, type View } from "../../store/index.js";
 import { countTasks, findService, runs } from "../control/index.js";
+import { explainData } from "./data.js";
 import { failuresOf } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
@@ -20,7 +21,9 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const spec = specOf(view, service);
   const tasks = [...view.table("task").by("service", service.id)];
   const counts = countTasks(view, service);
-  const { waits, leftOut, hints, blocked } = waitsOf(view, service, tasks);
+  const { waits, leftOut, hints, blocked } = waitsOf(view, service, tasks, nowMs);
+  const data = explainData(view, service, tasks);
+  const dataHints = data?.Volumes.flatMap(({ Problems }) => Problems.flatMap(({ WouldHelp }) => WouldHelp)) ?? [];
   const update = explainUpdate(service, spec, blocked);
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, slotsOf(tasks), nowMs);
   return {
@@ -35,11 +38,11 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     Waits: waits,
     Failures: failures,
     Lacking: spec.mode?.$case === "global" ? lackingNodes(view, service, spec, tasks) : [],
+    ...(data && { Data: data }),
     LeftOut: { Waits: leftOut, Failures: failuresLeftOut },
-    WouldHelp: [...new Set([...excessHints(service, spec), ...globalHints(view, service, spec), ...hints])].slice(
-      0,
-      hintsMax,
-    ),
+    WouldHelp: [
+      ...new Set([...excessHints(service, spec), ...globalHints(view, service, spec), ...hints, ...dataHints]),
+    ].slice(0, hintsMax),
   };
 }
 

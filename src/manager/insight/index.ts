@@ -11,6 +11,7 @@
  *
  * Start at explain.ts and plan.ts.
  */
+export { exposeData, summarizeData } from "./data.js";
 export { explain } from "./explain.js";
 export { createInsight } from "./insight.js";
 export { plan, type Turn } from "./plan.js";

@@ -1,8 +1,7 @@
 // The functions of this area as the API calls them.
 
-import type { View } from "../../store/index.js";
 import type { Control, ServiceWish } from "../control/index.js";
-import { planDrain } from "./drain.js";
+import { type NodeWish, planNode } from "./drain.js";
 import { explain } from "./explain.js";
 import { outputsOf } from "./output.js";
 import { Overview } from "./overview.js";
@@ -13,7 +12,7 @@ export function createInsight(turn: Turn) {
     explain,
     outputs: outputsOf,
     plan: (control: Control, wish: ServiceWish, nowMs: number) => plan(control, wish, nowMs, turn),
-    planDrain: (view: View, node: string, nowMs: number) => planDrain(view, node, nowMs, turn),
+    planNode: (control: Control, wish: NodeWish, nowMs: number) => planNode(control, wish, nowMs, turn),
     overview: (control: Control) => new Overview(control),
   };
 }

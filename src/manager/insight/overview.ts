@@ -1,9 +1,12 @@
 // Finds the rows of the overview that changed since one reader last asked. Stored rows never change, so their identity
 // is compared. A slow reader skips states and needs no queue.
 
-import type { OverviewChange } from "../../docker/index.js";
+import { type OverviewChange, stateOfHome, type VolumeOverview } from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
+import { deepEqual } from "../../model/index.js";
+import { nameKey } from "../../store/index.js";
 import type { Control } from "../control/index.js";
+import { volumeRecords } from "./data.js";
 import { networkOverview, nodeOverview, serviceOverview, taskOverview } from "./overview-rows.js";
 
 /** An explanation also depends on the time and on other services. It is made again after this time. */
@@ -15,6 +18,7 @@ export class Overview {
   readonly #services = new Map<string, Service>();
   readonly #tasks = new Map<string, Task>();
   readonly #networks = new Map<string, Network>();
+  #volumes: ReadonlyMap<string, VolumeOverview> = new Map();
   /** When each service with waits or failures was last explained. */
   readonly #explainedAtMs = new Map<string, number>();
   #version = -1;
@@ -68,6 +72,23 @@ export class Overview {
     for (const network of networks) {
       const Row = this.#networks.has(network.id) ? networkOverview(network) : undefined;
       yield { Table: "networks", ID: network.id, Row };
+    }
+    yield* this.#volumeChanges(serviceIds);
+  }
+
+  /** A volume's row also depends on nodes and services, so all rows are made and compared. */
+  *#volumeChanges(serviceIds: Set<string>): Generator<OverviewChange, void> {
+    const { view } = this.#control;
+    const before = this.#volumes;
+    this.#volumes = new Map(
+      volumeRecords(view).map((each) => [each.Name, { ...each, ID: each.Name, State: stateOfHome(each) }]),
+    );
+    for (const ID of new Set([...before.keys(), ...this.#volumes.keys()])) {
+      const [old, Row] = [before.get(ID), this.#volumes.get(ID)];
+      if (deepEqual(old, Row)) continue;
+      for (const name of (Row ?? old)?.Services ?? [])
+        for (const { id } of view.table("service").by("name", nameKey(name))) serviceIds.add(id);
+      yield { Table: "volumes", ID, Row };
     }
   }
 }

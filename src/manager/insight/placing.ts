@@ -1,13 +1,15 @@
 // Where the tasks of a planned change would go, and why some would find no node.
 
 import { wallTime } from "../../base/index.js";
-import type { ExplainedWait, PlacedTasks, Plan } from "../../docker/index.js";
+import type { ExplainedWait, PlacedTasks, Plan, PlannedData } from "../../docker/index.js";
 import { type Service, TaskState } from "../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../gen/skep/v1/specs.js";
 import { newTask, updateOf } from "../../model/index.js";
 import { askedBy, type NodeSet, type PlannedPlacement } from "../../scheduler/index.js";
 import { networkIdsOf, type Transaction, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
+import { dataHelp } from "./data-help.js";
+import { DataTrial } from "./data-steps.js";
 import { wouldHelp } from "./help.js";
 import { hostname, naturally, plural, timeText } from "./names.js";
 import { examine, explainNode, refusals } from "./nodes.js";
@@ -27,7 +29,8 @@ import { namesMax } from "./waits.js";
 /** The maximum number of nodes listed with the tasks they would get. */
 export const placesMax = 100;
 
-type Places = Pick<Plan, "Placed" | "PlacedLeftOut" | "Unplaced" | "UnplacedWhy" | "Warnings" | "WouldHelp">;
+type Places = Pick<Plan, "Placed" | "PlacedLeftOut" | "Unplaced" | "UnplacedWhy" | "Warnings" | "WouldHelp"> &
+  PlannedData;
 
 /** Afterwards `draft` and `nodes` contain the placed tasks. So the caller can see what refuses the others. */
 export function* placing(
@@ -37,6 +40,9 @@ export function* placing(
   nowMs: number,
 ): Generator<void, Places> {
   const { service, spec, between } = change;
+  const data = new DataTrial(draft);
+  data.dropped(service, between.replaced, spec);
+  data.dropped(service, between.removed, undefined);
   const asking = [...between.added, ...between.replaced];
   const tried = toPlace(draft, change, asking.slice(0, placedMax));
   const startFirst = updateOf(spec, isRollingBack(service)).order === UpdateOrder.START_FIRST;
@@ -44,6 +50,7 @@ export function* placing(
   const cramped = startFirst ? firstExtras(draft, change, nodes, nowMs).filter(isUnplaced) : [];
   const gone = [...between.removed, ...between.replaced].map(({ id }) => id);
   const placements = place(draft, tried, { nodes, leaving: gone, nowMs });
+  data.placed(tried, placements);
   yield;
   const homeless = placements.filter(isUnplaced);
   if (homeless.length > 0) settleDraft(draft, service, tried, { placements, gone });
@@ -57,6 +64,7 @@ export function* placing(
     PlacedLeftOut: Math.max(0, listed.length - placesMax),
     Unplaced: homeless.length,
     ...(why === undefined ? {} : { UnplacedWhy: why.wait }),
+    ...data.planned,
     WouldHelp: why?.help ?? [],
     Warnings: warnings({
       between,
@@ -102,13 +110,17 @@ function unplaced(
 ): { readonly wait: ExplainedWait; readonly help: readonly string[] } {
   const { homeless, names, nowMs } = found;
   const asked = askedBy(view, service.id, spec, networkIdsOf(view, spec));
-  const { nodes, leftOut } = examine(view, asked, view.table("node").all());
+  const data = homeless[0]?.data;
+  // Other nodes do not matter to a task that waits for its home.
+  const home = view.table("node").get(view.table("volume").get(data?.volume ?? "")?.home ?? "");
+  const { nodes, leftOut } = examine(view, asked, data ? (home ? [home] : []) : view.table("node").all());
   const asker = { serviceName: service.name, constraints: spec.task?.placement?.constraints ?? [] };
   return {
     wait: {
       Stage: "scheduler",
       State: "pending",
       Reason: homeless[0]?.reason ?? "",
+      ...(data && { DataCause: data.cause }),
       Since: timeText(nowMs),
       Tasks: homeless.slice(0, namesMax).map(({ taskId }) => names.get(taskId) ?? taskId),
       TaskCount: homeless.length,
@@ -116,7 +128,7 @@ function unplaced(
       NodesLeftOut: leftOut,
       Refused: refusals(nodes),
     },
-    help: wouldHelp(view, asked, asker, nodes),
+    help: [...new Set([...(data ? dataHelp(view, data) : []), ...wouldHelp(view, asked, asker, nodes)])],
   };
 }
 

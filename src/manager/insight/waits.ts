@@ -2,11 +2,12 @@
 
 import { millis } from "../../base/index.js";
 import type { ExplainedWait, WaitStage } from "../../docker/index.js";
-import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { type Node, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { heldBy, heldByPredecessor, isStranded, isWanted, nodeName, stateOf, stateText } from "../../model/index.js";
 import { askedByTask, nodeInfoOf, refusalOf } from "../../scheduler/index.js";
 import { ingressOf, networkWithoutNode, predecessorOf, taskSpecOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
+import { dataHelp, dataWaitIn, isUnfit } from "./data-help.js";
 import { wouldHelp } from "./help.js";
 import { bySlot, hostname, slotName, timeText } from "./names.js";
 import { type Examined, examine, explainNode, refusals } from "./nodes.js";
@@ -37,7 +38,7 @@ interface Group extends Cause {
   readonly tasks: readonly Task[];
 }
 
-export function waitsOf(view: View, service: Service, tasks: readonly Task[]): Waits {
+export function waitsOf(view: View, service: Service, tasks: readonly Task[], nowMs: number): Waits {
   const groups = gathered(
     view,
     tasks.filter((task) => isWanted(task) && !isStranded(task) && stateOf(task) < TaskState.RUNNING),
@@ -47,9 +48,14 @@ export function waitsOf(view: View, service: Service, tasks: readonly Task[]): W
   let examined = 0;
   const waits = groups.slice(0, waitsMax).map((group) => {
     const base = told(view, service, group);
+    const data = group.stage === "scheduler" && group.tasks[0] ? dataWaitIn(view, group.tasks[0], nowMs) : undefined;
+    if (data !== undefined) hints.push(...dataHelp(view, data));
+    // Other nodes do not matter to a task that waits for its home.
+    const home = data && view.table("node").get(view.table("volume").get(data.volume)?.home ?? "");
+    if (data !== undefined && (home === undefined || !isUnfit(data))) return { ...base, DataCause: data.cause };
     if (group.stage !== "scheduler" || examined >= examinedMax) return base;
     examined += 1;
-    const { wait, help } = withNodes(view, service, group, base);
+    const { wait, help } = withNodes(view, service, group, data ? { ...base, DataCause: data.cause } : base, home);
     const blocker = blockerOf(view, service, group);
     blocked ??= blocker;
     hints.push(...(blocker === undefined ? help : [blocker]));
@@ -130,11 +136,12 @@ function withNodes(
   service: Service,
   { tasks }: Group,
   wait: ExplainedWait,
+  home: Node | undefined,
 ): { readonly wait: ExplainedWait; readonly help: readonly string[] } {
   const [task] = tasks;
   if (task === undefined) return { wait, help: [] };
   const asked = askedByTask(view, task);
-  const own = view.table("node").get(task.nodeId);
+  const own = home ?? view.table("node").get(task.nodeId);
   const { nodes, leftOut } = examine(view, asked, own === undefined ? view.table("node").all() : [own]);
   const constraints = taskSpecOf(view, task).task?.placement?.constraints ?? [];
   return {

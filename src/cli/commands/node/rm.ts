@@ -3,6 +3,7 @@ import { segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { forEach } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
+import { removalNotes } from "./plan.js";
 
 export const rm = verb({
   name: "rm",
@@ -17,6 +18,7 @@ export const rm = verb({
     await forEach(args, async (name) => {
       await client.delete(`/nodes/${segment(name)}`, { query });
       world.stdout.write(`${name}\n`);
+      for (const note of await removalNotes(client, name)) world.stderr.write(`${note}\n`);
     });
     return undefined;
   },

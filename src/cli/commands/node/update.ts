@@ -1,13 +1,24 @@
 // `skep node update`: role, availability, drain timeout, host access, labels.
-import { allowances, type NodeAvailability, type NodeRole, type NodeSpec } from "../../../docker/index.js";
+import {
+  allowances,
+  type DrainPlan,
+  differences,
+  type Node,
+  type NodeAvailability,
+  type NodeRole,
+  type NodeSpec,
+} from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { plain } from "../../colour.js";
 import { oneArgument, verb } from "../../command.js";
-import { CliError } from "../../errors.js";
-import { list, oneOf } from "../../flags/basic.js";
-import { type Flag, flag } from "../../flags/flag.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { list, oneOf, toggle } from "../../flags/basic.js";
+import { type Flag, type FlagValues, flag } from "../../flags/flag.js";
 import { keyValues } from "../../flags/pairs.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { availabilities } from "../../flags/swarm.js";
-import { changeNode } from "./change.js";
+import { changeLines } from "../service/change-lines.js";
+import { dataNotes, nodePlanLines, planOf } from "./plan.js";
 
 const flags = {
   allow: accessKinds(`Allow tasks these kinds of host access (${allowances.join(", ")}, all)`),
@@ -18,6 +29,7 @@ const flags = {
   ),
   "label-add": list('Add or update a node label ("key=value")'),
   "label-rm": list("Remove a node label if exists"),
+  plan: toggle("Show what would happen to tasks and data, without doing it"),
   role: oneOf(["worker", "manager"], 'Role of the node ("worker", "manager")'),
 };
 
@@ -29,18 +41,38 @@ export const update = verb({
   offers: { names: ["node"] },
   flags,
   async run({ flags: given, args: [name = ""], client, world }) {
-    await changeNode(client, name, (spec) => ({
-      ...spec,
-      Labels: changedLabels(spec, given["label-add"] ?? [], given["label-rm"] ?? []),
-      ...(given["drain-timeout"] === undefined ? {} : { DrainTimeout: given["drain-timeout"] }),
-      ...((given.allow ?? given.disallow) && { Allow: changedAllow(spec, given.allow ?? [], given.disallow ?? []) }),
-      ...(given.role === undefined ? {} : { Role: given.role as NodeRole }),
-      ...(given.availability === undefined ? {} : { Availability: given.availability as NodeAvailability }),
-    }));
+    const node = await client.get<Node>(`/nodes/${segment(name)}`);
+    const spec = changedSpec(node.Spec, given);
+    if (given.plan === true) {
+      const plan = await planOf(client, node, spec).catch(needsNewerManagers("node update --plan"));
+      world.stdout.write(planText(node, spec, plan));
+      return undefined;
+    }
+    const notes = await dataNotes(client, node, spec);
+    await client.post(`/nodes/${node.ID}/update`, { query: { version: node.Version.Index }, body: spec });
+    for (const note of notes) world.stderr.write(`${note}\n`);
     world.stdout.write(`${name}\n`);
     return undefined;
   },
 });
+
+function changedSpec(spec: NodeSpec, given: FlagValues<typeof flags>): NodeSpec {
+  return {
+    ...spec,
+    Labels: changedLabels(spec, given["label-add"] ?? [], given["label-rm"] ?? []),
+    ...(given["drain-timeout"] === undefined ? {} : { DrainTimeout: given["drain-timeout"] }),
+    ...((given.allow ?? given.disallow) && { Allow: changedAllow(spec, given.allow ?? [], given.disallow ?? []) }),
+    ...(given.role === undefined ? {} : { Role: given.role as NodeRole }),
+    ...(given.availability === undefined ? {} : { Availability: given.availability as NodeAvailability }),
+  };
+}
+
+function planText({ Spec }: Node, spec: NodeSpec, plan: DrainPlan): string {
+  const changes = changeLines(differences(Spec, spec), plain);
+  const effects = nodePlanLines(plan);
+  const end = changes.length === 0 ? "Nothing would change." : "Nothing was changed. Leave out --plan to do it.";
+  return `${[...changes, ...(effects.length === 0 ? ["No task would leave the node."] : effects), end].join("\n")}\n`;
+}
 
 /** A list with commas. The flag may be repeated. */
 function accessKinds(usage: string): Flag<readonly string[]> {

@@ -10,6 +10,7 @@ import type {
 } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
 import { humanDuration, timeOf } from "../../words.js";
+import { dataLines } from "./data-text.js";
 import { nodeTable } from "./node-table.js";
 
 export function explanationText(answer: Explanation, paint: Paint): string {
@@ -25,6 +26,7 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...more(LeftOut.Failures, "slot is failing", "slots are failing"),
     ...(explanation.Outputs ?? []).flatMap(outputLines),
     ...explanation.Lacking.map(lackingLine),
+    ...(explanation.Data === undefined ? [] : dataLines(explanation.Data)),
     ...helpLines(WouldHelp),
   ];
   return `${lines.join("\n")}\n`;

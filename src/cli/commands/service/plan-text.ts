@@ -4,6 +4,7 @@ import type { NodeRoom, Plan, PlannedRollout } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
 import { showDuration } from "../../flags/quantities.js";
 import { changeLines } from "./change-lines.js";
+import { stepLines } from "./data-text.js";
 import { helpLines, plural, waitLines } from "./explain-text.js";
 
 /** `end`: the last sentences. By default they name the command that makes the change. */
@@ -18,6 +19,7 @@ export function planLines(plan: Plan, paint: Paint): readonly string[] {
     ...changeLines(plan.Changes, paint),
     sentences([...tasksText(plan), ...(plan.Rollout === undefined ? [] : rolloutText(plan.Rollout))]),
     ...placedLines(plan),
+    ...stepLines(plan.Data ?? [], plan.DataLeftOut ?? 0, "would"),
     ...(plan.UnplacedWhy === undefined ? [] : unplacedLines(plan, paint)),
     ...plan.Warnings.map((warning) => `WARNING: ${warning}`),
     ...helpLines(plan.WouldHelp),

@@ -1,6 +1,7 @@
-// `skep system status`: the health of the cluster and of the asked node, in three lines.
+// `skep system status`: the health of the cluster and of the asked node, in a few lines.
 
 import type {
+  DataSummary,
   LocalNodeStatus,
   MemberStatus,
   SwarmStatusSummary,
@@ -38,6 +39,7 @@ export function statusText(status: SystemStatus, nowMs: number): string {
         `        manager ${Hostname} (${Addr}) unreachable${Since === undefined ? "" : ` since ${Since}`}`,
     ),
     ...(status.Tasks === undefined ? [] : [`tasks   ${tasksText(status.Tasks, nowMs)}${staleText(status)}`]),
+    ...(status.Data === undefined ? [] : [`data    ${dataText(status.Data)}${staleText(status)}`]),
     `this node   ${nodeText(status.Node)}`,
     ...status.Warnings.map((warning) => `WARNING: ${warning}`),
   ];
@@ -81,6 +83,14 @@ function tasksText({ Running, Pending, Failing, FailingSince, Waiting }: TasksSu
   const since =
     FailingSince === undefined ? "" : ` (oldest ${humanDuration(nowMs - timeOf(FailingSince)).toLowerCase()})`;
   return `${Running} running · ${pending} · ${Failing} failing${since}`;
+}
+
+const atRiskShown = 10;
+
+function dataText({ Volumes, Moving, Problems, AtRisk }: DataSummary): string {
+  const more = AtRisk.length > atRiskShown ? ` and ${AtRisk.length - atRiskShown} more` : "";
+  const risk = AtRisk.length === 0 ? [] : [`at risk: ${AtRisk.slice(0, atRiskShown).join(", ")}${more}`];
+  return [plural(Volumes, "volume"), `${Moving} moving`, plural(Problems, "problem"), ...risk].join(" · ");
 }
 
 function nodeText(node: LocalNodeStatus): string {

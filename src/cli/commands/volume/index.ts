@@ -1,5 +1,6 @@
 // `skep volume …`
 import type { Noun } from "../../command.js";
+import { dismiss } from "./dismiss.js";
 import { forget } from "./forget.js";
 import { inspect } from "./inspect.js";
 import { ls } from "./ls.js";
@@ -9,5 +10,5 @@ import { rm } from "./rm.js";
 export const volume: Noun = {
   name: "volume",
   about: "Manage the volumes of all nodes",
-  verbs: [forget, inspect, ls, prune, rm],
+  verbs: [dismiss, forget, inspect, ls, prune, rm],
 };

@@ -83,7 +83,7 @@ function listing(nowMs: number): Listing<Line> {
       Size: () => sizeOf(copy),
       LastWrite: () => lastWriteOf(copy, nowMs),
       Users: () => usersOf(volume, copy).join(","),
-      Error: () => (copy.Role === "home" ? (volume.Failure?.Message ?? "") : ""),
+      Error: () => (copy.Role === "home" ? (volume.Warning?.Message ?? volume.Failure?.Message ?? "") : ""),
       Labels: () =>
         Object.entries(copy.Labels)
           .map(([key, value]) => `${key}=${value}`)

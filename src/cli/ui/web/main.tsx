@@ -9,6 +9,7 @@ import { NodePage } from "./pages/node.js";
 import { ServicePage } from "./pages/service.js";
 import { ServicesPage } from "./pages/services.js";
 import { StacksPage } from "./pages/stacks.js";
+import { VolumesPage } from "./pages/volumes.js";
 import { Empty, PageHead, Status } from "./parts/basics.js";
 import { type Route, useRoute } from "./route.js";
 import { type Session, useSession } from "./server.js";
@@ -18,6 +19,7 @@ const sections = [
   { title: "Services", pages: ["services", "service"] },
   { title: "Stacks", pages: ["stacks"] },
   { title: "Events", pages: ["events"] },
+  { title: "Volumes", pages: ["volumes"] },
 ];
 
 function App() {
@@ -63,6 +65,7 @@ function Page({ session, route: { page, id, tab } }: { session: Session; route: 
   if (page === "") return <ClusterPage board={board} />;
   if (page === "services") return <ServicesPage board={board} />;
   if (page === "stacks") return <StacksPage board={board} />;
+  if (page === "volumes") return <VolumesPage board={board} />;
   if (page === "events") return <EventsPage board={board} />;
   if (page === "service" && service) return <ServicePage {...session} service={service} tab={tab} />;
   if (page === "node" && node) return <NodePage {...session} node={node} />;

@@ -19,6 +19,6 @@ export function useRoute(): Route {
   return { page, id, tab };
 }
 
-export function linkTo(page: "node" | "service", id: string): string {
-  return `#/${page}/${id}`;
+export function linkTo(page: "node" | "service" | "volume", id: string): string {
+  return page === "volume" ? "#/volumes" : `#/${page}/${id}`;
 }

@@ -36,7 +36,17 @@ export class VolumeRecords {
       const row = forgettable(tx, name, options);
       if (row.home === "") return name;
       const stale = [...new Set([...row.stale, row.home])].filter((id) => tx.table("node").get(id) !== undefined);
-      tx.put("volume", { ...row, home: "", stale, failure: undefined });
+      tx.put("volume", { ...withoutHome(row), stale });
+      return name;
+    });
+  }
+
+  /** Accepts the last failed move, and that a task started without the data. */
+  async dismiss(requestId: string, name: string): Promise<void> {
+    await this.#writes.once(requestId, (tx) => {
+      const row = tx.table("volume").get(name);
+      if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home`);
+      if (row.failure || row.warning) tx.put("volume", { ...row, failure: undefined, warning: undefined });
       return name;
     });
   }
@@ -67,6 +77,11 @@ export function forgettable(view: View, name: string, { force, home }: ForgetOpt
   );
 }
 
+function withoutHome(row: Volume): Volume {
+  const settled = { failure: undefined, warning: undefined, isUnverified: false, unasked: [], successor: "" };
+  return { ...row, ...settled, home: "", hostname: "" };
+}
+
 function dropCopy(tx: Transaction, { name, nodeId }: GoneCopy, isNamed: boolean): void {
   const row = tx.table("volume").get(name);
   if (row === undefined) return;
@@ -74,6 +89,6 @@ function dropCopy(tx: Transaction, { name, nodeId }: GoneCopy, isNamed: boolean)
   const home = row.home === nodeId && !isNamed && !row.move ? "" : row.home;
   const stale = row.stale.filter((id) => id !== nodeId && tx.table("node").get(id) !== undefined);
   if (home === "" && stale.length === 0 && !isNamed) tx.delete("volume", name);
-  else if (home !== row.home) tx.put("volume", { ...row, home, stale, failure: undefined });
+  else if (home !== row.home) tx.put("volume", { ...withoutHome(row), stale });
   else if (stale.length !== row.stale.length) tx.put("volume", { ...row, stale });
 }

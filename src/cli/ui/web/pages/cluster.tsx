@@ -2,7 +2,7 @@
 
 import type { Capacity } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
-import { problemsOf, serviceHealth } from "../../../board/health.js";
+import { changingText, type Problem, problemsOf, serviceHealth } from "../../../board/health.js";
 import { byName, waitingOf } from "../../../board/select.js";
 import { plural } from "../../../commands/service/explain-text.js";
 import { replicas, serviceState } from "../format.js";
@@ -22,7 +22,7 @@ export function ClusterPage({ board }: { board: Board }) {
   const serious = problems.filter(({ health }) => health !== "busy").length;
   return (
     <>
-      <PageHead title={board.stale ? "Last known state" : verdict(serious, problems.length)} />
+      <PageHead title={board.stale ? "Last known state" : verdict(serious, problems)} />
       {shown.length > 0 && (
         <section aria-label="Problems">
           <div class="problems">
@@ -57,9 +57,11 @@ export function ClusterPage({ board }: { board: Board }) {
   );
 }
 
-function verdict(serious: number, all: number): string {
+function verdict(serious: number, all: readonly Problem[]): string {
   if (serious > 0) return `${plural(serious, "problem")} ${serious === 1 ? "needs" : "need"} attention`;
-  return all > 0 ? `${plural(all, "service")} ${all === 1 ? "is" : "are"} changing` : "Everything runs as asked";
+  return all.length > 0
+    ? `${changingText(all)} ${all.length === 1 ? "is" : "are"} changing`
+    : "Everything runs as asked";
 }
 
 function Totals({ board }: { board: Board }) {

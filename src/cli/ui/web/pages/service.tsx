@@ -4,6 +4,7 @@ import type { ExplainedWait, ServiceOverview } from "../../../../docker/index.js
 import { serviceHealth, serviceProblem } from "../../../board/health.js";
 import { familiarImage } from "../../../commands/image.js";
 import { portRanges } from "../../../commands/ports.js";
+import { dataLines } from "../../../commands/service/data-text.js";
 import { capital } from "../../../words.js";
 import { replicas, serviceState } from "../format.js";
 import { PageHead, Status } from "../parts/basics.js";
@@ -49,6 +50,10 @@ export function ServicePage({
           Rolled back to revision {Revision}: {Update.Message}.
         </p>
       )}
+      {service.Explanation.Data &&
+        dataLines(service.Explanation.Data).map((text, at) => (
+          <p class={at === 0 ? "note idle" : "note warning"}>{text}</p>
+        ))}
       <Reasons service={service} nowMs={board.atMs} />
       <nav class="tabs" aria-label="Service">
         {tabs.map((each) => (

@@ -1,0 +1,41 @@
+// Judges the volumes of a board, and describes their changes.
+
+import type { VolumeOverview } from "../../docker/index.js";
+import { timeOf } from "../words.js";
+import type { Health } from "./board.js";
+import type { Problem } from "./health.js";
+
+export function volumeHealth({ Problems, Move, Services }: VolumeOverview): Health {
+  if (Problems.length > 0) return Problems.every(({ Kind }) => Kind === "failed move") ? "warning" : "failed";
+  if (Move) return "busy";
+  return Services.length === 0 ? "idle" : "ok";
+}
+
+export function volumeState({ State, Move }: VolumeOverview): string {
+  return State === "moving" ? `moving to ${Move?.To.Hostname}` : State;
+}
+
+export function volumeProblem(volume: VolumeOverview): Problem {
+  const { ID, Name, Problems } = volume;
+  return {
+    kind: "volume",
+    id: ID,
+    health: volumeHealth(volume),
+    title: `${Name}: ${volumeState(volume)}.`,
+    reasons: Problems.map(({ Message }) => Message),
+    wouldHelp: [...new Set(Problems.flatMap(({ WouldHelp }) => WouldHelp))],
+  };
+}
+
+export function* volumeNotes(
+  old: VolumeOverview | undefined,
+  { Home, Move, Failure, Warning }: VolumeOverview,
+): Generator<readonly [health: Health, text: string, storedMs?: number]> {
+  if (Move && Move.StartedAt !== old?.Move?.StartedAt && Move.To.ID !== Home?.ID)
+    yield ["busy", `is moving to ${Move.To.Hostname}`, timeOf(Move.StartedAt)];
+  if (Home?.ID !== old?.Home?.ID) yield Home ? ["ok", `has its home on ${Home.Hostname}`] : ["idle", "has no home"];
+  if (Failure && Failure.At !== old?.Failure?.At)
+    yield ["warning", `could not move: ${Failure.Message}`, timeOf(Failure.At)];
+  if (Warning && Warning.At !== old?.Warning?.At)
+    yield ["failed", `was left behind: ${Warning.Message}`, timeOf(Warning.At)];
+}

@@ -1,0 +1,52 @@
+// What a change of a node does to its tasks and its data.
+import type { DrainedService, DrainPlan, Node, NodeSpec, VolumeRecord } from "../../../docker/index.js";
+import type { Client } from "../../client.js";
+import { DaemonError } from "../../errors.js";
+import { stepLines } from "../service/data-text.js";
+import { plural } from "../service/explain-text.js";
+
+export function planOf(client: Client, { ID }: Node, spec: NodeSpec): Promise<DrainPlan> {
+  return client.postOwn<DrainPlan>(`/skep/v1/nodes/${ID}/plan`, { body: spec });
+}
+
+/** Empty: no task and no data is concerned. */
+export function nodePlanLines({ Services, LeftOut, Data = [], DataLeftOut = 0 }: DrainPlan): readonly string[] {
+  return [
+    ...Services.flatMap((service) => [...serviceLines(service)]),
+    ...(LeftOut === 0 ? [] : [`The plan leaves out ${plural(LeftOut, "task")}.`]),
+    ...stepLines(Data, DataLeftOut, "would"),
+  ];
+}
+
+function* serviceLines({ Name, Stopped, Placed, Unplaced, Reason }: DrainedService): Generator<string> {
+  const places = Placed.map(({ Tasks, Hostname }) => `${plural(Tasks, "task")} to ${Hostname}`);
+  if (places.length > 0) yield `${Name} would move ${places.join(", ")}.`;
+  if (Stopped > 0) yield `${Name} is global, so ${plural(Stopped, "task")} would stop without a replacement.`;
+  if (Unplaced > 0) yield `WARNING: ${plural(Unplaced, "task")} of ${Name} would wait: ${Reason}.`;
+}
+
+/** The data that a change of the node concerns. Ask before the change. */
+export async function dataNotes(client: Client, node: Node, spec: NodeSpec): Promise<readonly string[]> {
+  if (!(await client.hello()).isSkep) return [];
+  const { Data = [], DataLeftOut = 0 } = (await planOf(client, node, spec).catch(unlessRefused)) ?? {};
+  return stepLines(Data, DataLeftOut, "will");
+}
+
+/** The data that a removed node took with it. `name`: its hostname, or a prefix of its id. */
+export async function removalNotes(client: Client, name: string): Promise<readonly string[]> {
+  if (!(await client.hello()).isSkep) return [];
+  const records = await client.getOwn<readonly VolumeRecord[]>("/skep/v1/volume-records").catch(unlessRefused);
+  return (records ?? []).flatMap(({ Name, Home, Problems }) => {
+    if (Home?.State !== "removed" || (Home.Hostname !== name && !Home.ID.startsWith(name))) return [];
+    const lost = Problems.find(({ Kind }) => Kind === "lost home");
+    return lost
+      ? `WARNING: ${lost.Message} Possible fix: ${lost.WouldHelp.join(", or ")}.`
+      : `WARNING: ${Name} stays on ${Home.Hostname}, and no service names it. 'skep volume rm ${Name}' drops its record.`;
+  });
+}
+
+/** A note never blocks the change. An older manager does not know the route, and the change reports its own refusal. */
+function unlessRefused(error: unknown): undefined {
+  if (error instanceof DaemonError) return undefined;
+  throw error;
+}

@@ -1,0 +1,54 @@
+// Turns the facts about a service's data into sentences.
+import type { DataStep, ExplainedData, VolumeRecord } from "../../../docker/index.js";
+
+const shownMax = 10;
+
+export function dataLines({ Policy, Volumes, LeftOut }: ExplainedData): readonly string[] {
+  const places = Volumes.slice(0, shownMax).map(placeText);
+  const left = Volumes.length - places.length + LeftOut;
+  return [
+    `Data (policy ${Policy}): ${places.join("; ")}${left > 0 ? `; and ${left} more` : ""}.`,
+    ...Volumes.flatMap(({ Problems }) => Problems.map(({ Message }) => `WARNING: ${Message}`)),
+  ];
+}
+
+function placeText({ Name, Home, Move }: VolumeRecord): string {
+  if (Home === undefined) return `${nameOf(Name)} has no home, so its next task starts empty`;
+  const place = `${nameOf(Name)} is on ${Home.Hostname}`;
+  if (Move === undefined) return place;
+  return Move.To.ID === Home.ID
+    ? `${place}, for a backup or restore`
+    : `${place}, and is moving to ${Move.To.Hostname}`;
+}
+
+/** `verb`: `would` in a plan, `will` after the change. */
+export function stepLines(steps: readonly DataStep[], leftOut: number, verb: "would" | "will"): readonly string[] {
+  const more = leftOut === 0 ? [] : [`… and ${leftOut} more ${leftOut === 1 ? "volume" : "volumes"}.`];
+  return [...steps.map((step) => stepLine(step, verb)), ...more];
+}
+
+function stepLine({ Volume, Task, Effect, From, To, Reason }: DataStep, verb: string): string {
+  const data = nameOf(Volume);
+  switch (Effect) {
+    case "stays":
+      return `The ${data} ${verb} stay on ${From}, with ${Task}.`;
+    case "copied":
+      return `The ${data} ${verb} be copied from ${From} to ${To}. ${Task} ${verb} stop only for the last pass.`;
+    case "new":
+      return `The ${data} has no home yet. ${Task} ${verb} use a copy that a node has, or start empty.`;
+    case "unused":
+      return `The ${data} ${verb} stay on ${From}, and ${Task} ${verb} no longer use it.`;
+    case "cannot move":
+      return `WARNING: The ${data} cannot leave ${From}: ${Reason}. ${Task} ${verb} keep running there unchanged.`;
+    case "waits":
+      return `WARNING: ${Task} ${verb} not run. It ${verb} wait for the ${data} on ${From}.`;
+    case "left behind":
+      return `WARNING: The ${data} ${verb} be left behind on ${From}. ${Task} ${verb} start on ${To} without that data.`;
+    default:
+      return Effect satisfies never;
+  }
+}
+
+function nameOf(name: string): string {
+  return `${name.startsWith("/") ? "folder" : "volume"} ${name}`;
+}

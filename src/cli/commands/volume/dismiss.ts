@@ -1,0 +1,20 @@
+// `skep volume dismiss`: ends the reports of a past event. No data changes.
+import { segment } from "../../client.js";
+import { someArguments, verb } from "../../command.js";
+import { forEach, needsNewerManagers } from "../../errors.js";
+
+export const dismiss = verb({
+  name: "dismiss",
+  use: "VOLUME [VOLUME...]",
+  about: "Accept a failed move, or that a task started without its data",
+  args: someArguments,
+  offers: { names: ["volume"] },
+  flags: {},
+  async run({ args, client, world }) {
+    await forEach(args, async (name) => {
+      await client.postOwn(`/skep/v1/volumes/${segment(name)}/dismiss`).catch(needsNewerManagers("volume dismiss"));
+      world.stdout.write(`${name}\n`);
+    });
+    return undefined;
+  },
+});

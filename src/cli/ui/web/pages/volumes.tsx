@@ -1,0 +1,130 @@
+// The volumes of all nodes. The homes are live. The nodes are asked for copies and sizes when a home changes, or on
+// request, because measuring reads every file's entry.
+
+import { useState } from "preact/hooks";
+import type { SwarmVolumeCopy, SwarmVolumeList, VolumeOverview } from "../../../../docker/index.js";
+import type { Board, Health } from "../../../board/board.js";
+import { volumeHealth, volumeProblem, volumeState } from "../../../board/volumes.js";
+import { capital, compareNatural, timeOf } from "../../../words.js";
+import { ago, bytes } from "../format.js";
+import { Empty, PageHead, Status } from "../parts/basics.js";
+import { useFilter, useLimit } from "../parts/lists.js";
+import { ProblemCard } from "../parts/problem.js";
+import { linkTo } from "../route.js";
+import { useAnswer } from "../server.js";
+
+interface Line {
+  readonly name: string;
+  readonly node: SwarmVolumeCopy["Node"] | undefined;
+  readonly state: string;
+  readonly health: Health;
+  readonly services: readonly string[];
+  readonly usage: SwarmVolumeCopy["Usage"];
+}
+
+export function VolumesPage({ board }: { board: Board }) {
+  const { matches, input } = useFilter("Filter volumes");
+  const [asked, setAsked] = useState(0);
+  const homes = [...board.volumes.values()];
+  const { value, error } = useAnswer<SwarmVolumeList>(
+    "volumes",
+    [asked, ...homes.map(({ Home }) => `${Home?.ID} ${Home?.State}`)].join(),
+  );
+  const all = linesOf(homes, value);
+  const found = all.filter(({ name, node, state, services }) =>
+    matches(name, node?.Hostname ?? "", state, ...services),
+  );
+  const [lines, more] = useLimit(found, 100);
+  const [troubled, moreTroubled] = useLimit(
+    homes.filter(({ Problems }) => Problems.length > 0),
+    3,
+  );
+  const none = value === undefined ? "Waiting for the nodes …" : "No node has a named volume.";
+  return (
+    <>
+      <PageHead title="Volumes" about="Each copy of a volume, with its node">
+        {input}
+        <button type="button" onClick={() => setAsked(asked + 1)}>
+          Measure again
+        </button>
+      </PageHead>
+      {troubled.length > 0 && (
+        <section aria-label="Problems">
+          <div class="problems">
+            {troubled.map((volume) => (
+              <ProblemCard key={volume.ID} problem={volumeProblem(volume)} />
+            ))}
+          </div>
+          {moreTroubled}
+        </section>
+      )}
+      {[...(error === undefined ? [] : [error]), ...(value?.Warnings.slice(0, 3) ?? [])].map((text) => (
+        <p class="note warning">{capital(text)}</p>
+      ))}
+      {lines.length === 0 ? (
+        <Empty>{all.length === 0 ? none : "Nothing matches the filter."}</Empty>
+      ) : (
+        <Copies lines={lines} nowMs={board.atMs} />
+      )}
+      {more}
+    </>
+  );
+}
+
+function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
+  return (
+    <table class="card">
+      <thead>
+        <tr>
+          <th class="broad">Volume</th>
+          <th>Node</th>
+          <th>State</th>
+          <th class="wide number">Size</th>
+          <th class="wide">Last write</th>
+        </tr>
+      </thead>
+      <tbody>
+        {lines.map(({ name, node, state, health, services, usage }) => (
+          <tr key={`${name} ${node?.ID}`}>
+            <td class="clip">
+              <b>{name}</b>
+              <p class="muted clip">{services.length === 0 ? "no service" : services.join(", ")}</p>
+            </td>
+            <td class="clip">{node ? <a href={linkTo("node", node.ID)}>{node.Hostname}</a> : "–"}</td>
+            <td>
+              <Status health={health}>{capital(state)}</Status>
+            </td>
+            <td class="wide number">{usage ? `${usage.Partial ? "> " : ""}${bytes(usage.Size)}` : "–"}</td>
+            <td class="wide">{usage?.LastWrite ? ago(timeOf(usage.LastWrite), nowMs) : "–"}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+/** A home comes before the other copies of its volume. */
+function linesOf(homes: readonly VolumeOverview[], list: SwarmVolumeList | undefined): readonly Line[] {
+  const copies = list?.Volumes.flatMap(({ Services, Copies }) => Copies.map((copy) => ({ Services, copy }))) ?? [];
+  const others = new Map(copies.map((each) => [`${each.copy.Name} ${each.copy.Node.ID}`, each]));
+  const lines = homes.map((volume): Line => {
+    const key = `${volume.Name} ${volume.Home?.ID}`;
+    const usage = others.get(key)?.copy.Usage;
+    others.delete(key);
+    const { Name: name, Home: node, Services: services } = volume;
+    return { name, node, state: volumeState(volume), health: volumeHealth(volume), services, usage };
+  });
+  for (const { Services, copy } of others.values()) {
+    if (copy.Presence === "missing" || copy.Role === "staging" || copy.Role === "home") continue;
+    const services = copy.Role === "local" || copy.Role === "remote" ? Services : [];
+    lines.push({
+      name: copy.Name,
+      node: copy.Node,
+      state: copy.Role,
+      health: services.length > 0 ? "ok" : "idle",
+      services,
+      usage: copy.Usage,
+    });
+  }
+  return lines.sort((a, b) => compareNatural(a.name, b.name));
+}

@@ -1,0 +1,90 @@
+// Tells what a planned change does to the data of the tasks that it replaces.
+
+import type { DataStep, PlannedData } from "../../docker/index.js";
+import type { Service, Task } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { type Volume } from "../../gen/skep/v1/volume.js";
+import { hasLocalMounts, isBindFolder, localDataOf } from "../../model/index.js";
+import type { PlannedPlacement } from "../../scheduler/index.js";
+import { dataUserIn, isBoundBy, type Transaction, taskSpecOf } from "../../store/index.js";
+import { volumesListedMax } from "./data.js";
+import { hostname, naturally, slotName } from "./names.js";
+import type { ToPlace } from "./trial.js";
+
+const worstFirst: readonly DataStep["Effect"][] = [
+  "left behind",
+  "waits",
+  "cannot move",
+  "unused",
+  "copied",
+  "new",
+  "stays",
+];
+
+/** One for each plan. */
+export class DataTrial {
+  readonly #draft: Transaction;
+  readonly #steps: DataStep[] = [];
+  /** The former home of each volume that moved in the draft. */
+  readonly #movedFrom = new Map<string, string>();
+
+  constructor(draft: Transaction) {
+    this.#draft = draft;
+  }
+
+  /** The worst effects come first. Empty: no data is concerned. */
+  get planned(): PlannedData {
+    const rank = ({ Effect }: DataStep): number => worstFirst.indexOf(Effect);
+    const steps = this.#steps.toSorted((a, b) => rank(a) - rank(b) || naturally(a.Volume, b.Volume));
+    const DataLeftOut = Math.max(0, steps.length - volumesListedMax);
+    return steps.length === 0 ? {} : { Data: steps.slice(0, volumesListedMax), DataLeftOut };
+  }
+
+  /** Notes where each new task's data is, compared with the task's node. */
+  placed(tasks: readonly ToPlace[], placements: readonly PlannedPlacement[]): void {
+    const nodeIds = new Map(placements.map(({ taskId, nodeId }) => [taskId, nodeId]));
+    for (const task of tasks)
+      if (task.slot > 0 && hasLocalMounts(task.spec)) this.#placed(task, nodeIds.get(task.taskId));
+  }
+
+  /** Notes the data that these tasks have, and that no task with `spec` names. Undefined: their slots go. */
+  dropped(service: Service, tasks: readonly Task[], spec: ServiceSpec | undefined): void {
+    const view = this.#draft;
+    for (const task of tasks) {
+      const made = taskSpecOf(view, task);
+      if (!hasLocalMounts(made)) continue;
+      const kept = new Set(spec ? localDataOf(spec, service.id, task.slot).map(({ id }) => id) : []);
+      for (const { id, isOnlyCopy } of localDataOf(made, service.id, task.slot)) {
+        const row = view.table("volume").get(id);
+        if (row?.home && isOnlyCopy && !kept.has(id)) this.#note("unused", row, slotName(view, service.name, task));
+      }
+    }
+  }
+
+  #placed(task: ToPlace, nodeId: string | undefined): void {
+    const view = this.#draft;
+    const user = dataUserIn(view, task, task.spec);
+    for (const data of user.data) {
+      const row = view.table("volume").get(data.id);
+      if (!row?.home) {
+        if (data.isOnlyCopy && !isBindFolder(data.id))
+          this.#steps.push({ Volume: data.id, Task: task.name, Effect: "new" });
+      } else if (isBoundBy(view, user, data, row)) {
+        const To = nodeId === undefined ? undefined : hostname(view, nodeId);
+        this.#note(this.#effectOf(row, nodeId), row, task.name, To === undefined ? {} : { To });
+      }
+    }
+  }
+
+  #effectOf({ id, home }: Volume, nodeId: string | undefined): DataStep["Effect"] {
+    if (nodeId === undefined) return "waits";
+    if (nodeId !== home) return "left behind";
+    return this.#movedFrom.has(id) ? "copied" : "stays";
+  }
+
+  #note(Effect: DataStep["Effect"], row: Volume, Task: string, more: Pick<DataStep, "To" | "Reason"> = {}): void {
+    const home = this.#movedFrom.get(row.id) ?? row.home;
+    const From = this.#draft.table("node").get(home) ? hostname(this.#draft, home) : row.hostname || home;
+    this.#steps.push({ Volume: row.id, Task, Effect, From, ...more });
+  }
+}

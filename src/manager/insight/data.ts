@@ -1,0 +1,130 @@
+// Where the swarm's data is, and what is wrong with it.
+
+import type { Metrics } from "../../base/index.js";
+import {
+  type DataSummary,
+  type ExplainedData,
+  encodeVolumeRecord,
+  stateOfHome,
+  type VolumeRecord,
+} from "../../docker/index.js";
+import type { Service, Task } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  dataLabel,
+  dataPolicyOf,
+  hasLocalMounts,
+  isBindFolder,
+  isGlobal,
+  isJob,
+  isWanted,
+  localDataOf,
+} from "../../model/index.js";
+import { specOf, type View } from "../../store/index.js";
+import { volumeUsers } from "../control/index.js";
+import { naturally } from "./names.js";
+
+/** The most volumes in an explanation, and the most problems and services in a summary. */
+export const volumesListedMax = 20;
+
+export function volumeRecords(view: View): readonly VolumeRecord[] {
+  if (view.table("volume").size === 0) return [];
+  const users = volumeUsers(view);
+  return [...view.table("volume").all()].map((row) => {
+    const services = (users.get(row.id) ?? []).map(({ service }) => service.name).sort(naturally);
+    return encodeVolumeRecord(row, services, view.table("node"));
+  });
+}
+
+/** Volumes with problems come first. Undefined: no data of the service has a home. */
+export function explainData(view: View, service: Service, tasks: readonly Task[]): ExplainedData | undefined {
+  const spec = specOf(view, service);
+  if (!hasLocalMounts(spec) || isGlobal(spec) || view.table("volume").size === 0) return undefined;
+  const rows = new Set<Volume>();
+  for (const slot of new Set([1, ...tasks.filter(isWanted).map(({ slot }) => slot)])) {
+    for (const { id } of localDataOf(spec, service.id, slot)) {
+      const row = view.table("volume").get(id);
+      if (row !== undefined) rows.add(row);
+    }
+  }
+  if (rows.size === 0) return undefined;
+  const records = [...rows]
+    .map((row) => encodeVolumeRecord(row, [service.name], view.table("node")))
+    .sort((a, b) => b.Problems.length - a.Problems.length || naturally(a.Name, b.Name));
+  return {
+    Policy: dataPolicyOf(spec, view.cluster),
+    Volumes: records.slice(0, volumesListedMax),
+    LeftOut: Math.max(0, records.length - volumesListedMax),
+  };
+}
+
+/** For `skep system status`. Undefined: the swarm keeps no data on its nodes. */
+export function summarizeData(view: View): { summary: DataSummary; warnings: readonly string[] } | undefined {
+  const records = volumeRecords(view);
+  const atRisk = servicesAtRisk(view);
+  if (records.length + atRisk.length === 0) return undefined;
+  const problems = records.flatMap(({ Problems }) => Problems);
+  const told = problems
+    .slice(0, volumesListedMax)
+    .map((each) => `${each.Message} Possible fix: ${each.WouldHelp.join(", or ")}.`);
+  const left = problems.length - told.length;
+  return {
+    summary: {
+      Volumes: records.length,
+      Moving: records.filter((record) => stateOfHome(record) === "moving").length,
+      Problems: problems.length,
+      AtRisk: atRisk.map(({ name }) => name),
+    },
+    warnings: [
+      ...told,
+      ...(left > 0 ? [`The volumes have ${left} more problems: 'skep volume ls' shows them.`] : []),
+      ...riskWarning(view, atRisk),
+    ],
+  };
+}
+
+/** The services whose only copy stays behind when their node fails. */
+function servicesAtRisk(view: View): readonly Service[] {
+  const hasOnlyCopy = (spec: ServiceSpec, { id }: Service): boolean =>
+    localDataOf(spec, id, 1).some(
+      (data) => data.isOnlyCopy && (!isBindFolder(data.id) || view.table("volume").get(data.id) !== undefined),
+    );
+  return [...view.table("service").all()]
+    .filter((service) => {
+      const spec = specOf(view, service);
+      return !isJob(spec) && dataPolicyOf(spec, view.cluster) === "prefer" && hasOnlyCopy(spec, service);
+    })
+    .sort((a, b) => naturally(a.name, b.name));
+}
+
+/** A user who set the label has chosen the risk, and gets no warning. */
+function riskWarning(view: View, atRisk: readonly Service[]): readonly string[] {
+  const names = atRisk
+    .filter((each) => specOf(view, each).annotations?.labels[dataLabel] !== "prefer")
+    .map(({ name }) => name);
+  if (names.length === 0) return [];
+  const more = names.length > volumesListedMax ? ` and ${names.length - volumesListedMax} more` : "";
+  return [
+    `${names.slice(0, volumesListedMax).join(", ")}${more} would start without data on another node after a failure or a drain, because the swarm's data policy is prefer. 'skep swarm update --data-policy follow' keeps each task with its data.`,
+  ];
+}
+
+const problemKinds = ["lost home", "left behind", "failed move"] as const;
+
+/** `read`: undefined while this manager does not lead, so that the swarm has each value once. */
+export function exposeData(metrics: Metrics, read: () => View | undefined): void {
+  metrics.collected("skep_volume_problems", "Volumes with a problem of this kind.", () => {
+    const view = read();
+    if (view === undefined) return [];
+    const problems = volumeRecords(view).flatMap(({ Problems }) => Problems);
+    return problemKinds.map((kind) => ({
+      labels: { kind: kind.replace(" ", "_") },
+      value: problems.filter(({ Kind }) => Kind === kind).length,
+    }));
+  });
+  metrics.collected("skep_services_at_risk", "Services with an only copy under the data policy prefer.", () => {
+    const view = read();
+    return view === undefined ? [] : [{ labels: {}, value: servicesAtRisk(view).length }];
+  });
+}
