@@ -158,6 +158,8 @@ export interface Container {
   readonly ports: readonly PublishedPort[];
   /** The networks in which the container was given an address. */
   readonly endpoints: readonly ContainerEndpoint[];
+  /** The last healthcheck, if it failed. The engine keeps it after the container has ended. */
+  readonly failedCheck?: { readonly exitCode: number; readonly output: string };
 }
 
 export interface ContainerEndpoint {

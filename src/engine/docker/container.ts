@@ -24,7 +24,26 @@ export function containerOf(value: unknown): Container {
     state: stateOf(json["State"]),
     ports: portsOf(network["Ports"]),
     endpoints: Object.values(object(network["Networks"])).flatMap(endpointOf),
+    ...failedCheckOf(object(json["State"])["Health"]),
   };
+}
+
+/** The engine's limit, with room for its mark of a cut. */
+const checkOutputMax = 4_100;
+/** 128 + SIGKILL */
+const killed = 137;
+
+/** A check that died with its container has no output. Then the failed check before it says more. */
+function failedCheckOf(health: unknown): Pick<Container, "failedCheck"> {
+  const checks = items(object(health)["Log"])
+    .map(object)
+    .map((check) => ({
+      exitCode: Math.trunc(Number(check["ExitCode"])) || 0,
+      output: text(check["Output"]).slice(0, checkOutputMax),
+    }));
+  const failed = checks.slice(checks.findLastIndex(({ exitCode }) => exitCode === 0) + 1);
+  const failedCheck = failed.findLast(({ exitCode, output }) => exitCode !== killed || output !== "");
+  return failedCheck === undefined ? {} : { failedCheck };
 }
 
 /** An element of `GET /containers/json`. */

@@ -148,6 +148,12 @@ export class Reading {
     const { stdout, stderr } = this.#options;
     const { engine } = this.#modules;
     try {
+      // This comes first, because some log drivers cannot be read.
+      const check = this.#options.healthcheck ? (await engine.inspect(id, signal))?.failedCheck : undefined;
+      if (check !== undefined) {
+        const line = { taskId, timestamp: "", isStderr: true, data: Buffer.from(check.output), details: "" };
+        yield [{ timestamp: "", line: { ...line, healthcheckExitCode: check.exitCode } }];
+      }
       for await (const { stream, timestamp, line: data, details = "" } of engine.logs(id, options, signal)) {
         container.last = timestamp;
         const isStderr = stream === "stderr";

@@ -1,0 +1,101 @@
+// The last output of failing tasks: which tasks are asked, and what is cut and masked.
+
+import { expect, test } from "vitest";
+import { containerOf } from "../../../src/engine/docker/container.js";
+import { LogLine } from "../../../src/gen/skep/v1/logs.js";
+import { Payload, TaskState, UpdateState, UpdateStatus } from "../../../src/gen/skep/v1/objects.js";
+import { explain } from "../../../src/manager/insight/index.js";
+import { outputsOf } from "../../../src/manager/insight/output.js";
+import type { Transaction } from "../../../src/store/index.js";
+import { aNode, aService, aTask, memoryStore, putService } from "../../support/memory.js";
+
+const secret = 'user: admin\nPASSWORD="hunter2"\r\n{\n';
+
+/** One task has failed for each error. Each task has logged these lines. */
+async function outputs(errors: readonly string[], lines: readonly string[], more = (_: Transaction) => {}) {
+  const { store, writer } = memoryStore();
+  await writer.update((tx) => {
+    const spec = { task: { container: { image: "web", secrets: [{ id: "s" }] } } };
+    putService(tx, aService({ id: "web", replicas: errors.length, spec }));
+    tx.put("secret", Payload.fromPartial({ id: "s", spec: { annotations: { name: "s" }, data: Buffer.from(secret) } }));
+    tx.put("node", aNode({ id: "h1" }));
+    for (const [at, err] of errors.entries()) {
+      const status = { state: TaskState.FAILED, err, container: { containerId: "c" } };
+      const task = { id: `t${at}`, serviceId: "web", slot: at + 1, nodeId: "h1", task: { status } };
+      tx.put("task", aTask({ ...task, state: "FAILED", desired: "SHUTDOWN" }));
+    }
+    more(tx);
+  });
+  return outputsOf(store, explain(store, "web", 0), async function* (taskId) {
+    for (const text of lines) {
+      const said = { $case: "line" as const, line: LogLine.fromPartial({ data: Buffer.from(text) }) };
+      yield { kind: "lines", lines: [{ timestamp: "", nodeId: "h1", serviceId: "web", taskId, said }] };
+    }
+  });
+}
+
+test("one task is asked for each error, and at most three", async () => {
+  const found = await outputs(["a", "a", "b", "c", "d"], ["x"]);
+  expect(found.map(({ Task }) => Task)).toEqual(["web.1", "web.3", "web.4"]);
+});
+
+test("a node that sends too much is cut to ten lines of 300 characters", async () => {
+  const lines = Array.from({ length: 50 }, (_, at) => `${at}`.padEnd(10_000, "x"));
+  const [{ Log = [] } = {}] = await outputs(["a"], lines);
+  expect(Log).toEqual(lines.slice(40).map((line) => `${line.slice(0, 300)}…`));
+});
+
+test("the values in a secret are masked, also at the place of a cut", async () => {
+  const [{ Log = [] } = {}] = await outputs(["a"], ["{ admin:hunter2@db }", `${"x".repeat(296)}hunter2`]);
+  expect(Log).toEqual(["{ ***:***@db }", `${"x".repeat(296)}***`]);
+});
+
+test("after a rollback, the task that caused it is asked", async () => {
+  const found = await outputs(["a"], ["x"], (tx) => {
+    putService(tx, aService({ id: "web", number: 2 }));
+    const updateStatus = UpdateStatus.fromPartial({ state: UpdateState.ROLLBACK_COMPLETED });
+    tx.put("service", { ...tx.table("service").get("web")!, updateStatus });
+    tx.put("task", aTask({ serviceId: "web", slot: 1, nodeId: "h1", state: "RUNNING", task: { revision: 2 } }));
+  });
+  expect(found).toMatchObject([{ TaskID: "t0", Log: ["x"] }]);
+});
+
+test.each([
+  [
+    "a check that passed at last",
+    [
+      [1, "no"],
+      [0, "ok"],
+    ],
+    undefined,
+  ],
+  [
+    "a check that failed at last",
+    [
+      [0, "ok"],
+      [1, "a"],
+      [127, "b"],
+    ],
+    { exitCode: 127, output: "b" },
+  ],
+  ["a check that timed out", [[-1, "exceeded timeout"]], { exitCode: -1, output: "exceeded timeout" }],
+  [
+    "a check that died with its container",
+    [
+      [1, "no"],
+      [137, ""],
+    ],
+    { exitCode: 1, output: "no" },
+  ],
+  [
+    "a healthy container that was killed",
+    [
+      [0, "ok"],
+      [137, ""],
+    ],
+    undefined,
+  ],
+])("the engine's health log of %s", (_, checks, failedCheck) => {
+  const Log = checks.map(([ExitCode, Output]) => ({ ExitCode, Output }));
+  expect(containerOf({ State: { Status: "exited", Health: { Log } } }).failedCheck).toEqual(failedCheck);
+});
