@@ -60,6 +60,7 @@ export type { LogPart, LogSelector, SwarmLine } from "./swarm-logs.js";
 export * from "./task.js";
 export * from "./task-names.js";
 export { expandContainer, expandSource, type TemplateFacts } from "./templates.js";
+export { traefikWarning } from "./traefik.js";
 export {
   addressesWithin,
   encryptionBytes,

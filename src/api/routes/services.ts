@@ -5,7 +5,7 @@ import { decodeService, forClient, isBelow, keepService, withoutCleared } from "
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
-import { attemptsMax } from "../../model/index.js";
+import { attemptsMax, traefikWarning } from "../../model/index.js";
 import { atLeader, type Call, type LeaderCall, type RouteSpec } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
@@ -52,11 +52,16 @@ async function create({ control, request, version }: LeaderCall): Promise<ApiRes
   return jsonText(JSON.stringify({ ID: id, Warnings: warningsOf(spec) }), 201);
 }
 
+function warningsOf(spec: ServiceSpec): readonly string[] | null {
+  const warnings = [attemptsWarning(spec), traefikWarning(spec)].filter((warning) => warning !== undefined);
+  return warnings.length === 0 ? null : warnings;
+}
+
 /** Stack files use numbers like 9999 for "always", and Docker accepts them. */
-function warningsOf({ task }: ServiceSpec): readonly string[] | null {
+function attemptsWarning({ task }: ServiceSpec): string | undefined {
   const attempts = task?.restart?.maxAttempts ?? 0;
-  if (attempts <= attemptsMax) return null;
-  return [`RestartPolicy.MaxAttempts: ${attempts} means no limit, because at most ${attemptsMax} restarts are counted`];
+  if (attempts <= attemptsMax) return undefined;
+  return `RestartPolicy.MaxAttempts: ${attempts} means no limit, because at most ${attemptsMax} restarts are counted`;
 }
 
 function inspect({ control, id, query, shared }: LeaderCall): ApiResponse {

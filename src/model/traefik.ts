@@ -1,0 +1,44 @@
+// Traefik asks for the addresses of a service's tasks only every 15 s. Until then it sends requests to tasks that an
+// update has stopped.
+
+import { EndpointMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
+import { drainMsOf } from "./drain.js";
+import { isJob } from "./policy.js";
+
+/** Traefik's default `refreshSeconds`. */
+const pollMs = 15_000;
+const byDrain = "the container label skep.drain=20s and a stop grace period of 20s";
+
+/** Undefined if Traefik does not route to the service's tasks, or the service has a remedy. */
+export function traefikWarning(spec: ServiceSpec): string | undefined {
+  // Traefik ignores the case of its labels.
+  const labels = new Map(
+    Object.entries(spec.annotations?.labels ?? {}).map(([key, value]) => [key.toLowerCase(), value]),
+  );
+  if (isJob(spec) || !isRouted(labels) || drainMsOf(spec.task?.container) > pollMs) return undefined;
+  const hasVirtualAddress = spec.endpoint?.mode !== EndpointMode.DNSRR;
+  const usesIt = isTrue(labels.get("traefik.swarm.lbswarm") ?? labels.get("traefik.docker.lbswarm"));
+  if (hasVirtualAddress && usesIt) return undefined;
+  // A sticky session needs the address of its task.
+  const isSticky = [...labels.keys()].some((key) => /^traefik\..*\.loadbalancer\.sticky/.test(key));
+  const remedy =
+    hasVirtualAddress && !isSticky
+      ? "the service label traefik.swarm.lbswarm=true (Traefik 2: traefik.docker.lbswarm=true)"
+      : byDrain;
+  return `Traefik loses requests for up to 15 s when a task of ${spec.annotations?.name} is replaced. Add ${remedy}.`;
+}
+
+function isRouted(labels: ReadonlyMap<string, string>): boolean {
+  const enable = labels.get("traefik.enable");
+  if (enable !== undefined && !isTrue(enable)) return false;
+  const keys = [...labels.keys()];
+  const routers = keys.flatMap((key) => /^traefik\.(?:http|tcp|udp)\.routers\.[^.]+/.exec(key) ?? []);
+  // The router of Traefik's own dashboard leads to `api@internal`.
+  if (routers.length > 0) return routers.some((router) => !labels.get(`${router}.service`)?.endsWith("@internal"));
+  return keys.some((key) => /^traefik\.(?:http|tcp|udp)\.services\./.test(key));
+}
+
+/** Go's words for true. */
+function isTrue(value: string | undefined): boolean {
+  return ["1", "t", "true"].includes(value?.toLowerCase() ?? "");
+}
