@@ -1,10 +1,10 @@
 // The swarm's logins, against Docker's own registry. h1 and h2 are managers, and h3 is a worker of the first release.
 
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../support/programs.js";
-import { busybox, eventually, type Hosts, startHosts } from "./support/index.js";
+import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
 import { type RunOptions, run } from "./support/process.js";
 import { firstRelease, hasRelease, releasedProgram } from "./support/release.js";
 import { join as joinSwarm, setHeartbeat } from "./support/swarm.js";
@@ -15,6 +15,8 @@ const withinMs = 60_000;
 const brief = ["--stop-grace-period", "1ms", "--restart-delay", "1s"];
 
 let hosts: Hosts;
+/** The process id of each host's registry. */
+const registries = new Map<string, number | undefined>();
 /** Everything that the client has printed. */
 let printed = "";
 
@@ -26,8 +28,7 @@ describe.skipIf(!hasRelease(firstRelease))(
       hosts = await startHosts(3, { images: [busybox] });
       hosts.host(3).daemon.program = old;
       await startRegistries();
-      const before = ["env", `PATH=${hosts.run.path}:${process.env["PATH"]}`];
-      await Promise.all(hosts.all.map((host) => host.startDaemon({ before, extra: ["--log-level", "debug"] })));
+      await Promise.all(hosts.all.map(startDaemon));
       const h1 = hosts.host(1);
       await h1.skep(["swarm", "init", "--advertise-addr", h1.address]);
       await setHeartbeat(h1, "4s");
@@ -62,6 +63,43 @@ describe.skipIf(!hasRelease(firstRelease))(
       expect(await skep(login, { input: "\uFEFFhush-2\r\n" })).toBe("Login Succeeded\n");
       await untilTask(/h2 Running/);
       expect(await skep(["service", "ps", "-q", "-f", "node=h1", "web"])).toBe(before);
+    });
+
+    test("a node stores no login, and finishes a pull that a crash interrupted", async () => {
+      const [h1, h2, late] = [hosts.host(1), hosts.host(2), `${registry}/shop/late:1`];
+      await h1.docker(["login", "-u", "user", "--password-stdin", registry], { to: "engine", input: "hush-2" });
+      await h1.docker(["tag", busybox.name, late], { to: "engine" });
+      await h1.docker(["push", late], { to: "engine" });
+      const pid = registries.get("h2") as number;
+      const tasks = () => skep(["service", "ps", "--format", "{{.CurrentState}}", "late"]);
+      const until = (state: RegExp) =>
+        eventually(async () => state.test(await tasks()), { what: `${state}`, withinMs });
+      process.kill(pid, "SIGSTOP");
+      try {
+        const create = ["service", "create", "-d", "--no-resolve-image", "--name", "late", ...brief];
+        await skep([
+          ...create,
+          "--restart-condition",
+          "none",
+          "--constraint",
+          "node.hostname==h2",
+          late,
+          "sleep",
+          "1000",
+        ]);
+        await until(/^Preparing/);
+        await h2.killDaemon();
+      } finally {
+        process.kill(pid, "SIGCONT");
+      }
+      const folder = join(h2.daemon.dataFolder, "worker");
+      const stored = readdirSync(folder)
+        .map((name) => readFileSync(join(folder, name), "latin1"))
+        .join();
+      await startDaemon(h2);
+      expect(stored).toContain("shop/late");
+      expect(stored).not.toContain(btoa('{"username":'));
+      await until(/^Running/);
     });
 
     test("a helper follows a new password, also for an old worker", async () => {
@@ -116,6 +154,11 @@ describe.skipIf(!hasRelease(firstRelease))(
   },
 );
 
+function startDaemon(host: Host): Promise<number> {
+  const before = ["env", `PATH=${hosts.run.path}:${process.env["PATH"]}`];
+  return host.startDaemon({ before, extra: ["--log-level", "debug"] });
+}
+
 function fileOf(name: string): string {
   return join(hosts.run.path, name);
 }
@@ -137,7 +180,8 @@ async function startRegistries(): Promise<void> {
   writeFileSync(fileOf("registry.yml"), JSON.stringify(config));
   await setPassword("hush-1");
   for (const host of hosts.all) {
-    await host.start(["docker-registry", "serve", fileOf("registry.yml")], fileOf("registry.log"));
+    const { pid } = await host.start(["docker-registry", "serve", fileOf("registry.yml")], fileOf("registry.log"));
+    registries.set(host.name, pid);
     await eventually(() => host.exec(["curl", "-s", "--noproxy", "*", registry]), {
       what: "the registry answers",
       withinMs,
