@@ -2,7 +2,7 @@
 import { Budget } from "./budget.js";
 import { ComposeError, quoted, refuse, suggestion, Warnings } from "./messages.js";
 import { folderOf, resolvePath } from "./paths.js";
-import { keysIgnoredByStock, type Quirk } from "./quirks.js";
+import { type Quirk, withoutIgnoredKeys } from "./quirks.js";
 import { mergeDocuments, parseFiles, type Reading, withDotenv } from "./read/documents.js";
 import { Files, type ReadFile } from "./read/files.js";
 import { Includes } from "./read/includes.js";
@@ -73,10 +73,8 @@ export async function loadProject(
   if (child(merged, "version") === undefined) checkSources(merged);
   warnOfUnknown(profiles, merged, warnings);
   const all = child(merged, "services");
-  const dropped = Object.fromEntries(
-    quirks?.has("ignoredKey") ? keysIgnoredByStock.map((key) => [key, undefined]) : [],
-  );
-  const services = all && mapChildren(all, (each) => (reading.isActive(each) ? withKeys(each, dropped) : undefined));
+  const active = all && mapChildren(all, (service) => (reading.isActive(service) ? service : undefined));
+  const services = active && quirks?.has("ignoredKey") ? mapChildren(active, withoutIgnoredKeys) : active;
   const inactive = entriesOf(all).flatMap(([key]) => (child(services, key) ? [] : [key]));
   const reload = (quirks: ReadonlySet<Quirk>): Promise<Project> =>
     loadProject({ ...options, paths, quirks }, { read: (path) => start.files.again(path), warnings: new Warnings() });

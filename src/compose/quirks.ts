@@ -1,5 +1,6 @@
 // The ways in which `docker stack deploy` reads a file differently. Skep imitates them only to name what a deploy
 // changes in a stack of the stock CLI.
+import { itemsOf, mapChildren, type Tree, textOf } from "./tree.js";
 
 /** Each text continues "'docker stack deploy' …", and ends with the way to keep the old value. */
 export const quirkTexts = {
@@ -12,7 +13,7 @@ export const quirkTexts = {
   number: "rewrites numbers without quotes, as 1.10 to 1.1. To keep the values, write them as it did",
   command: "splits a command at other places, and drops all from # on. To keep the words, write them as a list",
   ignoredKey:
-    "ignores keys such as restart, network_mode, tmpfs and privileged. To keep the service as it is, delete these keys",
+    "ignores keys such as network_mode, tmpfs, privileged, restart: no and an empty entrypoint. To keep the service as it is, delete these keys",
   portAddress: "opens a port on all addresses. To keep that, delete the address",
   hostname: "does not make the name in a healthcheck the hostname. To keep the hostname, use localhost there",
   device: "leaves the device of a volume relative. A node that has the volume keeps that path until it is removed",
@@ -21,8 +22,18 @@ export const quirkTexts = {
 export type Quirk = keyof typeof quirkTexts;
 export const allQuirks = Object.keys(quirkTexts) as readonly Quirk[];
 
-/** The keys of a service that Skep applies, and that the stock CLI accepts and drops. */
-export const keysIgnoredByStock = [
+/** Without the keys that Skep applies, and that the stock CLI accepts and drops. */
+export function withoutIgnoredKeys(service: Tree): Tree {
+  return mapChildren(service, (value, key) => {
+    const isDropped =
+      keysIgnoredByStock.includes(key) ||
+      (key === "restart" && textOf(value) === "no") ||
+      (key === "entrypoint" && itemsOf(value).length === 0);
+    return isDropped ? undefined : value;
+  });
+}
+
+const keysIgnoredByStock = [
   "container_name",
   "devices",
   "ipc",
@@ -30,7 +41,6 @@ export const keysIgnoredByStock = [
   "network_mode",
   "pid",
   "privileged",
-  "restart",
   "security_opt",
   "shm_size",
   "tmpfs",

@@ -112,7 +112,9 @@ function valuesOf(given: ServiceSpec): Values {
     ...(Env ?? []).map((line): Entry => [variablePrefix + line.split("=", 1)[0], line]),
     ...Object.entries(own ?? {}).map(([key, value]): Entry => [`label ${key}`, value]),
     ...Object.entries(labels).map(([key, value]): Entry => [`deploy label ${key}`, value]),
-    ...(Mounts ?? []).map((mount): Entry => [`mount ${mount.Target}`, { ...mount, BindOptions: undefined }]),
+    ...(Mounts ?? []).map(
+      (mount): Entry => [`mount ${mount.Target}`, { ...mount, BindOptions: undefined, Consistency: undefined }],
+    ),
     ...(Secrets ?? []).map(({ File, SecretName }): Entry => [`secret ${File?.Name}`, [SecretName, File]]),
     ...(Configs ?? []).map(({ File, ConfigName }): Entry => [`config ${File?.Name}`, [ConfigName, File]]),
     ["ports", EndpointSpec?.Ports?.map((port) => JSON.stringify(port)).sort()],

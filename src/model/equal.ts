@@ -84,7 +84,7 @@ function restOfTask(spec: ServiceSpec): unknown {
   const container = task?.container && {
     ...task.container,
     registryAuth: "",
-    mounts: mountsOf(spec).map(withoutCreation),
+    mounts: mountsOf(spec).map(effectOf),
     secrets: sorted(task.container.secrets, ({ file }) => file?.name ?? ""),
     configs: sorted(task.container.configs, ({ file }) => file?.name ?? ""),
   };
@@ -95,9 +95,10 @@ function restOfTask(spec: ServiceSpec): unknown {
 const mountsOf = ({ task }: ServiceSpec): readonly Mount[] =>
   sorted(task?.container?.mounts ?? [], ({ target }) => target);
 
-function withoutCreation(mount: Mount): unknown {
+/** The consistency of a mount has no effect on Linux. */
+function effectOf(mount: Mount): unknown {
   const options = Object.entries(mount.bind ?? {}).filter(([name, value]) => value && name !== "createMountpoint");
-  return { ...mount, bind: Object.fromEntries(options) };
+  return { ...mount, consistency: "", bind: Object.fromEntries(options) };
 }
 
 /** The address of an ingress port belongs to the routing mesh, and the name of a port reaches no container. */

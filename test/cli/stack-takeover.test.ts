@@ -100,12 +100,7 @@ describe("over a stack of the stock CLI", () => {
     ],
     ["environment: [V=1.1]", "environment: {V: 1.10}", {}, /\(variable V\), .* rewrites numbers/],
     ["command: [serve]", "command: 'serve #fff'", {}, /\(command\), .* drops all from #/],
-    [
-      "tty: false",
-      "restart: on-failure, tmpfs: /t, shm_size: 1m",
-      {},
-      /\(mount \/t, restart, shm_size\), .* ignores keys/,
-    ],
+    ["tty: false", "restart: no, tmpfs: /t, shm_size: 1m", {}, /\(mount \/t, restart, shm_size\), .* ignores keys/],
     ["ports: ['80:80']", "ports: ['127.0.0.1:80:80']", {}, /\(ports\), .* on all addresses/],
   ])("names the change from %s", async (stock, keys, files, warning) => {
     const { skep, stack } = await start();

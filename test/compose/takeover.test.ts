@@ -24,6 +24,7 @@ const image = (name: string) => `services: {web: {image: '${name}'}}`;
 
 test.each<[string, string, Record<string, string>, RegExp[]]>([
   [web("environment: [SHELL=sh]"), web("environment: [SHELL=]"), {}, [/\(variable SHELL\).* from the shell/]],
+  [web("restart: on-failure"), web("restart: on-failure, entrypoint: ''"), {}, [/\(entrypoint\).* empty entrypoint/]],
   [image("a:1"), image("a:${TAG:-1}"), { "/app/.env": "TAG=2" }, [/\(image\).* \.env/]],
   [
     web("volumes: ['/data:/d'], labels: [a=]"),
@@ -37,7 +38,7 @@ test.each<[string, string, Record<string, string>, RegExp[]]>([
     { "/app/.env": "U=me", "/app/vars": 'A="1"' },
     [/\(variable A\).* env_file/, /\(networks\).* network_mode/],
   ],
-  [web("user: me"), web(`user: you, restart: always, container_name: c, hostname: web, ${check}`), {}, []],
+  [web("user: me"), web(`user: you, restart: on-failure, container_name: c, hostname: web, ${check}`), {}, []],
 ])("%s, read from %s", async (stock, file, others, expected) => {
   expect(await warningsOf(stock, file, others)).toEqual(expected.map((text) => expect.stringMatching(text)));
 });

@@ -16,12 +16,20 @@ export function warnOfLocalData(
     const mounts = ContainerSpec?.Mounts ?? [];
     const bind = mounts.find(isInProject);
     const volumes = root.at("services").at(key).at("volumes");
-    if (bind) volumes.warn(`${bind.Source} is not copied to other nodes. Use a config, or a placement constraint`);
+    if (bind)
+      volumes.warn(
+        `${bind.Source} is not copied to other nodes. Use a config, or a placement constraint`,
+        "local bind",
+      );
     for (const { Source } of mounts.filter(isLocalVolume)) users.set(Source, (users.get(Source) ?? new Set()).add(key));
   }
   for (const [, volume] of root.at("volumes").entries) {
     const [first, second] = users.get(textAt(volume.tree, "name")) ?? [];
-    if (second) volume.warn(`${first} and ${second} share its data only on the same node. Add placement constraints`);
+    if (second)
+      volume.warn(
+        `${first} and ${second} share its data only on the same node. Add placement constraints`,
+        "shared volume",
+      );
   }
 }
 
