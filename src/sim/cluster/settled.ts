@@ -10,6 +10,7 @@ import { satisfiesAll } from "./checks/placement.js";
 import { misplacedSecret } from "./checks/secrets.js";
 import type { SimCluster } from "./cluster.js";
 import type { SimContainer } from "./containers.js";
+import { waitsForData } from "./data-waits.js";
 import type { SimHost } from "./host.js";
 import type { Candidate, Model, Wanted } from "./model.js";
 import { isJob, type ServiceWish, serviceSpec } from "./spec.js";
@@ -134,6 +135,7 @@ function problemOf(name: string, wanted: Wanted, cluster: SimCluster): string | 
   const service = [...cluster.store.table("service").by("name", name)][0];
   if (!service) return "is not there, although it was acknowledged";
   const tasks = [...cluster.store.table("task").by("service", service.id)];
+  if (waitsForData(wanted.wish, tasks, cluster)) return undefined;
   const running = cluster.running(name);
   return isJob(wanted.wish)
     ? jobProblem(service, tasks, wanted, running, cluster)

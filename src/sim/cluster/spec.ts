@@ -5,11 +5,14 @@ import { simLabel } from "../../engine/embedded/index.js";
 import {
   type DeepPartial,
   EndpointMode,
+  type Mount,
+  MountType,
   PublishMode,
   RestartCondition,
   ServiceSpec,
   UpdateOrder,
 } from "../../gen/skep/v1/specs.js";
+import { type DataPolicy, dataLabel } from "../../model/index.js";
 
 export type Mode = "replicated" | "global" | "replicated-job" | "global-job";
 
@@ -46,15 +49,21 @@ export interface ServiceWish {
   readonly isDnsrr?: boolean;
   /** The first content of a secret that has the service's name. */
   readonly secret?: string;
+  /** The name of a local volume. It may contain `{{.Task.Slot}}`. */
+  readonly volume?: string;
+  readonly isVolumeReadOnly?: boolean;
+  /** Absent: the swarm's default, which is follow. */
+  readonly dataPolicy?: DataPolicy;
 }
 
 export function serviceSpec(wish: ServiceWish, secretId?: string): ServiceSpec {
   const spec: DeepPartial<ServiceSpec> = {
-    annotations: { name: wish.name },
+    annotations: { name: wish.name, labels: wish.dataPolicy === undefined ? {} : { [dataLabel]: wish.dataPolicy } },
     task: {
       container: {
         image: wish.image ?? "nginx:latest",
         secrets: secretId === undefined ? [] : [{ id: secretId, name: wish.name, file: { name: "key" } }],
+        mounts: mountsOf(wish),
         args: Array.from(wish.command ?? []),
         labels: { ...wish.containerLabels, ...(wish.sim !== undefined && { [simLabel]: wish.sim }) },
         ...(wish.stopGraceMs !== undefined && { stopGracePeriod: wallTime(wish.stopGraceMs) }),
@@ -83,6 +92,12 @@ export function serviceSpec(wish: ServiceWish, secretId?: string): ServiceSpec {
   };
   if (isJob(wish)) return ServiceSpec.fromPartial({ ...spec, update: undefined });
   return ServiceSpec.fromPartial(spec);
+}
+
+function mountsOf({ volume, isVolumeReadOnly = false }: ServiceWish): DeepPartial<Mount>[] {
+  return volume === undefined
+    ? []
+    : [{ type: MountType.VOLUME, source: volume, target: "/data", readOnly: isVolumeReadOnly }];
 }
 
 function endpointOf({ hostPort, ports = [], isDnsrr }: ServiceWish): DeepPartial<ServiceSpec>["endpoint"] {

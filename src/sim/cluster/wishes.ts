@@ -1,10 +1,12 @@
 // Draws the services that a user of a simulated cluster asks for.
 
+import { dataPolicies } from "../../model/index.js";
 import type { SeededRandom } from "../random.js";
 import type { Wanted } from "./model.js";
 import type { Mode, ServiceWish } from "./spec.js";
 
 const replicasMax = 9;
+const statefulShare = 0.35;
 
 const modes: readonly Mode[] = [
   ...(["replicated", "replicated", "replicated", "replicated"] as const),
@@ -43,7 +45,7 @@ export function drawWish(
   const max = kind === "free" ? replicasMax : hosts - Number(constraint !== "");
   const isJob = mode.endsWith("job");
   const sim = isJob ? random.pick(jobEnds) : random.chance(0.3) ? random.pick(quirks) : undefined;
-  return {
+  const wish: ServiceWish = {
     name,
     mode,
     replicas: random.int(Math.max(0, max) + 1),
@@ -65,6 +67,19 @@ export function drawWish(
     ...drawEndpoint(name, random),
     ...(random.chance(0.4) && { secret: name }),
   };
+  return withData(wish, random.fork("data"));
+}
+
+/** Gives some services a volume. Two names are shared, so that a volume gets a second user or outlives its service. */
+function withData(wish: ServiceWish, random: SeededRandom): ServiceWish {
+  if (!random.chance(statefulShare)) return wish;
+  const dataPolicy = random.pick([undefined, ...dataPolicies]);
+  const shared = { ...wish, ...(dataPolicy && { dataPolicy }), volume: random.chance(0.7) ? "data-a" : "data-b" };
+  const kind = random.pick(["only copy", "only copy", "only copy", "slots", "reader", "as drawn"] as const);
+  if (kind === "only copy") return { ...shared, replicas: 1 };
+  if (kind === "slots")
+    return { ...shared, volume: `${wish.name}-{{.Task.Slot}}`, replicas: Math.min(3, wish.replicas ?? 1) };
+  return { ...shared, isVolumeReadOnly: kind === "reader" };
 }
 
 function drawEndpoint(name: string, random: SeededRandom): Pick<ServiceWish, "isDnsrr" | "ports"> {

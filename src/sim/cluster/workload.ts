@@ -67,7 +67,9 @@ function scale(cluster: SimCluster, model: Model, random: SeededRandom): Promise
   const { hostPort, maxReplicasPerNode } = wanted.wish;
   // One host for each replica.
   const isBounded = hostPort !== undefined || maxReplicasPerNode !== undefined;
-  const replicas = random.int(1 + (isBounded ? cluster.members.length : replicasMax));
+  const drawn = random.int(1 + (isBounded ? cluster.members.length : replicasMax));
+  // A service with a volume often returns to its only copy.
+  const replicas = wanted.wish.volume !== undefined && random.chance(0.5) ? 1 : drawn;
   return model.becomes(name, { ...wanted, replicas }, someUser(cluster, random).scale(name, replicas));
 }
 

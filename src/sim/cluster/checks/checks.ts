@@ -11,6 +11,7 @@ import { ConsensusCheck } from "./consensus.js";
 import { ContainersCheck } from "./containers.js";
 import { DetachCheck } from "./detach.js";
 import { backwardMoves } from "./forward.js";
+import { departures } from "./homes.js";
 import { NetworkCheck } from "./network.js";
 import { hastyStops } from "./outages.js";
 import { foreignWrites } from "./ownership.js";
@@ -54,6 +55,7 @@ export class Checks {
       for (const what of foreignWrites(part, change)) this.add("one writer per field", `${what} (${change.id})`);
     }
     for (const what of misplacements(changes, view)) this.add("placement fits", what);
+    for (const what of departures(part, changes, view)) this.add("no task starts away from its home unasked", what);
     for (const what of hastyStops(changes, view)) this.add("a short outage restarts nothing", what);
     for (const what of needlessStops(changes, view)) this.add("nothing is stopped without a reason", what);
   }

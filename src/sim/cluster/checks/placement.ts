@@ -3,6 +3,7 @@
 import { type Node, NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { type RowChange, type TableName, taskSpecOf, type View } from "../../../store/index.js";
+import { homeOf } from "./homes.js";
 
 /** The wrong placements among `changes`; `view` includes the changes. */
 export function misplacements(changes: readonly RowChange[], view: View): readonly string[] {
@@ -40,7 +41,8 @@ function problems(task: Task, view: View): readonly string[] {
   const wrong: string[] = [];
   if (node.status?.state !== NodeState.READY) wrong.push("it is not READY");
   if (node.status?.suspended) wrong.push("it takes nothing new");
-  if (node.spec?.availability !== NodeAvailability.ACTIVE) wrong.push("it is not active");
+  const isPausedHome = node.spec?.availability === NodeAvailability.PAUSE && homeOf(task, view) === node.id;
+  if (node.spec?.availability !== NodeAvailability.ACTIVE && !isPausedHome) wrong.push("it is not active");
   for (const kind of ["nanoCpus", "memoryBytes"] as const) {
     const used = there.reduce((sum, each) => sum + reserved(taskSpecOf(view, each), kind), 0);
     const isAsked = reserved(spec, kind) > 0;

@@ -1,0 +1,84 @@
+// Checks that no task starts away from its home unasked, and that no home changes without a cause. Pure. It reads the
+// forms that workloads use, in the simplest way: one volume, and at most the slot in its name.
+
+import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import { mayWrite, type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
+
+const slotTemplate = "{{.Task.Slot}}";
+
+/** `part` wrote `changes`; `view` includes them. */
+export function departures(part: string, changes: readonly RowChange[], view: View): readonly string[] {
+  if (part !== "scheduler") return [];
+  const wrong: string[] = [];
+  for (const change of changes) {
+    if (change.table === "task" && change.row?.status?.state === TaskState.ASSIGNED) {
+      const problem = placementProblem(change.row, view);
+      if (problem !== undefined) wrong.push(`task ${change.id} was given node ${change.row.nodeId}, but ${problem}`);
+    } else if (change.table === "volume" && change.previous && change.row?.home !== change.previous.home) {
+      if (!mayChange(change.previous)) wrong.push(`volume ${change.id} lost its home ${change.previous.home}`);
+    }
+  }
+  return wrong;
+}
+
+/** The node on which the task belongs; undefined: it may run anywhere. */
+export function homeOf(task: Task, view: View): string | undefined {
+  const use = useOf(task, view);
+  const row = use && view.table("volume").get(use.name);
+  if (use === undefined || row === undefined || row.home === "") return undefined;
+  const isScaledUp = use.isReplicated && use.isWritten && !use.isOnlyCopy && row.service === use.spec.annotations?.name;
+  return isScaledUp && task.slot !== Math.max(1, row.slot) ? undefined : row.home;
+}
+
+export function policyOf(task: Task, view: View): string | undefined {
+  return currentSpec(task, view).annotations?.labels["skep.data"] ?? view.cluster?.spec?.dataPolicy;
+}
+
+function placementProblem(task: Task, view: View): string | undefined {
+  const use = useOf(task, view);
+  if (use === undefined || !mayWrite(view, "volume")) return undefined;
+  const row = view.table("volume").get(use.name);
+  if (row === undefined) return use.isOnlyCopy ? `its volume ${use.name} got no home` : undefined;
+  const home = homeOf(task, view);
+  if (home === undefined || home === task.nodeId) return undefined;
+  const isTold = policyOf(task, view) === "prefer" && row.warning !== undefined;
+  return isTold ? undefined : `its volume ${use.name} is on ${home}`;
+}
+
+/** The scheduler changes a home only for a task under prefer, or for a copy that it could not ask for before. */
+function mayChange({ home, successor, unasked, isUnverified }: Volume): boolean {
+  return home === "" || successor !== "" || unasked.length > 0 || isUnverified;
+}
+
+interface Use {
+  readonly name: string;
+  readonly spec: ServiceSpec;
+  readonly isReplicated: boolean;
+  readonly isWritten: boolean;
+  readonly isOnlyCopy: boolean;
+}
+
+function useOf(task: Task, view: View): Use | undefined {
+  const mount = taskSpecOf(view, task).task?.container?.mounts[0];
+  if (mount === undefined) return undefined;
+  const spec = currentSpec(task, view);
+  const { mode } = spec;
+  const hasSlot = mount.source.includes(slotTemplate);
+  if ((mode?.$case !== "replicated" && mode?.$case !== "replicatedJob") || (hasSlot && task.slot === 0))
+    return undefined;
+  const slots = mode.$case === "replicated" ? mode.value.replicas : mode.value.totalCompletions;
+  return {
+    name: mount.source.replace(slotTemplate, String(task.slot)),
+    spec,
+    isReplicated: mode.$case === "replicated",
+    isWritten: !mount.readOnly,
+    isOnlyCopy: !mount.readOnly && (hasSlot || slots <= 1),
+  };
+}
+
+function currentSpec(task: Task, view: View): ServiceSpec {
+  const service = view.table("service").get(task.serviceId);
+  return service === undefined ? taskSpecOf(view, task) : specOf(view, service);
+}

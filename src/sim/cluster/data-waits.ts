@@ -1,0 +1,32 @@
+// Tells whether a service rightly stays short of tasks for good, because they cannot leave their data.
+
+import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { isOnNode, isWanted, stateOf } from "../../model/index.js";
+import { taskSpecOf } from "../../store/index.js";
+import { homeOf, policyOf } from "./checks/homes.js";
+import { satisfiesAll } from "./checks/placement.js";
+import type { SimCluster } from "./cluster.js";
+import type { ServiceWish } from "./spec.js";
+
+/** Whether some tasks wait for a home that cannot take them, and all others are at rest. */
+export function waitsForData(wish: ServiceWish, tasks: readonly Task[], cluster: SimCluster): boolean {
+  if (wish.volume === undefined) return false;
+  const open = tasks.filter((task) => isWanted(task) && stateOf(task) < TaskState.RUNNING);
+  const here = open.filter(({ nodeId }) => nodeId === "" || isMember(nodeId, cluster));
+  return here.length > 0 && here.every((task) => waitsRightly(task, wish, tasks, cluster));
+}
+
+function waitsRightly(task: Task, wish: ServiceWish, tasks: readonly Task[], cluster: SimCluster): boolean {
+  const { store } = cluster;
+  const home = homeOf(task, store);
+  if (home === undefined || stateOf(task) !== TaskState.PENDING || policyOf(task, store) === "prefer") return false;
+  if (!task.wait?.reason.startsWith("waiting for ")) return false;
+  const node = store.table("node").get(home);
+  if (node === undefined || !isMember(home, cluster) || !satisfiesAll(taskSpecOf(store, task), node)) return true;
+  const isAlone = wish.hostPort !== undefined || wish.maxReplicasPerNode !== undefined;
+  return isAlone && tasks.some((other) => other.nodeId === home && isWanted(other) && isOnNode(other));
+}
+
+function isMember(nodeId: string, { members }: SimCluster): boolean {
+  return members.some((host) => host.nodeId === nodeId);
+}
