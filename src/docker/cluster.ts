@@ -9,6 +9,7 @@ import {
   defaultDataPathPort,
   defaultSubnetSize,
   heartbeatMsOf,
+  upgradedDataPolicy,
 } from "../model/index.js";
 import { issuerOf } from "./certificate.js";
 import {
@@ -21,11 +22,13 @@ import {
   object,
   objects,
   optionalInt,
+  ours,
   smallCount,
   special,
   struct,
   text,
   unshownCount,
+  unshownText,
 } from "./fields.js";
 import { encodeBase64 } from "./json/base64.js";
 import { Reader } from "./json/reader.js";
@@ -106,6 +109,7 @@ export const swarmSpec = table("swarm.Spec", {
   CAConfig: struct("ca", caConfig),
   TaskDefaults: struct("taskDefaults", taskDefaults),
   EncryptionConfig: struct("encryption", encryption),
+  DataPolicy: unshownText("dataPolicy", ours),
 });
 export type SwarmSpec = JsonOf<typeof swarmSpec>;
 
@@ -125,7 +129,7 @@ interface PresentSwarm {
  */
 function decodeUpdate(from: Reader, { stored, nodes }: PresentSwarm): ClusterSpec {
   const asked = decode(swarmSpec, from);
-  const { orchestration, raft, dispatcher, ca } = asked;
+  const { orchestration, raft, dispatcher, ca, dataPolicy } = asked;
   const periodMs = heartbeatMsOf(stored, nodes);
   // Other clients send the period back as it was shown. The default must stay unset then, so that it grows with the swarm.
   const isKept = dispatcher.heartbeatPeriod === undefined || millis(dispatcher.heartbeatPeriod) === periodMs;
@@ -146,6 +150,9 @@ function decodeUpdate(from: Reader, { stored, nodes }: PresentSwarm): ClusterSpe
     dispatcher: isKept ? { heartbeatPeriod: keptPeriod } : dispatcher,
     ca: from.has("CAConfig") ? { ...ca, nodeCertExpiry: ca.nodeCertExpiry ?? stored?.ca?.nodeCertExpiry } : stored?.ca,
     taskDefaults: from.has("TaskDefaults") ? asked.taskDefaults : stored?.taskDefaults,
+    // An upgraded swarm shows a policy without storing it, and clients send it back.
+    dataPolicy:
+      !dataPolicy || dataPolicy === (stored?.dataPolicy ?? upgradedDataPolicy) ? stored?.dataPolicy : dataPolicy,
   };
 }
 
@@ -175,10 +182,11 @@ export interface JoinTokens {
   readonly Manager: string;
 }
 
-/** It shows the heartbeat period that is in effect with this many nodes. */
+/** It shows the data policy that is in effect, and the heartbeat period for this many nodes. */
 export function encodeClusterInfo(cluster: Cluster, nodes: number): ClusterInfo {
   const dispatcher = { heartbeatPeriod: wallTime(heartbeatMsOf(cluster.spec, nodes)) };
-  return encode(clusterInfo, { ...cluster, spec: cluster.spec && { ...cluster.spec, dispatcher } });
+  const dataPolicy = cluster.spec?.dataPolicy ?? upgradedDataPolicy;
+  return encode(clusterInfo, { ...cluster, spec: cluster.spec && { ...cluster.spec, dispatcher, dataPolicy } });
 }
 
 /** Tokens included. */

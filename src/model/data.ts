@@ -1,5 +1,6 @@
 // The local data of a task: which mounts stay on one node, and which of them are a slot's only copy.
 
+import { rpcError } from "../base/index.js";
 import type { Cluster } from "../gen/skep/v1/objects.js";
 import { type Mount, MountType, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import { expandSource } from "./templates.js";
@@ -9,9 +10,18 @@ export const dataLabel = "skep.data";
 export const dataPolicies = ["follow", "pin", "prefer"] as const;
 export type DataPolicy = (typeof dataPolicies)[number];
 
+/** The default of a swarm that an earlier release made. Its tasks fail over as they did before. */
+export const upgradedDataPolicy = "prefer";
+
 /** An earlier release stored any text in the label. Such a text counts as no label. */
 export function dataPolicyOf(spec: ServiceSpec, cluster: Cluster | undefined): DataPolicy {
-  return asPolicy(spec.annotations?.labels[dataLabel]) ?? asPolicy(cluster?.spec?.dataPolicy) ?? "prefer";
+  return asPolicy(spec.annotations?.labels[dataLabel]) ?? asPolicy(cluster?.spec?.dataPolicy) ?? upgradedDataPolicy;
+}
+
+/** `field`: the label or the setting, for the error. */
+export function validateDataPolicy(field: string, text: string | undefined): void {
+  if (text === undefined || asPolicy(text) !== undefined) return;
+  throw rpcError("InvalidArgument", `${field} must be follow, pin or prefer, not ${JSON.stringify(text.slice(0, 64))}`);
 }
 
 function asPolicy(text: string | undefined): DataPolicy | undefined {
@@ -48,6 +58,12 @@ export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number):
     found.set(id, { id, isOwn, isWritten, isOnlyCopy });
   }
   return [...found.values()];
+}
+
+/** Whether each slot writes data that has the slot in its name. */
+export function hasSlotData(spec: ServiceSpec): boolean {
+  const several = { ...spec, mode: { $case: "replicated", value: { replicas: 2 } } } as const;
+  return localDataOf(several, "", 1).some(({ isOnlyCopy }) => isOnlyCopy);
 }
 
 export function hasLocalMounts(spec: ServiceSpec): boolean {

@@ -5,7 +5,7 @@ import { encodeClusterInfo } from "../../src/docker/index.js";
 import { Cluster } from "../../src/gen/skep/v1/objects.js";
 import { heartbeatPeriodMs } from "../../src/manager/dispatcher/session-state.js";
 import { initialClusterSpec } from "../../src/model/index.js";
-import { apiFixture, type Fixture } from "./fixture.js";
+import { apiFixture, type Fixture, serviceBody } from "./fixture.js";
 
 let fixture: Fixture;
 
@@ -56,4 +56,52 @@ test("an update as Ansible sends it keeps the settings that it does not name", a
   const before = (await shown()) as { Raft: object };
   await update({ Raft: { SnapshotInterval: 900, KeepOldSnapshots: null, ElectionTick: null }, Labels: { a: "b" } });
   expect(await shown()).toEqual({ ...before, Raft: { ...before.Raft, SnapshotInterval: 900 }, Labels: { a: "b" } });
+});
+
+test("the data policy is follow in a new swarm, and an update that does not name it keeps it", async () => {
+  expect(await shown()).toMatchObject({ DataPolicy: "follow" });
+  await update({ DataPolicy: "pin" });
+  await update({ Labels: { a: "b" } });
+  expect((await fixture.ask("GET", "/info")).at("Swarm.Cluster.Spec.DataPolicy")).toBe("pin");
+});
+
+test("a wrong data policy is refused, in the swarm and in a service's label", async () => {
+  const version = String((await fixture.ask("GET", "/swarm")).at("Version.Index"));
+  const answers = [
+    await fixture.ask("POST", `/swarm/update?version=${version}`, { DataPolicy: "Pin" }),
+    await fixture.ask("POST", "/services/create", serviceBody("db", { Labels: { "skep.data": "Pin" } })),
+  ];
+  expect(answers.map(({ status }) => status)).toEqual([400, 400]);
+  expect(answers[0]?.text).toContain('DataPolicy must be follow, pin or prefer, not \\"Pin\\"');
+  expect(answers[1]?.text).toContain("the label skep.data must be follow, pin or prefer");
+});
+
+test("a service keeps a label that an earlier release stored with another meaning", async () => {
+  const body = serviceBody("db", { Labels: { "skep.data": "pin" } });
+  await fixture.ask("POST", "/services/create", body);
+  const labels = { "skep.data": "customers" };
+  await fixture.writer.update((tx) => {
+    for (const row of [...tx.table("revision").all()])
+      tx.put("revision", { ...row, spec: row.spec && { ...row.spec, annotations: { name: "db", labels } } });
+  });
+  const version = String((await fixture.ask("GET", "/services/db")).at("Version.Index"));
+  const scaled = { ...body, Labels: labels, Mode: { Replicated: { Replicas: 2 } } };
+  expect(await fixture.ask("POST", `/services/db/update?version=${version}`, scaled)).toMatchObject({ status: 200 });
+});
+
+test("an upgraded swarm shows prefer, and takes another policy only when all managers know it", async () => {
+  const atLevel = (level: number) =>
+    fixture.writer.update((tx) => {
+      const { cluster } = tx;
+      if (cluster?.spec) tx.put("cluster", { ...cluster, level, spec: { ...cluster.spec, dataPolicy: undefined } });
+    });
+  await atLevel(2);
+  expect(await shown()).toMatchObject({ DataPolicy: "prefer" });
+  await update(await shown());
+  const version = String((await fixture.ask("GET", "/swarm")).at("Version.Index"));
+  const refused = await fixture.ask("POST", `/swarm/update?version=${version}`, { DataPolicy: "follow" });
+  expect(refused.text).toContain("--data-policy needs a newer Skep on every manager");
+  await atLevel(3);
+  await update({ DataPolicy: "follow" });
+  expect(await shown()).toMatchObject({ DataPolicy: "follow" });
 });

@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import { ownFlags } from "../../src/cli/commands/service/container-fields.js";
 import { accessCreateFlags, accessUpdateFlags } from "../../src/cli/commands/service/host-access.js";
 import { swapFlags } from "../../src/cli/commands/service/swap.js";
+import { specFlags } from "../../src/cli/commands/swarm/spec.js";
 import type { FlagTable } from "../../src/cli/flags/flag.js";
 import { runCli } from "../../src/cli/index.js";
 import { asSkep, recordings, replay } from "./support/replay.js";
@@ -12,6 +13,11 @@ import { answer, daemon, fakeWorld } from "./support/world.js";
 /** Skep's default heartbeat is shorter, and its help says so. */
 function withOwnHeartbeat(help: string): string {
   return help.replace(/(--dispatcher-heartbeat [^-]*\(default\s+)5s/, "$11s");
+}
+
+/** Docker has no such flag. */
+function withoutDataPolicy(help: string): string {
+  return help.replace(/ +--data-policy [^)]*\)\n/, "");
 }
 
 describe("the same calls, the same output as docker", () => {
@@ -24,7 +30,7 @@ describe("the same calls, the same output as docker", () => {
       ...(recording.stdin === undefined ? {} : { stdin: recording.stdin }),
     });
     const exit = await runCli(recording.args, world);
-    expect({ exit, out: world.out(), err: world.err() }).toEqual({
+    expect({ exit, out: withoutDataPolicy(world.out()), err: world.err() }).toEqual({
       exit: recording.exit,
       out: withOwnHeartbeat(asSkep(recording.stdout)),
       err: asSkep(recording.stderr),
@@ -116,6 +122,8 @@ const ours: Readonly<Record<string, readonly string[]>> = {
     "--plan Show what would happen, without doing it",
     ...linesOf({ ...ownFlags, ...swapFlags, ...accessCreateFlags }),
   ],
+  "swarm init": linesOf({ "data-policy": specFlags["data-policy"] }),
+  "swarm update": linesOf({ "data-policy": specFlags["data-policy"] }),
   "service update": linesOf({ ...ownFlags, ...swapFlags, ...accessUpdateFlags }),
   "service rollback": [
     "--to uint Revision to roll back to, see 'skep service history' (default the previous revision)",

@@ -5,6 +5,7 @@ import type { RootCa } from "../../gen/skep/v1/objects.js";
 import { CaConfig, type ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { deepEqual, validateCluster } from "../../model/index.js";
 import type { Transaction, View } from "../../store/index.js";
+import { requireStorableCluster } from "./storable.js";
 import { outOfSequence } from "./version.js";
 import type { Writes } from "./write.js";
 
@@ -59,6 +60,7 @@ export class ClusterControl {
       const { cluster } = tx;
       if (cluster === undefined) throw rpcError("NotFound", "no cluster");
       if (settings === undefined || cluster.meta?.version !== version) throw outOfSequence();
+      requireStorableCluster(tx, spec);
       const { rootCa = cluster.rootCa, config } = settings;
       tx.put("cluster", { ...cluster, rootCa, spec: { ...spec, ca: config } });
       if (rotate.worker || rotate.manager) this.#ca.rotateTokens(tx, rotate);

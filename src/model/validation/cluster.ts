@@ -2,6 +2,7 @@
 
 import { millis, rpcError, SwarmError } from "../../base/index.js";
 import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
+import { validateDataPolicy } from "../data.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
 
 /** The only name that a cluster may have. */
@@ -31,6 +32,7 @@ export function validateCluster(spec: ClusterSpec): void {
     throw rpcError("InvalidArgument", "minimum certificate expiry time is: 1h0m0s");
   }
   if (spec.ca) validateCa(spec.ca);
+  validateDataPolicy("DataPolicy", spec.dataPolicy);
   if (isNegative(spec.dispatcher?.heartbeatPeriod)) {
     throw rpcError("InvalidArgument", "heartbeat time period cannot be a negative duration");
   }

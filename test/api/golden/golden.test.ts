@@ -26,8 +26,10 @@ if (recordFrom) {
 } else {
   describe("as Docker 20.10 answered", () => {
     let fixture: Fixture;
-    // Skep's default heartbeat is 1 s.
-    const text = readFileSync(file, "utf8").replace('"HeartbeatPeriod": 5000000000', '"HeartbeatPeriod": 1000000000');
+    // Skep's default heartbeat is 1 s, and its swarm has a data policy.
+    const text = readFileSync(file, "utf8")
+      .replace('"HeartbeatPeriod": 5000000000', '"HeartbeatPeriod": 1000000000')
+      .replace('"Dispatcher": {', '"DataPolicy": "follow", $&');
     const recorded = JSON.parse(text) as Readonly<Record<string, Answer>>;
 
     beforeAll(async () => {

@@ -2,7 +2,7 @@
 import { decodePem } from "../../../base/index.js";
 import type { ExternalCA, SwarmSpec } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
-import { int, uint } from "../../flags/basic.js";
+import { int, oneOf, uint } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { duration } from "../../flags/quantities.js";
 import { type ExternalCaFlag, externalCas } from "../../flags/swarm.js";
@@ -11,6 +11,10 @@ import type { World } from "../../world.js";
 
 export const specFlags = {
   "cert-expiry": duration("Validity period for node certificates (ns|us|ms|s|m|h)", { shown: "2160h0m0s" }),
+  "data-policy": oneOf(
+    ["follow", "pin", "prefer"],
+    'What a task does if it cannot stay with its volume ("follow", "pin", "prefer")',
+  ),
   "dispatcher-heartbeat": duration("Dispatcher heartbeat period (ns|us|ms|s|m|h)", { shown: "1s" }),
   "external-ca": externalCas(),
   "max-snapshots": uint("Number of additional Raft snapshots to retain"),
@@ -38,6 +42,7 @@ export async function editedSpec(
   world: World,
   fallbackCert = "",
 ): Promise<SwarmSpec> {
+  if (flags["data-policy"] === "") throw new CliError("--data-policy must be follow, pin or prefer");
   const { "snapshot-interval": interval, "max-snapshots": kept, "external-ca": cas } = flags;
   const { SnapshotInterval, KeepOldSnapshots, ...raft } = spec.Raft;
   const snapshotInterval = interval ?? SnapshotInterval;
@@ -62,6 +67,7 @@ export async function editedSpec(
       ...ca,
     },
     EncryptionConfig: { AutoLockManagers: flags.autolock ?? spec.EncryptionConfig.AutoLockManagers },
+    ...(flags["data-policy"] !== undefined && { DataPolicy: flags["data-policy"] }),
   };
 }
 

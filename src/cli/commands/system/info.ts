@@ -82,6 +82,7 @@ function clusterLines(swarm: SwarmInfo, { ID, Spec, DataPathPort, RootRotationIn
     `  Data Path Port: ${DataPathPort}`,
     "  Orchestration:",
     `   Task History Retention Limit: ${Spec.Orchestration.TaskHistoryRetentionLimit ?? 0}`,
+    ...(Spec.DataPolicy === undefined ? [] : [`   Data Policy: ${Spec.DataPolicy}`]),
     "  Raft:",
     `   Snapshot Interval: ${Spec.Raft.SnapshotInterval ?? 0}`,
     `   Number of Old Snapshots to Retain: ${Spec.Raft.KeepOldSnapshots ?? 0}`,
