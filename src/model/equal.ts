@@ -3,6 +3,7 @@
 import { type Network, type Node, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { EndpointMode, type Mount, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import { parseConstraints, satisfiesAll } from "./constraints.js";
+import { parseImage } from "./image.js";
 import { restartOf } from "./policy.js";
 import { stateOf } from "./task.js";
 
@@ -83,6 +84,7 @@ function restOfTask(spec: ServiceSpec): unknown {
   const { task } = spec;
   const container = task?.container && {
     ...task.container,
+    image: parseImage(task.container.image) ?? task.container.image,
     registryAuth: "",
     mounts: mountsOf(spec).map(effectOf),
     secrets: sorted(task.container.secrets, ({ file }) => file?.name ?? ""),

@@ -115,6 +115,16 @@ describe("over a stack of the stock CLI", () => {
     expect((await stack("deploy -d", web(keys), files)).err).toBe("");
   });
 
+  test.each(["library/a", "index.docker.io/library/a"])(
+    "the image %s gets the stock CLI's short name",
+    async (name) => {
+      const { skep, stack } = await start();
+      await stack("deploy -d", `services: {web: {image: ${name}}}`);
+      const { out } = await skep("service inspect -f {{.Spec.TaskTemplate.ContainerSpec.Image}} shop_web");
+      expect(out).toBe("a:latest\n");
+    },
+  );
+
   test("format: raw keeps the values", async () => {
     const { skep, stack } = await start();
     await stack("deploy -d", web(`environment: ['A="b" # c']`));

@@ -38,6 +38,8 @@ describe("in both directions", () => {
     ["creating the source of a bind mount", mounts(bind("/a")), creating, false],
     ["another option of a bind mount", mounts(bind("/a")), mounts(bind("/a", { Propagation: "shared" })), true],
     ["the consistency of a mount", mounts(bind("/a")), mounts({ ...bind("/a"), Consistency: "cached" }), false],
+    ["the full name of the image", {}, { container: { Image: "docker.io/library/a" } }, false],
+    ["another registry", {}, { container: { Image: "registry.test/a" } }, true],
     ["the order of mounts", mounts(bind("/a"), bind("/b")), mounts(bind("/b"), bind("/a")), false],
     ["an alias in an overlay network", joins("overlay", "web"), joins("overlay", "web", "shop"), false],
     ["an alias in a node-local network", joins("macvlan", "web"), joins("macvlan", "web", "shop"), true],

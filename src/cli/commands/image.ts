@@ -6,9 +6,9 @@ export function familiarImage(image: string): string {
   return shortName(tagged ?? image);
 }
 
-/** Shortens docker.io/library/nginx to nginx. */
+/** Shortens docker.io/library/nginx and library/nginx to nginx. */
 function shortName(image: string): string {
-  return image.replace(/^docker\.io\/(?:library\/(?=[^/]+$))?/, "");
+  return image.replace(/^(?:(?:index\.)?docker\.io\/)?(?:library\/(?=[^/]+$))?/, "");
 }
 
 const pathPart = "[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*";

@@ -35,9 +35,9 @@ export class Images {
   async pin(spec: ServiceSpec, present: ServiceSpec | undefined): Promise<ServiceSpec> {
     const { resolve } = this.#options;
     const image = taggedImage(imageOf(spec)) ?? imageOf(spec);
-    const kept =
-      present && hasDigest(imageOf(present)) && `${imageOf(present)}@`.startsWith(`${image}@`) ? present : undefined;
-    const isChanged = kept === undefined && (present === undefined || imageOf(present) !== image);
+    const had = present && (taggedImage(imageOf(present)) ?? imageOf(present));
+    const kept = had !== undefined && hasDigest(had) && `${had}@`.startsWith(`${image}@`) ? present : undefined;
+    const isChanged = kept === undefined && had !== image;
     const answer = resolve === "always" || (resolve === "changed" && isChanged) ? await this.#ask(image) : undefined;
     const source = answer && isAnswered(answer, image) ? answer : kept;
     const { Placement } = spec.TaskTemplate;
