@@ -53,18 +53,23 @@ export class OtherContainers {
     this.#modules = modules;
   }
 
-  /** The running containers, without those of a ready node. Undefined before the first list. */
+  /** The running containers. Undefined before the first list. */
   get writers(): readonly { readonly writer: Writer; readonly fate: Fate }[] | undefined {
     if (!this.#listed) return undefined;
-    return this.#running.map((container) => ({
-      writer: writerOfContainer(container),
-      fate: this.isOwn(container) || this.#going.has(container.id) ? "removed" : "foreign",
-    }));
+    return this.#running.flatMap((container): { writer: Writer; fate: Fate }[] => {
+      const writer = writerOfContainer(container);
+      if (this.isOwn(container) || this.#going.has(container.id)) return [{ writer, fate: "removed" }];
+      if (!this.#isLookedAfter(container)) return [{ writer, fate: "foreign" }];
+      // In a global service each node is a slot of its own.
+      return writer.slot === 0 ? [] : [{ writer, fate: "wanted" }];
+    });
   }
 
   get leftovers(): readonly Leftover[] {
     return this.#running
-      .filter((container) => !this.isOwn(container) && !this.#going.has(container.id))
+      .filter(
+        (container) => !this.isOwn(container) && !this.#going.has(container.id) && !this.#isLookedAfter(container),
+      )
       .map((container) => ({ name: container.name, nodeId: this.#otherNodeOf(container) }));
   }
 
@@ -103,11 +108,12 @@ export class OtherContainers {
 
   get #running(): readonly ContainerSummary[] {
     return [...(this.#listed?.values() ?? [])].filter(
-      (container) =>
-        ["running", "paused", "restarting"].includes(container.state) &&
-        !this.#hasTask(container) &&
-        !this.#ready.has(this.#otherNodeOf(container) ?? ""),
+      (container) => ["running", "paused", "restarting"].includes(container.state) && !this.#hasTask(container),
     );
+  }
+
+  #isLookedAfter(container: ContainerSummary): boolean {
+    return this.#ready.has(this.#otherNodeOf(container) ?? "");
   }
 
   #hasTask(container: ContainerSummary): boolean {

@@ -153,7 +153,7 @@ onRealHosts("a worker in an outage", () => {
       return turns.at(-1) === id.slice(0, 12);
     });
     expect(turns.at(-2)).toBe(old?.slice(0, 12));
-    expect(turns).toEqual([...new Set(turns)]);
+    expect(turns.length, "turns of the writers").toBe(new Set(turns).size);
   }
 
   /** The container that answered each request to h2's published port, or "failed". */

@@ -119,15 +119,15 @@ describe("a daemon that restarts while the old container stops", () => {
 });
 
 describe("R-1022 the containers of this host's former node", () => {
-  async function rejoined(clusterId = "cluster1") {
-    const first = await withOld();
+  async function rejoined(clusterId = "cluster1", slot = 1) {
+    const first = await withOld({ slot });
     await first.end();
     const bench = await Bench.start({
       clock: first.clock,
       engine: first.engine,
       tasks: { nodeId: "node2", clusterId },
     });
-    await bench.assign(task("new", { serviceId: clusterId === "cluster1" ? "s1" : "s2" }));
+    await bench.assign(task("new", { slot, serviceId: clusterId === "cluster1" ? "s1" : "s2" }));
     return bench;
   }
 
@@ -155,9 +155,12 @@ describe("R-1022 the containers of this host's former node", () => {
     expect(bench.statuses.get("new")?.err).toBe("");
   });
 
-  test("stay untouched and unnamed if a ready node shares the engine", async () => {
-    const bench = await rejoined();
+  test.each([
+    [1, "never"],
+    [0, "beside"],
+  ])("stay untouched and unnamed if a ready node shares the engine (slot %i)", async (slot, expected) => {
+    const bench = await rejoined("cluster1", slot);
     bench.tasks.others.learned({ ready: ["node1"], removed: [] });
-    expect([await outcome(bench), bench.tasks.others.leftovers]).toEqual(["beside", []]);
+    expect([await outcome(bench), bench.tasks.others.leftovers]).toEqual([expected, []]);
   });
 });

@@ -7,7 +7,6 @@ import {
   type Refusal,
   RefusalKind,
 } from "../../gen/skep/v1/dispatcher.js";
-import { NodeState } from "../../gen/skep/v1/objects.js";
 import type { View } from "../../store/index.js";
 
 /** The version of the protocol that this leader uses. */
@@ -28,10 +27,15 @@ export function nodeRefusal(nodeId: string, view: View): Refusal | undefined {
 }
 
 /** Tells an agent whether the nodes that share its engine look after their containers, or were removed. */
-export function standingsOf({ nodeIds }: NodeQuestion, view: View): NodeStandings {
+export function standingsOf(
+  { nodeIds }: NodeQuestion,
+  view: View,
+  hasSession: (nodeId: string) => boolean,
+): NodeStandings {
   const removed = new Set(view.cluster?.removedNodes.map(({ nodeId }) => nodeId));
   return {
-    ready: nodeIds.filter((id) => view.table("node").get(id)?.status?.state === NodeState.READY),
+    // A node's row says Ready for up to 30 s after its daemon stopped.
+    ready: nodeIds.filter(hasSession),
     removed: nodeIds.filter((id) => removed.has(id)),
   };
 }

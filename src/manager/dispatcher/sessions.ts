@@ -261,8 +261,10 @@ export class Sessions {
       case "attachments":
         this.#modules.attachments.store(session.nodeId, message.value).catch((error: unknown) => session.fail(error));
         return;
-      case "askNodes":
-        return void session.request({ $case: "nodes", value: standingsOf(message.value, this.#modules.store) });
+      case "askNodes": {
+        const value = standingsOf(message.value, this.#modules.store, (nodeId) => this.#byNode.has(nodeId));
+        return void session.request({ $case: "nodes", value });
+      }
       case "usage":
         return this.#modules.usageReported?.(session.nodeId, message.value);
       case "goodbye":

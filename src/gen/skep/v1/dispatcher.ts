@@ -312,7 +312,7 @@ export interface NodeQuestion {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** The answer to a NodeQuestion. A node that is down or unknown is in neither list. */
+/** The answer to a NodeQuestion. `ready`: the nodes that have a session now. Other nodes of the swarm are in neither list. */
 export interface NodeStandings {
   readonly ready: readonly string[];
   readonly removed: readonly string[];
