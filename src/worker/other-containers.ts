@@ -6,7 +6,7 @@ import { type Clock, isKind, type Log, messageOf } from "../base/index.js";
 import type { ContainerSummary, Engine } from "../engine/index.js";
 import type { NodeStandings } from "../gen/skep/v1/dispatcher.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
-import { nodeOf, taskLabel } from "./container/names.js";
+import { hasTaskName, nodeOf, taskLabel } from "./container/names.js";
 import { type Fate, type Writer, writerOfContainer } from "./rivals.js";
 import type { Semaphore } from "./semaphore.js";
 
@@ -80,7 +80,7 @@ export class OtherContainers {
 
   /** Takes a list of all Skep containers. `knowsAllTasks`: a leader has sent its whole set. */
   listed(containers: readonly ContainerSummary[], knowsAllTasks: boolean): void {
-    const others = containers.filter((container) => !this.#hasTask(container));
+    const others = containers.filter((each) => (this.isOwn(each) ? !this.#hasTask(each) : hasTaskName(each)));
     this.#listed = new Map(others.map((container) => [container.id, container]));
     this.#listedAtMs = this.#modules.clock.monotonic();
     for (const id of this.#stays) if (!this.#listed.has(id)) this.#stays.delete(id);

@@ -20,6 +20,8 @@ export interface Writer {
   readonly slot: number;
   /** The names of the volumes and the paths of the folders that it can write. */
   readonly data: readonly string[];
+  /** The ids of the tasks that the leader has told to stop in its favour. */
+  readonly succeeds: readonly string[];
 }
 
 /**
@@ -32,10 +34,11 @@ export type Fate = "wanted" | "stopping" | "removed" | "foreign";
 export function contestedData(task: TaskAssignment, own: Writer, other: Writer, fate: Fate): string | undefined {
   const shared = own.data.filter((mine) => other.data.some((theirs) => overlap(mine, theirs)));
   if (shared.length === 0) return undefined;
-  const isNamed = task.data?.stoppingTasks.includes(other.taskId) ?? false;
+  const isNamed = own.succeeds.includes(other.taskId);
   const isSameService = other.serviceId === own.serviceId;
   const isSameName = other.serviceName === own.serviceName;
   if (isSameService && task.data?.startsFirst) return undefined;
+  if (other.succeeds.includes(own.taskId)) return shared[0];
   if (isSameName && other.slot === own.slot) {
     // An older leader does not tell the order. Under start-first it wants the old task until the new task runs.
     return task.data === undefined && isSameService && fate === "wanted" ? undefined : shared[0];
@@ -53,12 +56,13 @@ export function writesData(task: TaskAssignment): boolean {
 export function writerOfTask(task: TaskAssignment, node: NodeFacts): Writer {
   const facts = templateFacts(task, node);
   const sources = writableSources(task).flatMap((source) => expandSource(source, facts) ?? []);
+  const succeeds = task.data?.stoppingTasks ?? [];
   const { id: taskId, serviceId, serviceName, slot } = task;
-  return { taskId, name: taskName(task, node.nodeId), serviceId, serviceName, slot, data: dataOf(sources) };
+  return { taskId, name: taskName(task, node.nodeId), serviceId, serviceName, slot, data: dataOf(sources), succeeds };
 }
 
 export function writerOfContainer({ name, labels, writable }: ContainerSummary): Writer {
-  return { ...ownerOf(labels), name, data: dataOf(writable) };
+  return { ...ownerOf(labels), name, data: dataOf(writable), succeeds: [] };
 }
 
 function writableSources(task: TaskAssignment): readonly string[] {

@@ -22,7 +22,8 @@ onRealHosts("a worker in an outage", () => {
     await startSwarm(hosts);
     await setHeartbeat(h1(), "4s");
     await createDb();
-    const flags = ["--replicas", "3", "--publish", "8080:80", "--restart-delay", "6s", "--stop-grace-period", "1s"];
+    const flags = ["--replicas", "3", "--publish", "8080:80", "--stop-grace-period", "1s"];
+    flags.push("--restart-delay", "1s", "--restart-max-attempts", "1");
     await h1().skep(["service", "create", ...onH2, "--name", "web", ...flags, "web:1"]);
     await until("the tasks run", async () => (await idsOf("db")).length === 1 && (await idsOf("web")).length === 3);
   }, timeout);
@@ -57,26 +58,33 @@ onRealHosts("a worker in an outage", () => {
     await h1().skep(["service", "create", ...onH2, "--name", "backup", ...mount, "web:1"]);
     await until("both run", async () => (await idsOf("backup")).length === 1 && (await idsOf("db")).length === 1);
     await h1().skep(["service", "rm", "backup"]);
+    await until("it is gone", async () => (await idsOf("backup")).length === 0);
   });
 
-  test("without a manager, a crashed container gets no requests and starts again", { timeout }, async () => {
+  test("without a manager, a crashed container starts again by its policy, or gets no requests", {
+    timeout,
+  }, async () => {
     await until(
       "all three answer",
       async () => new Set(await answers(12)).size === 3 && !(await answers(6)).includes("failed"),
     );
-    const before = await idsOf("web");
-    const victim = before[0] ?? "";
+    const [kept = "", victim = ""] = await idsOf("web");
     await h1().killDaemon();
+    for (const id of [kept, victim]) await h2().crashContainer(id);
+    await until("both answer again", async () => {
+      const found = await answers(6);
+      return [kept, victim].every((id) => found.includes(id.slice(0, 12)));
+    });
+    expect(await status()).toContain("no session with a manager. Its containers keep running.");
+    // The policy allows one attempt, so this container stays down.
     await h2().crashContainer(victim);
     await until("the balancer skips it", async () => !(await answers(3)).includes("failed"));
     const meanwhile = await answers(30);
-    expect(h2().daemon.log(100)).not.toContain("task starts again without a manager");
     expect([meanwhile.filter((each) => each === "failed").length, new Set(meanwhile).size]).toEqual([0, 2]);
-    await until("it answers again", async () => (await answers(6)).includes(victim.slice(0, 12)));
-    expect(await status()).toContain("no session with a manager. Its containers keep running.");
+    expect(await status()).toMatch(/It runs 3 of 4 tasks: web\.\d has ended\./);
     await h1().startDaemon();
-    await until("h2 has a session", async () => !(await status()).includes("no session"));
-    expect(await idsOf("web")).toEqual(before);
+    await until("the manager replaces it", async () => (await idsOf("web")).length === 3);
+    expect(await idsOf("web")).toContain(kept);
   });
 
   test("after a reboot without a manager, the status says what runs", { timeout }, async () => {
@@ -93,9 +101,9 @@ onRealHosts("a worker in an outage", () => {
       "1s",
       "web:1",
     ]);
-    await until("vault runs", async () => (await idsOf("vault")).length === 1 && (await idsOf("backup")).length === 0);
-    await until("the leader knows it", async () =>
-      (await h1().skep(["service", "ps", "vault"])).stdout.includes("Running "),
+    await until("vault runs", async () => (await idsOf("vault")).length === 1);
+    await until("the leader knows that all run", async () =>
+      (await h1().skep(["system", "status"])).stdout.includes("5 running"),
     );
     await h1().killDaemon();
     await h2().cutPower();

@@ -12,7 +12,7 @@ import { commandLineOf } from "../cli/support/cluster.js";
 async function create(cluster: SimCluster, wish: Partial<ServiceWish> = {}): Promise<void> {
   const db = { name: "db", image: "db:1", constraints: ["node.hostname==w1"], stopGraceMs: 25_000, sim: "hang=stop" };
   const spec = serviceSpec({ ...db, ...wish });
-  const mounts = [{ type: MountType.VOLUME, source: "data", target: "/data" }];
+  const mounts = [{ type: MountType.VOLUME, source: "data", target: "/data" }] as const;
   const whole = ServiceSpec.fromPartial({
     ...spec,
     task: { ...spec.task, container: { ...spec.task?.container, mounts } },
@@ -122,14 +122,19 @@ test("R-1022 a node removes another node's container on its engine only after `n
   const signal = new AbortController().signal;
   const Labels = {
     "skep.cluster.id": cluster.store.cluster?.id ?? "",
+    "com.docker.swarm.task.name": "former",
     "com.docker.swarm.node.id": cluster.node("w2").id,
   };
   await cluster.do(engine.create("former", { Image: "db:1", Labels, HostConfig: {} }, signal));
   await cluster.do(engine.start("former", signal));
+  // A plain container inherits the labels from an image that was committed from a task.
+  await cluster.do(engine.create("committed", { Image: "db:1", Labels, HostConfig: {} }, signal));
   const isThere = () => engine.machines.some(({ name }) => name === "former");
   await cluster.throughout("it stays while its node is ready", isThere, 35_000);
   cluster.host("w2").powerOff();
   await cluster.throughout("it stays while its node is down", isThere, 35_000);
   await cluster.do(cluster.user.removeNode(cluster.node("w2").id));
   await cluster.eventually("it is removed", () => !isThere(), 31_000);
+  await cluster.advance(1_000);
+  expect(engine.machines.map(({ name }) => name)).toContain("committed");
 });

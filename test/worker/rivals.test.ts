@@ -62,6 +62,13 @@ test.each<[what: string, old: Fields, desired: TaskState, next: Fields, expected
     { slot: 2, data: { ...only, stoppingTasks: ["old"] } },
     "never",
   ],
+  [
+    "a task whose successor runs in another slot",
+    { data: { ...only, stoppingTasks: ["new"] } },
+    wanted,
+    { slot: 2 },
+    "never",
+  ],
   ["a second service", {}, wanted, other, "beside"],
   ["a second service, while the first is updated", {}, stopped, other, "beside"],
   ["a second replica", {}, wanted, { slot: 2, data: {} }, "beside"],

@@ -31,6 +31,11 @@ export function ownLabels(node: Pick<NodeFacts, "nodeId" | "clusterId">): Readon
   return { [nodeLabel]: node.nodeId, [clusterLabel]: node.clusterId };
 }
 
+/** False for a plain container that has the labels from its image, which was committed from a task's container. */
+export function hasTaskName({ name, labels }: { readonly name: string; readonly labels: Labels }): boolean {
+  return name === labels[nameLabel];
+}
+
 /** The node that made a container. */
 export function nodeOf(labels: Labels): Pick<NodeFacts, "nodeId" | "clusterId"> {
   return { nodeId: labels[nodeLabel] ?? "", clusterId: labels[clusterLabel] ?? "" };

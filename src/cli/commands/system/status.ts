@@ -54,6 +54,7 @@ function staleText({ Swarm }: SystemStatus): string {
 function placeText({ Swarm, Member, Node }: SystemStatus): string {
   if (Swarm !== undefined) return swarmText(Swarm);
   if (Member !== undefined) return memberText(Member);
+  if (Node.State === "locked") return "this node is locked, and starts no containers until 'skep swarm unlock'";
   return `this node is not part of a swarm (${Node.State})`;
 }
 
