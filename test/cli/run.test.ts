@@ -198,6 +198,9 @@ describe("system status", () => {
     expect(out).toBe(
       "swarm   this node is not part of a swarm (inactive)\nthis node   h9 · engine at unix:///x does not answer: ENOENT\n",
     );
+    const locked = { ...alone, Node: { ...alone.Node, State: "locked" } };
+    const told = await run(["system", "status"], { transport: daemon(() => answer(200, locked)) });
+    expect(told.out).toContain("this node is locked, and starts no containers until 'skep swarm unlock'");
   });
 
   it("tells a worker's place in its cluster", async () => {

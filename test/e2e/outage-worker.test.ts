@@ -20,7 +20,6 @@ onRealHosts("a worker in an outage", () => {
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [web("1")] });
     await startSwarm(hosts);
-    await setHeartbeat(h1(), "4s");
     await createDb();
     const flags = ["--replicas", "3", "--publish", "8080:80", "--stop-grace-period", "1s"];
     flags.push("--restart-delay", "1s", "--restart-max-attempts", "1");
@@ -28,6 +27,17 @@ onRealHosts("a worker in an outage", () => {
     await until("the tasks run", async () => (await idsOf("db")).length === 1 && (await idsOf("web")).length === 3);
   }, timeout);
   afterAll(() => hosts?.end());
+
+  test("a node that returns stops the old writer before it starts the new one", { timeout }, async () => {
+    const [old] = await idsOf("db");
+    await h2().linkDown();
+    await until("h2 is down", async () => (await nodeStates(h1()))["h2"]?.startsWith("Down"));
+    await h1().skep(["service", "scale", "--detach", "db=0"]);
+    await h1().skep(["service", "update", "--detach", "--replicas", "1", "--env-add", "A=1", "db"]);
+    await setHeartbeat(h1(), "4s");
+    await h2().linkUp();
+    await expectHandOver(old);
+  });
 
   test("a service that is created again waits for the old writer, also when the daemon restarts", {
     timeout,
@@ -38,18 +48,6 @@ onRealHosts("a worker in an outage", () => {
     await until("the new task waits", () => h2().daemon.log(100).includes("task waits for another writer"));
     await h2().killDaemon();
     await h2().startDaemon();
-    await expectHandOver(old);
-  });
-
-  test("a node that returns stops the old writer before it starts the new one", { timeout }, async () => {
-    const [old] = await idsOf("db");
-    await setHeartbeat(h1(), "1s");
-    await h2().linkDown();
-    await until("h2 is down", async () => (await nodeStates(h1()))["h2"]?.startsWith("Down"));
-    await h1().skep(["service", "scale", "--detach", "db=0"]);
-    await h1().skep(["service", "update", "--detach", "--replicas", "1", "--env-add", "A=1", "db"]);
-    await setHeartbeat(h1(), "4s");
-    await h2().linkUp();
     await expectHandOver(old);
   });
 

@@ -2,7 +2,7 @@
 // ignores this.
 
 import { afterEach, expect, test, vi } from "vitest";
-import { MountType, ServiceSpec } from "../../src/gen/skep/v1/specs.js";
+import { Mount, MountType } from "../../src/gen/skep/v1/specs.js";
 import { type ServiceWish, SimCluster } from "../../src/sim/cluster/index.js";
 import { serviceSpec } from "../../src/sim/cluster/spec.js";
 import { WriteGate } from "../../src/worker/write-gate.js";
@@ -12,11 +12,9 @@ import { commandLineOf } from "../cli/support/cluster.js";
 async function create(cluster: SimCluster, wish: Partial<ServiceWish> = {}): Promise<void> {
   const db = { name: "db", image: "db:1", constraints: ["node.hostname==w1"], stopGraceMs: 25_000, sim: "hang=stop" };
   const spec = serviceSpec({ ...db, ...wish });
-  const mounts = [{ type: MountType.VOLUME, source: "data", target: "/data" }] as const;
-  const whole = ServiceSpec.fromPartial({
-    ...spec,
-    task: { ...spec.task, container: { ...spec.task?.container, mounts } },
-  });
+  const mounts = [Mount.fromPartial({ type: MountType.VOLUME, source: "data", target: "/data" })];
+  const { task = expect.unreachable() } = spec;
+  const whole = { ...spec, task: { ...task, container: task.container && { ...task.container, mounts } } };
   const { services } = cluster.leading?.control ?? expect.unreachable();
   await cluster.do(services.create(`create ${cluster.store.version}`, whole));
 }
