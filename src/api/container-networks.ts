@@ -2,8 +2,8 @@
 // container's `NetworkID` with the network's id, and creates the container again if they differ.
 
 import { type Json, JsonObject, parseJson, printJson } from "../docker/index.js";
-import { withoutIdSuffix } from "./engine-networks.js";
 import type { NetworkAliases } from "./network-aliases.js";
+import { withoutIdSuffix } from "./swarm-ids.js";
 
 const withContainers = /^\/(containers(\/[^/]+)?\/json|system\/df)$/;
 /** A container that has never started may have the id as the key of its endpoint. */

@@ -7,10 +7,9 @@ import { askEngine } from "./ask-engine.js";
 import type { Call } from "./call.js";
 import { collect } from "./collect.js";
 import { type ApiResponse, errorResponse, jsonHeaders, textBody } from "./http.js";
+import { overlayIdOf, overlayLabel, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
 import { within } from "./within.js";
 
-/** The label that the worker puts on the bridge of an overlay network; its value is that network's id. */
-export const overlayLabel = "skep.network";
 export const taskLabel = "com.docker.swarm.task.id";
 const bridgeOption = "com.docker.network.bridge.name";
 
@@ -61,21 +60,6 @@ export async function namedBridge(call: Call, input: string): Promise<Network | 
   // A list has no containers.
   const whole = match && !other ? await engineNetwork(call, match.Id) : undefined;
   return whole && "found" in whole ? whole.found : undefined;
-}
-
-/** The id of the overlay network to which a bridge of the engine belongs. */
-export function overlayIdOf({ Labels: labels }: Network): string | undefined {
-  return labels?.[overlayLabel] || undefined;
-}
-
-/** The id of the overlay or node-local network for which the worker made this network of the engine. */
-export function swarmIdOf(network: Network): string | undefined {
-  return overlayIdOf(network) ?? network.Labels?.[nodeLocalLabel];
-}
-
-/** If the engine has another network of an overlay network's name, the bridge's name ends in the id. */
-export function withoutIdSuffix(name: string, id: string): string {
-  return name.endsWith(`.${id}`) ? name.slice(0, -id.length - 1) : name;
 }
 
 /** The swarm's network as far as the engine shows it. A node without the managers' rows has nothing else. */

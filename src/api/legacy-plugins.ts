@@ -7,6 +7,7 @@ import { collect } from "./collect.js";
 import { printable } from "./decode/body.js";
 import { askEngineFor, engineNetwork, relayToEngine } from "./engine-networks.js";
 import { type ApiResponse, textBody } from "./http.js";
+import { notInSwarm } from "./texts.js";
 
 const builtIn: ReadonlySet<string> = new Set(["", "bridge", "host", "ipvlan", "macvlan", "null", "overlay"]);
 
@@ -29,9 +30,9 @@ export async function refuseLegacyPlugin(call: Call, driver: string): Promise<vo
 /** Only a network shows the scope of its plugin. So the engine makes the network, and removes it if it is global. */
 export async function createUnlessGlobal(call: Call, driver: string): Promise<ApiResponse> {
   const answer = await relayToEngine(call, "POST", "/networks/create", Buffer.from(call.request.body).toString());
-  // Some engines hand a global network to their own swarm mode, which is off.
-  if (answer.status === 503) throw unsupported(driver);
   const text = await collect(answer.body);
+  // Engine 20.10 refuses a global network outside its own swarm mode. Only Docker's fixed text tells this 500 apart.
+  if (text.includes(JSON.stringify(notInSwarm))) throw unsupported(driver);
   if (answer.status === 201) {
     const { Id: id } = JSON.parse(text) as { readonly Id: string };
     const made = await engineNetwork(call, id);

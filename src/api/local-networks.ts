@@ -6,8 +6,8 @@ import type { Network } from "../docker/index.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { Call, Shared } from "./call.js";
 import { collect } from "./collect.js";
-import { swarmIdOf } from "./engine-networks.js";
 import type { ApiRequest } from "./http.js";
+import { swarmIdOf } from "./swarm-ids.js";
 import { swarmNetwork } from "./swarm-network.js";
 import { within } from "./within.js";
 

@@ -4,8 +4,8 @@
 import { SwarmError } from "../base/index.js";
 import type { Network } from "../docker/index.js";
 import { collect } from "./collect.js";
-import { overlayIdOf, swarmIdOf, withoutIdSuffix } from "./engine-networks.js";
 import type { ApiModules } from "./modules.js";
+import { overlayIdOf, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
 import { within } from "./within.js";
 
 /** The maximum number of engine ids that are kept. Stopped containers and past events name removed networks. */

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { EngineAddress, HandlerRequest, HandlerResponse } from "../../src/api/host/index.js";
 import type { ApiRequest, ApiResponse } from "../../src/api/index.js";
-import { Address, type Network, Task, TaskState } from "../../src/gen/skep/v1/objects.js";
+import { Address, Attachment, type Network, Task, TaskState } from "../../src/gen/skep/v1/objects.js";
 import { apiFixture, type Fixture, managerId, serviceBody, workerId } from "./fixture.js";
 
 type Json = Readonly<Record<string, unknown>>;
@@ -156,6 +156,35 @@ describe("overlay networks (R-1111)", () => {
         `"ConfigFrom":{"Network":""},"ConfigOnly":false,"Containers":null,` +
         `"Options":{"com.docker.network.driver.overlay.vxlanid_list":"4097"},"Labels":{"a":"1","b":"2"}}`,
     );
+  });
+
+  test("list no endpoint once the node's last container is gone", async () => {
+    engine.networks = [...bridges, { ...bridgeFor(id, "web"), Containers: {} }];
+    expect((await manager.ask("GET", "/networks/web")).at("Containers")).toEqual({});
+  });
+
+  test("are removed once the managers know that this node's last container is gone", async () => {
+    const brief = (await manager.ask("POST", "/networks/create", { Name: "brief", Driver: "overlay" })).at(
+      "Id",
+    ) as string;
+    engine.networks = [...bridges, { ...bridgeFor(brief, "brief"), Containers: {} }];
+    const [row, address] = [`${managerId}/key`, `${brief}/10.0.2.2`];
+    await manager.writer.update((tx) => {
+      const spec = { network: brief, containerId, running: true };
+      tx.put("attachment", Attachment.fromPartial({ id: row, nodeId: managerId, spec }));
+      tx.put(
+        "address",
+        Address.fromPartial({ id: address, networkId: brief, owner: { $case: "attachmentId", value: row } }),
+      );
+    });
+    const removal = manager.ask("DELETE", "/networks/brief");
+    await new Promise((resolve) => setTimeout(resolve, 200));
+    await manager.writer.update((tx) => {
+      tx.delete("address", address);
+      tx.delete("attachment", row);
+    });
+    expect((await removal).status).toBe(204);
+    await manager.writer.update((tx) => tx.delete("network", brief));
   });
 
   test("stand where the engine has a bridge for them, with its containers", async () => {

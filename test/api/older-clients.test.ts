@@ -22,7 +22,7 @@ afterAll(() => api.close());
 const specOf = async (name: string) => (await api.ask("GET", `/services/${name}`)).at("Spec") as Record<string, object>;
 
 async function update(name: string, change: (spec: Record<string, object>) => object) {
-  const version = (await api.ask("GET", `/services/${name}`)).at("Version.Index");
+  const version = (await api.ask("GET", `/services/${name}`)).at("Version.Index") as number;
   return api.ask("POST", `/services/${name}/update?version=${version}`, change(await specOf(name)));
 }
 

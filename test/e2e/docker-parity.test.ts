@@ -53,7 +53,7 @@ onRealHosts("Docker's answers", { timeout: 240_000 }, () => {
     await compose("up", "-d");
     expect(await compose("ps", "-q")).toBe(first);
     await compose("down");
-    await soon(async () => expect(await docker(manager, "network ls")).not.toContain("shop_own"));
+    expect(await docker(manager, "network ls")).not.toContain("shop_own");
   });
 
   test("containers and filters have the network's id, on a manager and on a worker", async () => {

@@ -4,7 +4,8 @@ import { SwarmError } from "../../base/index.js";
 import type { JsonObject } from "../../docker/index.js";
 import { notAttachable } from "../../model/index.js";
 import type { Call } from "../call.js";
-import { bridgeOf, engineNetwork, namedBridge, overlayIdOf } from "../engine-networks.js";
+import { bridgeOf, engineNetwork, namedBridge } from "../engine-networks.js";
+import { overlayIdOf } from "../swarm-ids.js";
 import { swarmNetwork } from "../swarm-network.js";
 import { addressRequestOf, type ReservedAddress } from "./bodies.js";
 

@@ -4,6 +4,7 @@
 import { SwarmError } from "../../base/index.js";
 import { decodeNetwork, isBelow, type Network, toJson } from "../../docker/index.js";
 import { nodeLocalLabel } from "../../model/index.js";
+import { untilDeparturesKnown } from "../attach/departures.js";
 import { type Answer, type Call, type Handler, here, passOn, type RouteSpec } from "../call.js";
 import { collect } from "../collect.js";
 import { readBody } from "../decode/body.js";
@@ -14,17 +15,16 @@ import {
   engineNetwork,
   engineNetworks,
   namedBridge,
-  overlayLabel,
   type PruneReport,
   pruneEngine,
   relayToEngine,
-  swarmIdOf,
 } from "../engine-networks.js";
 import { Filters, readFilters } from "../filters.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { createUnlessGlobal, mayBeLegacyPlugin, refuseLegacyPlugin } from "../legacy-plugins.js";
 import { swarmNameOf } from "../local-networks.js";
 import { isAskedFor, networkFilterKeys } from "../network-filters.js";
+import { overlayLabel, swarmIdOf } from "../swarm-ids.js";
 import { swarmNetwork } from "../swarm-network.js";
 import { notInSwarm } from "../texts.js";
 import { callLeader } from "../to-leader.js";
@@ -101,9 +101,11 @@ async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Prom
   const network = JSON.parse(withEmptyVips(await collect(answer.body))) as Network;
   const label = network.Driver === "overlay" ? overlayLabel : nodeLocalLabel;
   const bridge = await bridgeOf(call, network.Id, label).catch(() => undefined);
-  const containers = bridge && { ...bridge.Containers, ...network.Containers };
+  // The node's own endpoint ends a moment after its last container. Compose would keep a network that lists it.
+  const isUsed = network.Ingress || Object.keys(bridge?.Containers ?? {}).length > 0;
+  const all = (bridge || network.Containers) && { ...bridge?.Containers, ...(isUsed && network.Containers) };
   return {
-    ...jsonText(toJson(containers ? { ...network, Containers: containers } : network)),
+    ...jsonText(toJson({ ...network, Containers: all ?? null })),
     headers: answer.headers,
   };
 }
@@ -141,7 +143,10 @@ async function remove(call: Call): Promise<Answer> {
   const { id, bridge } = await whose(call);
   // The network remained when the node left its swarm.
   if (bridge && !isInSwarm(call)) return relayToEngine(call, "DELETE", `/networks/${bridge.Id}`);
-  return id === undefined ? passOn : atLeader(call, swarmNetworks.remove, { id });
+  if (id === undefined) return passOn;
+  const here = await bridgeOf(call, id).catch(() => undefined);
+  if (here) await untilDeparturesKnown(call, here);
+  return atLeader(call, swarmNetworks.remove, { id });
 }
 
 interface Whose {

@@ -1,0 +1,26 @@
+// `docker compose down` removes a network right after its containers. The managers hear of those containers a moment
+// later, and would refuse until then.
+
+import { sleep } from "../../base/index.js";
+import type { Network } from "../../docker/index.js";
+import type { Call } from "../call.js";
+import { swarmIdOf } from "../swarm-ids.js";
+
+/** The longest wait. The leader then decides with what it knows. */
+const reportMs = 10_000;
+const pollMs = 20;
+
+/** Waits until the store has no running container of this node that has left the bridge. */
+export async function untilDeparturesKnown({ shared, request }: Call, bridge: Network): Promise<void> {
+  const { node, clock } = shared.modules;
+  const state = node.state();
+  const view = (node.control() ?? node.localControl?.())?.view;
+  if (view === undefined || state.local !== "active") return;
+  const isBehind = (): boolean =>
+    [...view.table("address").by("network", swarmIdOf(bridge) ?? "")].some(({ owner }) => {
+      const row = owner?.$case === "attachmentId" ? view.table("attachment").get(owner.value) : undefined;
+      return row?.nodeId === state.nodeId && row.spec?.running && !bridge.Containers?.[row.spec.containerId];
+    });
+  const endMs = clock.monotonic() + reportMs;
+  while (isBehind() && clock.monotonic() < endMs) await sleep(clock, pollMs, request.closed());
+}

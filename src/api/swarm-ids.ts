@@ -1,0 +1,22 @@
+// Reads the swarm's id and name of a network from the engine's side of that network. Pure.
+
+import type { Network } from "../docker/index.js";
+import { nodeLocalLabel } from "../model/index.js";
+
+/** The label that the worker puts on the bridge of an overlay network; its value is that network's id. */
+export const overlayLabel = "skep.network";
+
+/** The id of the overlay network to which a bridge of the engine belongs. */
+export function overlayIdOf({ Labels: labels }: Network): string | undefined {
+  return labels?.[overlayLabel] || undefined;
+}
+
+/** The id of the overlay or node-local network for which the worker made this network of the engine. */
+export function swarmIdOf(network: Network): string | undefined {
+  return overlayIdOf(network) ?? network.Labels?.[nodeLocalLabel];
+}
+
+/** If the engine has another network of an overlay network's name, the bridge's name ends in the id. */
+export function withoutIdSuffix(name: string, id: string): string {
+  return name.endsWith(`.${id}`) ? name.slice(0, -id.length - 1) : name;
+}
