@@ -140,8 +140,12 @@ test("a key with a dot gives a valid name, and stays the alias", async () => {
   await expect(convert("", "  a.b: {image: a}\n  a-b: {image: a}")).rejects.toThrow("also gets the name demo_a-b");
 });
 
-test("a local volume of two services gives a warning", async () => {
+test("a local volume of two services gives a warning only if one of them has several tasks", async () => {
   const mounts = "volumes: [v:/v, nfs:/n]";
-  const { warnings } = await convert(mounts, `  b: {image: b, ${mounts}}\nvolumes: {v: , nfs: {driver: nfs}}`);
-  expect(warnings).toEqual([expect.stringContaining("volumes.v: web and b share its data only on the same node")]);
+  const warningsWith = async (more: string) =>
+    (await convert(mounts, `  b: {image: b, ${mounts}${more}}\nvolumes: {v: , nfs: {driver: nfs}}`)).warnings;
+  const warning = expect.stringContaining("volumes.v: b has several tasks, which share its data with web only on the");
+  expect(await warningsWith("")).toEqual([]);
+  expect(await warningsWith(", scale: 2")).toEqual([warning]);
+  expect(await warningsWith(", deploy: {mode: global}")).toEqual([warning]);
 });

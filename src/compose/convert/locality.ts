@@ -24,13 +24,21 @@ export function warnOfLocalData(
     for (const { Source } of mounts.filter(isLocalVolume)) users.set(Source, (users.get(Source) ?? new Set()).add(key));
   }
   for (const [, volume] of root.at("volumes").entries) {
-    const [first, second] = users.get(textAt(volume.tree, "name")) ?? [];
-    if (second)
+    const keys = [...(users.get(textAt(volume.tree, "name")) ?? [])];
+    // Services with one task meet on the volume's home. Other tasks may be placed before the volume has a home.
+    const spread = keys.find((key) => hasSeveralTasks(services.get(key)?.spec));
+    const other = keys.find((key) => key !== spread);
+    if (spread && other)
       volume.warn(
-        `${first} and ${second} share its data only on the same node. Add placement constraints`,
+        `${spread} has several tasks, which share its data with ${other} only on the same node. Add placement constraints`,
         "shared volume",
       );
   }
+}
+
+function hasSeveralTasks(spec: ServiceSpec | undefined): boolean {
+  const { Replicated, ReplicatedJob, Global, GlobalJob } = spec?.Mode ?? {};
+  return Boolean(Global ?? GlobalJob) || (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1) > 1;
 }
 
 /** An external volume has no labels, and its driver is unknown. */
