@@ -5,10 +5,12 @@ import { type Clock, type Counter, type Log, type Metrics, Wake, type WallTime, 
 import type { NodeVolumes } from "../model/index.js";
 import {
   type ControlLoop,
+  dataUserOf,
   type RowChange,
   runControlLoop,
   type Store,
   type Transaction,
+  type View,
   type Writer,
 } from "../store/index.js";
 import { ClusterState } from "./cluster.js";
@@ -18,7 +20,7 @@ import type { Departure } from "./homes/record.js";
 import type { PendingGroup } from "./pending.js";
 import { Reasons, type Told } from "./reasons.js";
 import { Round, roundMax } from "./round.js";
-import { assign, explainWait, isSchedulable, shutDown } from "./write.js";
+import { type Assignment, assign, explainWait, isSchedulable, shutDown } from "./write.js";
 
 /** The loop works for this long, then other work can run. */
 const sliceMs = 6;
@@ -192,7 +194,8 @@ export class Scheduler implements ControlLoop {
     await this.#breathe();
   }
 
-  async #write({ assignments, told, refused }: Round): Promise<void> {
+  async #write({ assignments: decided, told, refused }: Round): Promise<void> {
+    const assignments = writersFirst(this.#modules.store, decided);
     const now = this.#now();
     const departures: Departure[] = [];
     for (const { basis, info } of assignments) basis?.findings.forEach((_, id) => this.#locator.expect(id, info.id));
@@ -264,4 +267,14 @@ export class Scheduler implements ControlLoop {
   #now(): WallTime {
     return wallTime(this.#modules.clock.now());
   }
+}
+
+/** A writer's placement writes the home. A reader that was sent to another node is then decided again. */
+function writersFirst(view: View, assignments: readonly Assignment[]): readonly Assignment[] {
+  const writes = ({ basis, taskId }: Assignment): boolean => {
+    const task = basis && view.table("task").get(taskId);
+    return task !== undefined && dataUserOf(view, task).data.some(({ isOnlyCopy }) => isOnlyCopy);
+  };
+  const writers = new Set(assignments.filter(writes));
+  return writers.size === 0 ? assignments : [...writers, ...assignments.filter((each) => !writers.has(each))];
 }

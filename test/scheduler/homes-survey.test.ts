@@ -65,6 +65,13 @@ describe("a volume without a row", () => {
     expect(w.where("db1")).toBe(w.where("web1"));
   });
 
+  test("gets one node for a reader and a writer that come together", async () => {
+    const w = await started();
+    await w.service("web", { mounts: [volume("data", { readOnly: true })] });
+    await w.add("web1", "db1");
+    expect(w.where("web1")).toBe(w.where("db1"));
+  });
+
   test("costs no question in a task without such a volume", async () => {
     const w = await started({ mounts: [] });
     await w.service("clock", { mounts: [folder("/etc/localtime", { readOnly: true })] });

@@ -76,7 +76,9 @@ export class Survey {
 
   expect(id: string, nodeId: string): void {
     const inquiry = this.#inquiries.get(id);
-    if (inquiry !== undefined) inquiry.expectedOn ??= nodeId;
+    if (inquiry === undefined || inquiry.expectedOn !== undefined) return;
+    inquiry.expectedOn = nodeId;
+    this.#modules.onNews(id);
   }
 
   /** A decision has used the answers. */
