@@ -10,6 +10,7 @@ import {
   type LogsCalls,
   NotTheLeader,
   openSession,
+  type PipeCalls,
 } from "../rpc/index.js";
 import { type Connection, SessionRefused } from "../worker/index.js";
 import { firstOpen } from "./first-open.js";
@@ -25,6 +26,7 @@ interface Local {
   readonly dispatcher: DispatcherCalls;
   readonly logs: LogsCalls;
   readonly execs: ExecCalls;
+  readonly transfers: PipeCalls;
   readonly address: string;
 }
 
@@ -171,7 +173,7 @@ function leaderless(): SessionRefused {
 
 /** The session of a manager with its own agent: the same messages without a network. */
 function localConnection(
-  { dispatcher, logs, execs, address }: Local,
+  { dispatcher, logs, execs, transfers, address }: Local,
   { nodeId, role }: Credentials,
   signal: AbortSignal,
 ): Connection {
@@ -187,6 +189,7 @@ function localConnection(
     messages: dispatcher.session({ nodeId, role, address }, toManager, over.signal),
     publish: (batches, until) => logs.publish(nodeId, batches, AbortSignal.any([until, over.signal])),
     attach: (reports) => execs.attach(nodeId, reports),
+    pipe: (jobId, outgoing) => transfers.attach(nodeId, jobId, outgoing),
     close: () => end(new SwarmError("Unavailable", "the session was closed")),
   };
 }

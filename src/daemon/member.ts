@@ -19,6 +19,7 @@ import {
   type LocalState,
   type PayloadFolder,
   type Standing,
+  type VolumeFiles,
   Worker,
 } from "../worker/index.js";
 import { hostOf } from "./address.js";
@@ -55,6 +56,7 @@ export interface MemberModules {
   readonly network?: HostNetwork;
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
+  readonly volumeFiles?: VolumeFiles | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly workerState: LocalState & { close(): Promise<void> };
   readonly clock: Clock;
@@ -244,6 +246,7 @@ export class Member {
         ...network,
         payloadFolder: this.#modules.payloadFolder,
         files: this.#modules.files,
+        volumeFiles: this.#modules.volumeFiles,
         apiSocket: this.#modules.apiSocket?.(),
         dataPath: () => this.#dataPath,
         connect: (signal, patience) => connector.connect(signal, patience),

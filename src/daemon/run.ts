@@ -15,7 +15,8 @@ import {
 import { type Log, messageOf } from "../base/index.js";
 import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
 import { createPki } from "../manager/ca/host/index.js";
-import { openHostNetwork, RealFiles, remoteFiles } from "../worker/host/index.js";
+import { HostVolumeFiles, openHostNetwork, RealFiles, remoteFiles } from "../worker/host/index.js";
+import { memoryVolumeFiles } from "../worker/index.js";
 import { findApiSocket } from "./api-socket.js";
 import { type DaemonOptions, parseDaemonFlags, UsageExit } from "./flags.js";
 import { type HealthResult, serveHealth } from "./health.js";
@@ -170,6 +171,8 @@ class Daemon {
           // An engine behind a TCP address may belong to another host.
           ...(address.kind === "unix" && { network: openHostNetwork(), apiSocket: () => findApiSocket(options) }),
           ...(address.kind !== "embedded" && { files: address.kind === "unix" ? new RealFiles() : remoteFiles }),
+          ...(address.kind === "unix" && { volumeFiles: new HostVolumeFiles(`${options.dataDir}/transfers`) }),
+          ...(address.kind === "embedded" && { volumeFiles: memoryVolumeFiles(clock) }),
           payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),
           onManagerStart: startOptimizer,

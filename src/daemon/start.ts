@@ -272,8 +272,8 @@ export class MemberStarter {
       local: () => {
         const leading = manager()?.leading;
         if (leading === undefined) return undefined;
-        const { dispatcher, logs, execs } = leading;
-        return { dispatcher, logs, execs, address: hostOf(record.current.advertiseAddr) };
+        const { dispatcher, logs, execs, transfers } = leading;
+        return { dispatcher, logs, execs, transfers, address: hostOf(record.current.advertiseAddr) };
       },
       own: () => ({
         addr: part.state === "no" ? "" : record.current.advertiseAddr,

@@ -321,8 +321,10 @@ export interface Engine {
   exec?(config: ExecConfig, signal: AbortSignal): Promise<ExecProcess>;
   /** The names of the volumes that have all these labels ("" = any value). */
   volumes(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly string[]>;
-  /** All volumes, each with the containers that mount it. */
-  describeVolumes(signal: AbortSignal): Promise<readonly EngineVolume[]>;
+  /** All volumes, or only the volume with this name, each with the containers that mount it. */
+  describeVolumes(signal: AbortSignal, name?: string): Promise<readonly EngineVolume[]>;
+  /** Makes a volume of the local driver. An existing volume stays as it is. */
+  createVolume(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
   /** A missing volume is no error. FailedPrecondition while a container uses the volume. */
   removeVolume(name: string, signal: AbortSignal): Promise<void>;
   /** Makes a network of this host and returns its id. AlreadyExists when the name is taken. */

@@ -19,6 +19,7 @@ import {
 } from "./members/index.js";
 import { Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
+import { Copier, TransferJobs } from "./transfer/index.js";
 import { UsageCollector } from "./usage/index.js";
 
 export interface LeadingOptions {
@@ -52,6 +53,8 @@ export class Leading {
   readonly members: Members;
   readonly logs: LogBroker;
   readonly execs: ExecBroker;
+  readonly transfers: TransferJobs;
+  readonly copier: Copier;
   readonly usage: UsageCollector;
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
@@ -66,7 +69,16 @@ export class Leading {
     this.execs = new ExecBroker({}, { ...modules, offer: (nodeId, id) => this.dispatcher.offerExec(nodeId, id) });
     this.usage = new UsageCollector({}, modules);
     const usageReported = this.usage.report.bind(this.usage);
-    this.dispatcher = new Dispatcher({}, { ...modulesOf("dispatcher"), ...toldToAgents, usageReported });
+    this.transfers = new TransferJobs({
+      ...modules,
+      ask: (nodeId, order) => this.dispatcher.orderTransfer(nodeId, order),
+    });
+    this.copier = new Copier({ ...modules, jobs: this.transfers });
+    const transferReported = this.transfers.reported.bind(this.transfers);
+    this.dispatcher = new Dispatcher(
+      {},
+      { ...modulesOf("dispatcher"), ...toldToAgents, usageReported, transferReported },
+    );
     this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });
     this.members = new Members({}, { ...modulesOf("members"), signal: this.#scope.signal });
     this.#parts = {

@@ -51,3 +51,4 @@ export type {
 } from "./services/manager-calls.js";
 export { membersBinding } from "./services/members-binding.js";
 export { joinMembers, leaveMembers } from "./services/members-client.js";
+export { type PipeCalls, pipeBinding } from "./services/pipe.js";

@@ -24,6 +24,7 @@ import type { Networks } from "./network/networks.js";
 import type { Reporter } from "./reporter.js";
 import { Retry, type SessionEnd } from "./retry.js";
 import { AgentSession, type Connection, SessionRefused } from "./session.js";
+import type { TransferJobs } from "./transfer/jobs.js";
 
 /** The newest version of the protocol that this agent can use. */
 export const agentFormat = 1;
@@ -51,6 +52,7 @@ export interface AgentModules {
   readonly stateChanged: (state: SessionState) => void;
   readonly nodesTold?: (standings: NodeStandings) => void;
   readonly logs: LogReadings;
+  readonly transfers?: Pick<TransferJobs, "ordered" | "sessionEnded">;
   /** Runs a command that the leader offers. It may outlive the session. */
   readonly exec: (execId: string, attach: AttachExec) => void;
   readonly listCopies: (request: CopiesRequest, answer: (copies: CopiesAnswer) => void) => void;
@@ -170,6 +172,7 @@ export class Agent {
       reporter.detach();
       this.#modules.contact?.lost();
       logs.endAll();
+      this.#modules.transfers?.sessionEnded();
       this.#session = undefined;
       this.#isWelcome = false;
       this.#sessionOver.ring();
@@ -203,6 +206,11 @@ export class Agent {
       execOffered: (execId) => {
         if (connection.attach) this.#modules.exec(execId, connection.attach);
       },
+      transferOrdered: (order) =>
+        this.#modules.transfers?.ordered(order, {
+          report: (value) => session.say({ $case: "transfer", value }),
+          pipe: connection.pipe,
+        }),
       logsWanted: ({ subscriptions }) => {
         if (connection.publish) logs.want(subscriptions, connection.publish.bind(connection));
       },

@@ -30,4 +30,6 @@ export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 export { type Connection, SessionRefused } from "./session.js";
 export type { Standing } from "./standing.js";
 export { type LocalChange, type LocalContent, type LocalState, type LocalTask, MemoryState } from "./state.js";
+export type { VolumeFiles } from "./transfer/files.js";
+export { memoryVolumeFiles } from "./transfer/memory.js";
 export { Worker, type WorkerModules, type WorkerOptions } from "./worker.js";

@@ -17,7 +17,9 @@ import {
   type Welcome,
 } from "../gen/skep/v1/dispatcher.js";
 import type { LogBatch, LogSubscriptions } from "../gen/skep/v1/logs.js";
+import type { TransferOrder } from "../gen/skep/v1/transfer.js";
 import type { AttachExec } from "./exec.js";
+import type { OpenPipe } from "./transfer/files.js";
 
 /** The leader's first message must come within this time. */
 const welcomeMs = 5_000;
@@ -44,6 +46,8 @@ export interface Connection {
   publish?(batches: AsyncIterable<LogBatch>, signal: AbortSignal): Promise<void>;
   /** Absent: commands cannot be run. */
   readonly attach?: AttachExec;
+  /** Absent: the files of volumes cannot be sent. */
+  readonly pipe?: OpenPipe;
   close(): void;
 }
 
@@ -64,6 +68,7 @@ export interface SessionEvents {
   readonly copiesAsked: (request: CopiesRequest) => void;
   readonly nodesTold: (standings: NodeStandings) => void;
   readonly execOffered: (execId: string) => void;
+  readonly transferOrdered: (order: TransferOrder) => void;
   readonly logsWanted: (wanted: LogSubscriptions) => void;
 }
 
@@ -171,6 +176,8 @@ export class AgentSession {
         return this.#events.nodesTold(message.value);
       case "exec":
         return this.#events.execOffered(message.value.execId);
+      case "transfer":
+        return this.#events.transferOrdered(message.value);
       case "logs":
         return this.#events.logsWanted(message.value);
       case "attachments":

@@ -30,6 +30,8 @@ import type { Connection } from "./session.js";
 import type { Standing } from "./standing.js";
 import type { LocalState } from "./state.js";
 import { Tasks } from "./tasks.js";
+import type { VolumeFiles } from "./transfer/files.js";
+import { TransferJobs } from "./transfer/jobs.js";
 import { exposeUsage } from "./usage/metrics.js";
 import { UsageSampler } from "./usage/sampler.js";
 import { pruneVolumes } from "./volumes.js";
@@ -61,6 +63,8 @@ export interface WorkerModules {
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
+  /** Absent: the engine is on another host, so its volumes cannot be copied. */
+  readonly volumeFiles?: VolumeFiles | undefined;
   readonly apiSocket?: ApiSocket | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -91,6 +95,7 @@ export class Worker {
   readonly #listeners: PortListeners;
   readonly #attachments: Attachments;
   readonly #logs: LogReadings;
+  readonly #transfers: TransferJobs;
   readonly #agent: Agent;
   readonly #usage: UsageSampler;
   #life: AbortSignal | undefined;
@@ -135,11 +140,13 @@ export class Worker {
       reportChanged: () => this.#agent.tellAttachments(),
     });
     this.#logs = new LogReadings(options, modules);
+    this.#transfers = new TransferJobs(modules);
     this.#agent = new Agent(options, {
       ...modules,
       contact,
       nodesTold: (standings) => this.#tasks.others.learned(standings),
       logs: this.#logs,
+      transfers: this.#transfers,
       pruneVolumes: (request, answer) => {
         if (this.#life) void pruneVolumes(request, modules, this.#life).then(answer);
       },
@@ -218,6 +225,7 @@ export class Worker {
       this.#tasks.run(signal),
       this.#serve(signal),
       this.#usage.run(signal),
+      this.#transfers.run(signal),
     ]);
   }
 

@@ -19,6 +19,7 @@ const silentEvents = {
   pruneAsked: () => {},
   nodesTold: () => {},
   execOffered: () => {},
+  transferOrdered: () => {},
   attachmentsRefused: () => {},
 };
 const removal: ManagerMessage = {

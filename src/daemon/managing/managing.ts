@@ -18,6 +18,7 @@ import {
   logsBinding,
   type ManagerCalls,
   membersBinding,
+  pipeBinding,
   type RaftCalls,
   RaftLinks,
   RpcServer,
@@ -232,6 +233,7 @@ export class Managing {
         membersBinding(calls, log),
         logsBinding(calls, log),
         execBinding(() => manager.leading?.execs, log),
+        pipeBinding(() => manager.leading?.transfers, log),
         forwardBinding(
           { handle: answer, leaderAddr: () => manager.leaderAddr(), isWorker: (id) => isWorker(id, manager) },
           log,

@@ -195,11 +195,31 @@ export class DockerEngine implements Engine {
     return items(object(parseJson(answer.body))["Volumes"]).map((volume) => text(object(volume)["Name"]));
   }
 
-  async describeVolumes(signal: AbortSignal): Promise<readonly EngineVolume[]> {
+  async describeVolumes(signal: AbortSignal, name?: string): Promise<readonly EngineVolume[]> {
+    if (name !== undefined) return this.#describeVolume(name, signal);
     const request = { what: "list volumes", signal, boundMs: bounds.workMs };
     const volumes = await this.#send("GET", "/volumes", request);
     const containers = await this.#send("GET", "/containers/json", { ...request, query: { all: "1" } });
     return volumesOf(parseJson(volumes.body), parseJson(containers.body));
+  }
+
+  async #describeVolume(name: string, signal: AbortSignal): Promise<readonly EngineVolume[]> {
+    const request = { what: `inspect volume ${name}`, signal, boundMs: bounds.workMs };
+    const volume = await absentIsUndefined(this.#send("GET", path`/volumes/${name}`, request));
+    if (volume === undefined) return [];
+    const query = { all: "1", filters: JSON.stringify({ volume: [name] }) };
+    const containers = await this.#send("GET", "/containers/json", { ...request, query });
+    return volumesOf({ Volumes: [parseJson(volume.body)] }, parseJson(containers.body));
+  }
+
+  async createVolume(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {
+    const body = { Name: name, Driver: "local", Labels: labels };
+    await this.#send("POST", "/volumes/create", {
+      what: `create volume ${name}`,
+      signal,
+      body,
+      boundMs: bounds.workMs,
+    });
   }
 
   async removeVolume(name: string, signal: AbortSignal): Promise<void> {

@@ -192,9 +192,14 @@ export class EmbeddedEngine implements Engine {
     return volumes.filter((volume) => matchesLabels(volume.labels, labels)).map(({ name }) => name);
   }
 
-  async describeVolumes(signal: AbortSignal): Promise<readonly EngineVolume[]> {
+  async describeVolumes(signal: AbortSignal, name?: string): Promise<readonly EngineVolume[]> {
     await this.#power.enter(signal);
-    return this.namedVolumes.describe(this.#yard.machines);
+    return this.namedVolumes.describe(this.#yard.machines).filter((each) => name === undefined || each.name === name);
+  }
+
+  async createVolume(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {
+    await this.#power.enter(signal);
+    this.namedVolumes.add(name, this.clock.now(), { Labels: labels });
   }
 
   async removeVolume(name: string, signal: AbortSignal): Promise<void> {

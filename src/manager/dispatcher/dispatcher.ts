@@ -14,6 +14,7 @@ import {
 } from "../../base/index.js";
 import type { AgentMessage, ManagerMessage, ManagerPeer, UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { type Attachment, type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
+import type { TransferOrder, TransferReport } from "../../gen/skep/v1/transfer.js";
 import type { SessionPeer } from "../../model/index.js";
 import { type RowChange, runControlLoop, type Store, type TableName, type Writer } from "../../store/index.js";
 import { Liveness } from "./liveness.js";
@@ -54,6 +55,7 @@ export interface DispatcherModules {
   /** The logs that nodes are asked for; absent: none. */
   readonly logs?: LogRequests;
   readonly usageReported?: (nodeId: string, report: UsageReport) => void;
+  readonly transferReported?: (nodeId: string, report: TransferReport) => void;
 }
 
 export class Dispatcher {
@@ -118,6 +120,11 @@ export class Dispatcher {
   /** Asks the node to open a stream for a command. False: the node has no session that listens. */
   offerExec(nodeId: string, execId: string): boolean {
     return this.#sessions.of(nodeId)?.request({ $case: "exec", value: { execId } }) ?? false;
+  }
+
+  /** False: the node has no session that listens. */
+  orderTransfer(nodeId: string, value: TransferOrder): boolean {
+    return this.#sessions.of(nodeId)?.request({ $case: "transfer", value }) ?? false;
   }
 
   /**

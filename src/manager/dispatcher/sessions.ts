@@ -21,6 +21,7 @@ import {
   type Refusal,
   type UsageReport,
 } from "../../gen/skep/v1/dispatcher.js";
+import type { TransferReport } from "../../gen/skep/v1/transfer.js";
 import type { SessionPeer } from "../../model/index.js";
 import { NotLeader, type Store } from "../../store/index.js";
 import type { Liveness } from "./liveness.js";
@@ -54,6 +55,7 @@ export interface SessionsModules {
   readonly states: SessionStates;
   readonly logs: LogRequests;
   readonly usageReported?: (nodeId: string, report: UsageReport) => void;
+  readonly transferReported?: (nodeId: string, report: TransferReport) => void;
   readonly volumes: VolumeRequests;
   readonly feeds: NetworkFeeds;
   readonly attachments: AttachmentReports;
@@ -265,6 +267,8 @@ export class Sessions {
         const value = standingsOf(message.value, this.#modules.store, (nodeId) => this.#byNode.has(nodeId));
         return void session.request({ $case: "nodes", value });
       }
+      case "transfer":
+        return this.#modules.transferReported?.(session.nodeId, message.value);
       case "usage":
         return this.#modules.usageReported?.(session.nodeId, message.value);
       case "goodbye":

@@ -112,7 +112,10 @@ export class RpcServer {
         }),
       ],
     });
-    for (const { definition, implementation } of this.#modules.bindings) server.addService(definition, implementation);
+    for (const { definition, implementation, accessByPath } of this.#modules.bindings) {
+      // A binding may have only a line.
+      if (accessByPath.size > 0) server.addService(definition, implementation);
+    }
     return server;
   }
 

@@ -13,6 +13,7 @@ import { NodeRemoved } from "../connection/status.js";
 import { readAll, write } from "../connection/stream.js";
 import { attachExec } from "./exec-client.js";
 import { publishLogs } from "./logs-client.js";
+import { openPipe } from "./pipe.js";
 
 /**
  * The time from dialling to being accepted. It is longer than a manager lets a peer wait for its handshake
@@ -31,6 +32,12 @@ export interface SessionStream {
   publish(batches: AsyncIterable<LogBatch>, signal: AbortSignal): Promise<void>;
   /** Opens the stream of a command to the same manager (exec-client.ts). Absent for a removed node. */
   readonly attach?: (reports: AsyncIterable<ExecReport>) => AsyncIterable<ExecOrder>;
+  /** Opens a pipe for the bytes of a volume to the same manager (pipe.ts). Absent for a removed node. */
+  readonly pipe?: (
+    jobId: string,
+    outgoing: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ) => AsyncIterable<Uint8Array>;
   /** Ends the session from this side. Resolves once the manager has all messages, or after a second. */
   close(): Promise<void>;
 }
@@ -82,6 +89,8 @@ export async function openSession(
     messages: withRemoval(readAll<ManagerMessage>(stream, over.signal)),
     publish: (batches, until) => publishLogs({ addr, credentials: present() }, batches, until),
     attach: (reports) => attachExec({ addr, credentials: present() }, reports),
+    pipe: (jobId, outgoing, until) =>
+      openPipe({ addr, credentials: present() }, { jobId, outgoing }, { clock, signal: until }),
     close: async () => {
       if (!over.signal.aborted && !hasEnded) await sayNoMore(stream, { clock, over: over.signal });
       end(new SwarmError("Unavailable", "the session was closed"));

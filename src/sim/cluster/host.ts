@@ -5,7 +5,14 @@ import { type Clock, type Log, silentMetrics } from "../../base/index.js";
 import { EmbeddedEngine, type EmbeddedOptions } from "../../engine/embedded/index.js";
 import type { SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { newestLevel } from "../../store/index.js";
-import { type LocalContent, type LocalState, MemoryFolder, MemoryState, Worker } from "../../worker/index.js";
+import {
+  type LocalContent,
+  type LocalState,
+  MemoryFolder,
+  MemoryState,
+  memoryVolumeFiles,
+  Worker,
+} from "../../worker/index.js";
 import { OwnClock } from "../own-clock.js";
 import type { SeededRandom } from "../random.js";
 import { type OwnManager, SimConnector } from "./connector.js";
@@ -351,6 +358,7 @@ export class SimHost {
           write: (taskId, files) => program.call(() => this.payloads.write(taskId, files)),
           remove: (taskId) => program.call(() => this.payloads.remove(taskId)),
         },
+        volumeFiles: memoryVolumeFiles(program.clock),
         clock: program.clock,
         random: random.fork(`daemon ${this.#starts}`),
         log: logOf(program, log.with({ program: this.name })),

@@ -2,6 +2,7 @@
 // on each line, and the calls of each engine.
 
 import { TaskState } from "../../gen/skep/v1/objects.js";
+import { TransferStep } from "../../gen/skep/v1/transfer.js";
 import type { RowChange, View } from "../../store/index.js";
 import { describe, nameOf, statusText } from "./describe.js";
 import type { AgentSays, ManagerSays } from "./link.js";
@@ -101,6 +102,8 @@ function agentText(message: AgentSays): string | undefined {
       return "volumes pruned";
     case "askNodes":
       return `asks about the nodes ${message.value.nodeIds.join(", ")}`;
+    case "transfer":
+      return message.value.outcome && `a step of a transfer ended with a ${message.value.outcome.$case}`;
     case "goodbye":
       return "goodbye";
     case "engine":
@@ -134,6 +137,8 @@ function managerText(message: ManagerSays): string | undefined {
       return `removed nodes: ${message.value.removed.join(", ")}`;
     case "pruneVolumes":
       return "prune volumes";
+    case "transfer":
+      return `${nameOf(TransferStep, message.value.step)} ${message.value.volume}`;
     case "exec":
       return "exec offered";
     case "logs":

@@ -1,5 +1,6 @@
 /** The node's memory on a real disk, the files of its volumes, and the host's part in overlay networks. */
 export { openHostNetwork } from "../network/host/index.js";
+export { HostVolumeFiles } from "../transfer/host/volume-files.js";
 export { RealFiles, remoteFiles } from "./files.js";
 export { LevelState } from "./level.js";
 export { isWritableMemory, TmpfsFolder } from "./payload-folder.js";

@@ -22,6 +22,7 @@ import {
   TaskStatus,
 } from "./objects.js";
 import { EndpointSpec, GenericResource, LogDriver, PortProtocol, TaskSpec } from "./specs.js";
+import { TransferOrder, TransferReport } from "./transfer.js";
 
 export const protobufPackage = "skep.v1";
 
@@ -96,6 +97,7 @@ export interface AgentMessage {
     | { readonly $case: "attachments"; readonly value: AttachmentReport }
     | { readonly $case: "usage"; readonly value: UsageReport }
     | { readonly $case: "askNodes"; readonly value: NodeQuestion }
+    | { readonly $case: "transfer"; readonly value: TransferReport }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -192,6 +194,7 @@ export interface ManagerMessage {
     | { readonly $case: "exec"; readonly value: ExecOffer }
     | { readonly $case: "attachments"; readonly value: AttachmentRefusals }
     | { readonly $case: "nodes"; readonly value: NodeStandings }
+    | { readonly $case: "transfer"; readonly value: TransferOrder }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -532,6 +535,9 @@ export const AgentMessage = {
       case "askNodes":
         NodeQuestion.encode(message.message.value, writer.uint32(330).fork()).ldelim();
         break;
+      case "transfer":
+        TransferReport.encode(message.message.value, writer.uint32(402).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -628,6 +634,13 @@ export const AgentMessage = {
 
           message.message = { $case: "askNodes", value: NodeQuestion.decode(reader, reader.uint32()) };
           continue;
+        case 50:
+          if (tag !== 402) {
+            break;
+          }
+
+          message.message = { $case: "transfer", value: TransferReport.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -688,6 +701,9 @@ export const AgentMessage = {
     }
     if (object.message?.$case === "askNodes" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "askNodes", value: NodeQuestion.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "transfer" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "transfer", value: TransferReport.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -1389,6 +1405,9 @@ export const ManagerMessage = {
       case "nodes":
         NodeStandings.encode(message.message.value, writer.uint32(330).fork()).ldelim();
         break;
+      case "transfer":
+        TransferOrder.encode(message.message.value, writer.uint32(402).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -1492,6 +1511,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "nodes", value: NodeStandings.decode(reader, reader.uint32()) };
           continue;
+        case 50:
+          if (tag !== 402) {
+            break;
+          }
+
+          message.message = { $case: "transfer", value: TransferOrder.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1555,6 +1581,9 @@ export const ManagerMessage = {
     }
     if (object.message?.$case === "nodes" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "nodes", value: NodeStandings.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "transfer" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "transfer", value: TransferOrder.fromPartial(object.message.value) };
     }
     return message;
   },

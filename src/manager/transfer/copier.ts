@@ -1,0 +1,177 @@
+// Copies a volume to a staging copy on another node, pass by pass, and at last gives that copy the volume's name.
+
+import { type Clock, isKind, type Log, messageOf, newId, type Random, SwarmError } from "../../base/index.js";
+import { type SendRun, type TransferResult, TransferStep, type TreeSize } from "../../gen/skep/v1/transfer.js";
+import type { CopyOrder, CopyProgress, VolumeCopier } from "../../model/index.js";
+import type { Order, TransferJobs } from "./jobs.js";
+import { type PipeEnd, Pipes } from "./pipes.js";
+
+/** A running task can spoil a pass, for example by shortening a file while it is read. */
+const triesMax = 3;
+/** The space that must stay free on the target. */
+const reserveBytes = 32 * 1024 * 1024;
+/** After one end of a pipe has failed, the other end has this long to give its own reason. */
+const lastWordMs = 1_000;
+
+export interface CopierModules {
+  readonly jobs: TransferJobs;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  /** Rejects unless a quorum confirms that this manager still leads. */
+  readonly readIndex: () => Promise<unknown>;
+}
+
+/** `isSnapshot`: the staging copy stays a staging copy, for a backup. */
+export type PassOrder = CopyOrder & { readonly isSnapshot?: boolean };
+type OnProgress = (progress: CopyProgress) => void;
+
+type PassEnd =
+  | { readonly kind: "copied"; readonly labels: TransferResult["labels"] }
+  /** An earlier call gave this very state the volume's name. */
+  | { readonly kind: "installed" }
+  | { readonly kind: "incomplete"; readonly reason: string };
+
+export class Copier implements VolumeCopier {
+  readonly #modules: CopierModules;
+
+  constructor(modules: CopierModules) {
+    this.#modules = modules;
+  }
+
+  async copy(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+    try {
+      await (order.isFinal ? this.#finish(order, onProgress, signal) : this.#approach(order, onProgress, signal));
+    } catch (error) {
+      if (isKind(error, "ResourceExhausted")) await this.discard(order, signal);
+      throw error;
+    }
+  }
+
+  async discard({ moveId, volume, from, to }: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<void> {
+    const { jobs, log } = this.#modules;
+    const discardOn = (nodeId: string): Promise<unknown> =>
+      jobs.run(nodeId, { step: TransferStep.DISCARD, volume, moveId }, signal).catch((error: unknown) => {
+        log.info("a node will remove the rest of a transfer later", { volume, reason: messageOf(error) });
+      });
+    // The source has only listings, so nobody waits for a source that is away.
+    if (from !== to) void discardOn(from);
+    await discardOn(to);
+  }
+
+  /** Gives a flushed staging copy the volume's name (T2). Returns the new name of an older copy, or "". */
+  async install(nodeId: string, order: Omit<Order, "step">, signal: AbortSignal): Promise<string> {
+    await this.#modules.readIndex();
+    return (await this.#modules.jobs.run(nodeId, { ...order, step: TransferStep.INSTALL }, signal)).aside;
+  }
+
+  async #approach(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+    for (let count = 1; ; count++) {
+      const end = await this.#pass(order, { isFresh: false, onProgress }, signal);
+      if (end.kind !== "incomplete") return;
+      if (count >= triesMax) throw new SwarmError("Aborted", end.reason);
+    }
+  }
+
+  async #finish(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+    const { volume, moveId, to } = order;
+    let end = await this.#pass(order, { isFresh: false, onProgress }, signal);
+    if (end.kind === "incomplete") {
+      this.#modules.log.warn("the final pass starts again with an empty copy", { volume, reason: end.reason });
+      end = await this.#pass(order, { isFresh: true, onProgress }, signal);
+    }
+    if (end.kind === "incomplete") throw new SwarmError("Aborted", end.reason);
+    if (end.kind === "copied" && !order.isSnapshot)
+      await this.install(to, { volume, moveId, labels: end.labels }, signal);
+  }
+
+  async #pass(
+    order: PassOrder,
+    { isFresh, onProgress }: { readonly isFresh: boolean; readonly onProgress: OnProgress },
+    signal: AbortSignal,
+  ): Promise<PassEnd> {
+    const { jobs, random } = this.#modules;
+    const { volume, moveId, from, to, isFinal, isSnapshot = false } = order;
+    const pass = newId(random);
+    const common = { volume, moveId, isFinal, isSnapshot, pass };
+    const source = await jobs.run(from, { ...common, step: TransferStep.CHECK }, signal);
+    const target = await jobs.run(to, { ...common, step: TransferStep.PREPARE, isFresh }, signal);
+    this.#refuseOtherIds(order, source.idMapping, target.idMapping);
+    const scan = await jobs.run(from, { ...common, step: TransferStep.SCAN, base: target.pass }, signal);
+    if (target.isInstalled) {
+      return scan.runs.length === 0 ? { kind: "installed" } : this.#pass(order, { isFresh: true, onProgress }, signal);
+    }
+    this.#refuseFull(order, scan.size, target);
+
+    const totalBytes = scan.changedBytes;
+    let sentBytes = 0;
+    const onBytes = (count: number): void => {
+      sentBytes += count;
+      onProgress({ doneBytes: Math.min(sentBytes, totalBytes), totalBytes });
+    };
+    onBytes(0);
+    for (const run of scan.runs) {
+      const { incomplete } = await this.#send(order, { ...common, run }, onBytes, signal);
+      if (incomplete !== "") return { kind: "incomplete", reason: `some files were not copied: ${incomplete}` };
+    }
+
+    const [copy, original] = await Promise.all([
+      jobs.run(to, { ...common, step: TransferStep.COMMIT, size: scan.size }, signal),
+      isFinal ? jobs.run(from, { ...common, step: TransferStep.DIGEST }, signal) : undefined,
+    ]);
+    if (original && original.digest !== copy.digest) {
+      const reason = `the copy of volume ${volume} differs from the original: a process may still write to it`;
+      return { kind: "incomplete", reason };
+    }
+    onBytes(totalBytes);
+    return { kind: "copied", labels: source.labels };
+  }
+
+  /** Connects the rsync of the source with the rsync of the target. */
+  async #send(
+    { from, to }: PassOrder,
+    order: Omit<Order, "step"> & { readonly run: SendRun },
+    onBytes: (count: number) => void,
+    signal: AbortSignal,
+  ): Promise<TransferResult> {
+    const { jobs, clock } = this.#modules;
+    const pipes = new Pipes(clock, signal);
+    const sender: PipeEnd = pipes.open(() => receiver.fromNode, onBytes);
+    const receiver: PipeEnd = pipes.open(() => sender.fromNode);
+    const failures: unknown[] = [];
+    const failed = (error: unknown): undefined => {
+      if (failures.push(error) === 1) clock.after(lastWordMs, () => pipes.close(error));
+    };
+    const [sent] = await Promise.all([
+      jobs.run(from, { ...order, step: TransferStep.SEND }, pipes.signal, sender).catch(failed),
+      jobs.run(to, { ...order, step: TransferStep.RECEIVE }, pipes.signal, receiver).catch(failed),
+    ]);
+    pipes.close();
+    if (sent && failures.length === 0) return sent;
+    throw failures.find((error) => isKind(error, "ResourceExhausted")) ?? failures[0];
+  }
+
+  /** Owners are copied as numbers, so containers would see other owners under another mapping. */
+  #refuseOtherIds({ from, to }: PassOrder, sourceIds: string, targetIds: string): void {
+    if (sourceIds === targetIds) return;
+    const on = (nodeId: string, ids: string): string => `${ids || "none"} on ${this.#modules.jobs.nameOf(nodeId)}`;
+    const text = `the engines map user ids differently (userns-remap): ${on(from, sourceIds)}, ${on(to, targetIds)}`;
+    throw new SwarmError("FailedPrecondition", text);
+  }
+
+  #refuseFull({ volume, to }: PassOrder, size: TreeSize | undefined, { size: staged, free }: TransferResult): void {
+    if (!size || !free) return;
+    const neededBytes = size.bytes - (staged?.bytes ?? 0);
+    const neededFiles = size.files - (staged?.files ?? 0);
+    const refuse = (needed: string, left: string): never => {
+      const text = `volume ${volume} needs ${needed} on node ${this.#modules.jobs.nameOf(to)}, which has ${left} free`;
+      throw new SwarmError("ResourceExhausted", text);
+    };
+    if (neededBytes + reserveBytes > free.bytes) refuse(megabytes(neededBytes + reserveBytes), megabytes(free.bytes));
+    if (free.files > 0 && neededFiles > free.files) refuse(`${neededFiles} inodes`, String(free.files));
+  }
+}
+
+function megabytes(bytes: number): string {
+  return `${Math.round(bytes / 1e6)} MB`;
+}

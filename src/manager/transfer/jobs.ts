@@ -1,0 +1,127 @@
+// Runs one step of a transfer on one node. The order is repeated until its outcome arrives, so a step outlives a
+// short break of the node's session.
+
+import { type Clock, type ErrorKind, httpStatusOf, newId, type Random, SwarmError, Wake } from "../../base/index.js";
+import {
+  type TransferFailure,
+  type TransferOrder,
+  type TransferReport,
+  type TransferResult,
+  TransferStep,
+} from "../../gen/skep/v1/transfer.js";
+import type { View } from "../../store/index.js";
+import type { Bytes, PipeEnd } from "./pipes.js";
+
+const repeatMs = 1_000;
+/** A node that answers no order for this long has failed the step. */
+const silentMs = 20_000;
+/** The longest step without a pipe, such as the listing or the flush of a volume. */
+const stepMs = 60 * 60_000;
+/** The first format level whose agents know these orders. */
+const levelMin = 3;
+
+export type Order = Pick<TransferOrder, "step" | "volume" | "moveId"> & Partial<Omit<TransferOrder, "jobId">>;
+
+export interface TransferJobsModules {
+  readonly store: View;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** False: the node has no session. */
+  readonly ask: (nodeId: string, order: TransferOrder) => boolean;
+}
+
+interface Job {
+  readonly nodeId: string;
+  readonly pipe: PipeEnd | undefined;
+  readonly ended: Wake;
+  /** The orders since the node's last report. They are counted, so that a stall of this process is not the node's. */
+  unanswered: number;
+  outcome: TransferReport["outcome"];
+}
+
+const blank: TransferOrder = {
+  jobId: "",
+  step: TransferStep.CANCEL,
+  volume: "",
+  moveId: "",
+  isFinal: false,
+  isSnapshot: false,
+  isFresh: false,
+  pass: "",
+  base: "",
+  run: undefined,
+  size: undefined,
+  labels: {},
+  isRestore: false,
+};
+
+export class TransferJobs {
+  readonly #modules: TransferJobsModules;
+  readonly #jobs = new Map<string, Job>();
+
+  constructor(modules: TransferJobsModules) {
+    this.#modules = modules;
+  }
+
+  /** @throws SwarmError that names the node */
+  async run(nodeId: string, order: Order, signal: AbortSignal, pipe?: PipeEnd): Promise<TransferResult> {
+    const { clock, random, ask } = this.#modules;
+    signal.throwIfAborted();
+    this.#refuseUnable(nodeId);
+    const jobId = newId(random);
+    const job: Job = { nodeId, pipe, ended: new Wake(), unanswered: 0, outcome: undefined };
+    const lateMs = pipe ? Number.POSITIVE_INFINITY : clock.monotonic() + stepMs;
+    this.#jobs.set(jobId, job);
+    try {
+      while (job.outcome === undefined) {
+        if (job.unanswered++ * repeatMs >= silentMs) {
+          throw new SwarmError("Unavailable", `node ${this.nameOf(nodeId)} did not answer for ${silentMs / 1000} s`);
+        }
+        if (clock.monotonic() >= lateMs) {
+          throw new SwarmError("DeadlineExceeded", `node ${this.nameOf(nodeId)} did not end a step within an hour`);
+        }
+        ask(nodeId, { ...blank, ...order, jobId });
+        await job.ended.waitAtMost(clock, repeatMs, signal);
+      }
+      if (job.outcome.$case === "result") return job.outcome.value;
+      throw errorOf(job.outcome.value, this.nameOf(nodeId));
+    } finally {
+      this.#jobs.delete(jobId);
+      if (job.outcome === undefined) ask(nodeId, { ...blank, jobId });
+    }
+  }
+
+  reported(nodeId: string, { jobId, outcome }: TransferReport): void {
+    const job = this.#jobs.get(jobId);
+    if (job?.nodeId !== nodeId) return;
+    job.unanswered = 0;
+    job.outcome ??= outcome;
+    if (outcome) job.ended.ring();
+  }
+
+  /** Serves the pipe that a node opens for a job (T3). */
+  attach(nodeId: string, jobId: string, fromNode: Bytes): Bytes {
+    const job = this.#jobs.get(jobId);
+    if (job?.nodeId !== nodeId || !job.pipe) throw new SwarmError("NotFound", "the leader ordered no such transfer");
+    return job.pipe.attach(fromNode);
+  }
+
+  nameOf(nodeId: string): string {
+    return this.#modules.store.table("node").get(nodeId)?.description?.hostname ?? nodeId;
+  }
+
+  #refuseUnable(nodeId: string): void {
+    const node = this.#modules.store.table("node").get(nodeId);
+    if (node === undefined) throw new SwarmError("FailedPrecondition", `node ${nodeId} is no longer in the swarm`);
+    if ((node.description?.level ?? 0) >= levelMin) return;
+    const text = `node ${this.nameOf(nodeId)} runs an older Skep that cannot copy volumes: upgrade it`;
+    throw new SwarmError("FailedPrecondition", text);
+  }
+}
+
+function errorOf({ kind, message }: TransferFailure, node: string): SwarmError {
+  return new SwarmError(
+    Object.hasOwn(httpStatusOf, kind) ? (kind as ErrorKind) : "Unknown",
+    `node ${node}: ${message}`,
+  );
+}

@@ -1,0 +1,89 @@
+// The leader's ends of the pipes that belong to one transfer of bytes.
+
+import { type Clock, childController, SwarmError, sleep, Wake } from "../../base/index.js";
+
+export type Bytes = AsyncIterable<Uint8Array>;
+
+/** Pipes that carry no byte for this long have stalled. */
+const stallMs = 5 * 60_000;
+const lookMs = 10_000;
+
+/** The pipes end together. Call `close` after use. */
+export class Pipes {
+  readonly #over: AbortController;
+  readonly #clock: Clock;
+  #movedAtMs: number;
+
+  constructor(clock: Clock, signal: AbortSignal) {
+    this.#over = childController(signal);
+    this.#clock = clock;
+    this.#movedAtMs = clock.monotonic();
+    this.#watch().catch(() => undefined);
+  }
+
+  get signal(): AbortSignal {
+    return this.#over.signal;
+  }
+
+  /** `toNode` is called when the node attaches. */
+  open(toNode: () => Bytes, onBytes: (count: number) => void = () => {}): PipeEnd {
+    const attached = new Wake();
+    let source: Bytes | undefined;
+    const { signal } = this;
+    async function* fromNode(): Bytes {
+      while (source === undefined) await attached.wait(signal);
+      yield* source;
+    }
+    return {
+      fromNode: this.#guarded(fromNode(), onBytes),
+      attach: (bytes) => {
+        if (source !== undefined) throw new SwarmError("FailedPrecondition", "the node lost its part of the transfer");
+        source = bytes;
+        attached.ring();
+        return this.#guarded(toNode(), () => {});
+      },
+    };
+  }
+
+  close(reason: unknown = new SwarmError("Aborted", "the transfer is over")): void {
+    this.#over.abort(reason);
+  }
+
+  /** Throws at the close, also while the source still waits. */
+  async *#guarded(source: Bytes, onBytes: (count: number) => void): Bytes {
+    const { signal } = this;
+    const iterator = source[Symbol.asyncIterator]();
+    let giveUp: (reason: unknown) => void = () => {};
+    const onAbort = (): void => giveUp(signal.reason);
+    signal.addEventListener("abort", onAbort, { once: true });
+    try {
+      for (;;) {
+        signal.throwIfAborted();
+        const step = await new Promise<IteratorResult<Uint8Array>>((resolve, reject) => {
+          giveUp = reject;
+          iterator.next().then(resolve, reject);
+        });
+        if (step.done) return;
+        this.#movedAtMs = this.#clock.monotonic();
+        onBytes(step.value.length);
+        yield step.value;
+      }
+    } finally {
+      signal.removeEventListener("abort", onAbort);
+    }
+  }
+
+  async #watch(): Promise<void> {
+    while (this.#clock.monotonic() - this.#movedAtMs < stallMs) await sleep(this.#clock, lookMs, this.signal);
+    this.close(
+      new SwarmError("DeadlineExceeded", `the transfer stalled: no byte moved for ${stallMs / 60_000} minutes`),
+    );
+  }
+}
+
+export interface PipeEnd {
+  /** Read once. */
+  readonly fromNode: Bytes;
+  /** Works once. Returns the bytes for the node. */
+  attach(fromNode: Bytes): Bytes;
+}

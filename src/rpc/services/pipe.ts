@@ -1,0 +1,147 @@
+// Carries the bytes of a volume between a node and the leader, on a line of their own. Each side sends at most a
+// window of bytes that the other side has not read, so a slow disk or client slows the sender and fills no memory.
+
+import { type Clock, invariant, type Log, Queue, SwarmError, Wake } from "../../base/index.js";
+import type { ManagerTarget } from "../connection/credentials.js";
+import type { Line, LineEvents } from "../connection/line.js";
+import { dialLine } from "../connection/line-dial.js";
+import { NotTheLeader, statusOf } from "../connection/status.js";
+import { members } from "../server/access.js";
+import { type Binding, defineBinding } from "../server/binding.js";
+
+type Bytes = AsyncIterable<Uint8Array>;
+
+const protocol = "skep-pipe/1";
+const pingMs = 10_000;
+const pongMs = 10_000;
+const windowBytes = 4 * 1024 * 1024;
+const pieceBytesMax = windowBytes / 4;
+/** A tiny piece counts as this many bytes, which bounds the number of waiting pieces. */
+const pieceBytesMin = 1_024;
+/** The first byte of each message after the job's id. `taken` confirms a quarter of the window. */
+const kinds = { data: 0, end: 1, taken: 2 } as const;
+
+export interface PipeCalls {
+  /** Returns the bytes for the node. Throws unless the leader gave this job to this node. */
+  attach(nodeId: string, jobId: string, fromNode: Bytes): Bytes;
+}
+
+/** `leading`: undefined while this manager does not lead. */
+export function pipeBinding(leading: () => PipeCalls | undefined, log: Log): Binding {
+  const serve = (line: Line, nodeId: string): LineEvents => {
+    const pipe = new Pipe(line);
+    const attach = async (jobId: string): Promise<void> => {
+      const calls = leading();
+      if (calls === undefined) throw new NotTheLeader("");
+      await pipe.send(calls.attach(nodeId, jobId, pipe.incoming()));
+    };
+    let isAttached = false;
+    line.open();
+    return {
+      ended: (error) => pipe.ended(error),
+      message: (bytes) => {
+        if (isAttached) return pipe.message(bytes);
+        isAttached = true;
+        attach(Buffer.from(bytes).toString()).catch((error: unknown) => line.end(statusOf(error, log)));
+      },
+    };
+  };
+  return defineBinding(
+    {},
+    {},
+    {},
+    {
+      protocol,
+      access: members,
+      serve: (line, { peer }) => {
+        invariant(peer.node !== undefined, "a pipe is of a member (R1)");
+        return serve(line, peer.node.nodeId);
+      },
+    },
+  );
+}
+
+/** Sends `outgoing`, and returns the leader's bytes. The line stays open until the signal is aborted. */
+export function openPipe(
+  target: ManagerTarget,
+  { jobId, outgoing }: { readonly jobId: string; readonly outgoing: Bytes },
+  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+): Bytes {
+  signal.throwIfAborted();
+  const line = dialLine({ ...target, protocol, pingMs, pongMs }, { clock });
+  const pipe = new Pipe(line);
+  signal.addEventListener("abort", () => line.end(), { once: true });
+  line.start({ message: (bytes) => pipe.message(bytes), ended: (error) => pipe.ended(error) });
+  line.write(Buffer.from(jobId));
+  pipe.send(outgoing).catch((error: unknown) => line.destroy(error as Error));
+  return pipe.incoming();
+}
+
+class Pipe {
+  readonly #line: Line;
+  readonly #pieces = new Queue<Uint8Array>("pieces of a pipe", Number.POSITIVE_INFINITY);
+  readonly #heard = new Wake();
+  /** Bytes that were sent, and bytes that were received, without a confirmation yet. */
+  #sentBytes = 0;
+  #heldBytes = 0;
+  #failure: SwarmError | undefined;
+
+  constructor(line: Line) {
+    this.#line = line;
+  }
+
+  async send(source: Bytes): Promise<void> {
+    for await (const bytes of source) {
+      for (let at = 0; at < bytes.length; at += pieceBytesMax) {
+        while (this.#sentBytes >= windowBytes && !this.#failure) await this.#heard.next();
+        if (this.#failure) throw this.#failure;
+        const piece = bytes.subarray(at, at + pieceBytesMax);
+        this.#sentBytes += costOf(piece);
+        this.#line.write(Buffer.concat([Uint8Array.of(kinds.data), piece]));
+      }
+    }
+    this.#say(kinds.end);
+  }
+
+  /** Throws when the line ends before the other side's last byte. */
+  async *incoming(): AsyncGenerator<Uint8Array, void, void> {
+    let takenBytes = 0;
+    for await (const piece of this.#pieces) {
+      for (takenBytes += costOf(piece); takenBytes >= pieceBytesMax; takenBytes -= pieceBytesMax) {
+        this.#heldBytes -= pieceBytesMax;
+        this.#say(kinds.taken);
+      }
+      yield piece;
+    }
+  }
+
+  message(bytes: Uint8Array): void {
+    switch (bytes[0]) {
+      case kinds.data:
+        if (this.#heldBytes >= windowBytes) return this.#line.destroy(new Error("more bytes than the window allows"));
+        this.#heldBytes += costOf(bytes.subarray(1));
+        return this.#pieces.push(bytes.subarray(1));
+      case kinds.end:
+        return this.#pieces.end();
+      case kinds.taken:
+        this.#sentBytes = Math.max(0, this.#sentBytes - pieceBytesMax);
+        return this.#heard.ring();
+      default:
+        this.#line.destroy(new Error(`a message of kind ${bytes[0]} is unknown to this version`));
+    }
+  }
+
+  ended(error: SwarmError | undefined): void {
+    this.#failure = error ?? new SwarmError("Unavailable", "the other side closed the connection");
+    this.#pieces.end(this.#failure);
+    this.#heard.ring();
+  }
+
+  #say(kind: number): void {
+    this.#line.write(Uint8Array.of(kind));
+  }
+}
+
+function costOf(piece: Uint8Array): number {
+  return Math.max(piece.length, pieceBytesMin);
+}

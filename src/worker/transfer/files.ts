@@ -1,0 +1,53 @@
+// The interface through which a worker reaches the files of its volumes.
+
+import type { EngineVolume } from "../../engine/index.js";
+import type { TransferOrder, TransferResult } from "../../gen/skep/v1/transfer.js";
+
+export type Bytes = AsyncIterable<Uint8Array>;
+/** Sends `outgoing` to the leader and yields the leader's bytes. Throws when the connection breaks. */
+export type OpenPipe = (jobId: string, outgoing: Bytes, signal: AbortSignal) => Bytes;
+
+export type StepResult = Partial<TransferResult>;
+/** Names all that a node keeps for one volume in one move. */
+export type TransferKey = Pick<TransferOrder, "volume" | "moveId">;
+
+/** The facts about a volume that its archive keeps beside the files. */
+export type ArchiveFacts = Pick<TransferResult, "labels" | "idMapping">;
+
+export interface Step {
+  readonly order: TransferOrder;
+  readonly signal: AbortSignal;
+  /** Works once. */
+  readonly pipe: (outgoing: Bytes) => Bytes;
+}
+
+export interface Installation {
+  readonly staging: EngineVolume;
+  readonly target: EngineVolume;
+  /** Takes the target's files. Undefined: the target is empty. */
+  readonly aside: EngineVolume | undefined;
+}
+
+/** The methods from `prepare` to `unpack` carry out the steps of proto/skep/v1/transfer.proto. */
+export interface VolumeFiles {
+  /** Throws if this host lacks a program, a right, or the volume's folder. */
+  check(volume: EngineVolume | undefined): Promise<void>;
+  prepare(staging: EngineVolume, step: Step): Promise<StepResult>;
+  scan(volume: EngineVolume, step: Step): Promise<StepResult>;
+  send(volume: EngineVolume, step: Step): Promise<StepResult>;
+  digest(volume: EngineVolume, step: Step): Promise<StepResult>;
+  receive(staging: EngineVolume, step: Step): Promise<StepResult>;
+  commit(staging: EngineVolume, step: Step): Promise<StepResult>;
+  pack(volumeOrStaging: EngineVolume, facts: ArchiveFacts, step: Step): Promise<StepResult>;
+  unpack(staging: EngineVolume, step: Step): Promise<StepResult>;
+  isEmpty(volume: EngineVolume): Promise<boolean>;
+  /** Moves all files into an empty volume. */
+  setAside(volume: EngineVolume, aside: EngineVolume): Promise<void>;
+  install(installation: Installation, step: Step): Promise<void>;
+  /** Undefined unless the volume's files came from this move. */
+  installed(volume: EngineVolume, key: TransferKey): Promise<{ pass: string; aside: string } | undefined>;
+  /** Removes the notes of a transfer, and the files of its staging copy. */
+  discard(key: TransferKey, staging: EngineVolume | undefined, signal: AbortSignal): Promise<void>;
+  /** Removes the notes of all transfers but those of these moves. */
+  forgetAllBut(isKept: (moveId: string) => boolean): Promise<void>;
+}

@@ -1,0 +1,111 @@
+// Lists the entries of a tree, and finds the entries that changed between two listings. The listings are files, so
+// memory does not grow with the tree.
+
+import { createHash } from "node:crypto";
+import { open, rm } from "node:fs/promises";
+import type { TreeSize } from "../../../gen/skep/v1/transfer.js";
+import { type Command, run } from "./programs.js";
+
+/** Keeps every byte of a name that is not UTF-8. */
+const encoding = "latin1";
+const blockBytes = 512;
+/** A file system may keep a tiny file without a block. */
+const holeBytesMin = 4_096;
+
+export interface Place {
+  /** The root of the tree. */
+  readonly cwd: string;
+  readonly signal: AbortSignal;
+  /** Entries may vanish while they are listed. */
+  readonly isLive: boolean;
+}
+
+export interface Measure extends TreeSize {
+  /** The bytes of files that take no space. */
+  readonly holeBytes: number;
+}
+
+export interface Changes {
+  readonly files: number;
+  readonly fileBytes: number;
+  /** Folders, links and special files. */
+  readonly others: number;
+  readonly hasHardLinks: boolean;
+}
+
+/**
+ * Writes the sorted listing. Each change of a file's content or attributes changes its ctime, which no program can set.
+ * A file that came with a renamed folder has another inode at its path.
+ */
+export async function list(path: string, place: Place): Promise<Measure> {
+  const size = await measure(place, ["-fprintf", path, "%y %n %s %i %C@ %p\\0"]);
+  await run([...sort(path), "--output", path], place);
+  return size;
+}
+
+export async function measure(place: Place, alsoDo: readonly string[] = []): Promise<Measure> {
+  const sum = { bytes: 0, files: 0, holeBytes: 0 };
+  const add = (record: string): void => {
+    const [type, links, blocks, length] = record.split(" ");
+    const share = type === "d" ? 1 : 1 / Math.max(1, Number(links));
+    const bytes = Number(blocks) * blockBytes;
+    sum.bytes += bytes * share;
+    sum.files += share;
+    if (type === "f" && Number(length) - bytes >= holeBytesMin) sum.holeBytes += Number(length) - bytes;
+  };
+  const records = splitter();
+  const find: Command = ["find", ".", "-ignore_readdir_race", "-printf", "%y %n %b %s\\0", ...alsoDo];
+  await run(find, { ...place, tolerated: place.isLive ? 1 : undefined }, (chunk) => records(chunk).forEach(add));
+  return { bytes: Math.round(sum.bytes), files: Math.round(sum.files), holeBytes: sum.holeBytes };
+}
+
+/** Writes the names of the new and changed entries to `${path}.files` and `${path}.others`, as rsync reads them. */
+export async function compare(basePath: string, path: string, signal: AbortSignal): Promise<Changes> {
+  const changes = { files: 0, fileBytes: 0, others: 0, hasHardLinks: false };
+  const [files, others] = [await open(`${path}.files`, "w"), await open(`${path}.others`, "w")];
+  const records = splitter();
+  try {
+    await run(["comm", "-z", "-13", basePath, path], { signal }, async (chunk) => {
+      const names = { files: "", others: "" };
+      for (const record of records(chunk)) {
+        const [type, links, length] = record.split(" ", 3);
+        const name = record.slice(record.indexOf(" .") + 1);
+        const kind = type === "f" ? "files" : "others";
+        // With the slash, rsync also compares the folder's entries.
+        names[kind] += type === "d" ? `${name}/\0` : `${name}\0`;
+        changes[kind] += 1;
+        if (type === "f") changes.fileBytes += Number(length);
+        changes.hasHardLinks ||= type !== "d" && links !== "1";
+      }
+      await files.appendFile(names.files, encoding);
+      await others.appendFile(names.others, encoding);
+    });
+  } finally {
+    await Promise.all([files.close(), others.close()]);
+  }
+  return changes;
+}
+
+/** Leaves out what differs between file systems: the size and link count of a folder, and parts of a second. */
+export async function digestOf(scratchPath: string, place: Omit<Place, "isLive">): Promise<string> {
+  const hash = createHash("sha256");
+  const print = (format: string): string[] => ["-fprintf", scratchPath, `%p %y %m %U %G %Ts${format}\\0`];
+  await run(["find", ".", "-type", "d", ...print(""), "-o", ...print(" %n %s %l")], place);
+  await run(sort(scratchPath), place, (chunk) => void hash.update(chunk));
+  await rm(scratchPath);
+  return hash.digest("hex");
+}
+
+function sort(path: string): Command {
+  return ["sort", "-z", "--buffer-size=32M", "--temporary-directory", path.slice(0, path.lastIndexOf("/")), path];
+}
+
+/** Returns the records that each further chunk completes. */
+function splitter(): (chunk: Buffer) => string[] {
+  let rest = "";
+  return (chunk) => {
+    const records = (rest + chunk.toString(encoding)).split("\0");
+    rest = records.pop() ?? "";
+    return records;
+  };
+}

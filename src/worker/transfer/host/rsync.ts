@@ -1,0 +1,54 @@
+// The two ends of rsync. The source runs the client. The target runs a server for this one connection, with the
+// staging copy as its root folder, so no path or link of the sender leads outside.
+
+import { writeFile } from "node:fs/promises";
+import { type SendRun, SendScope } from "../../../gen/skep/v1/transfer.js";
+import type { Step, StepResult } from "../files.js";
+import { failureOf, runOnPipe } from "./programs.js";
+
+const exitCodes = { partial: 23, vanished: 24 } as const;
+const keepsAll = ["--links", "--perms", "--times", "--owner", "--group", "--numeric-ids", "-D", "-HAX"];
+/** rsync takes this for ssh. It connects rsync with file descriptor 3, and ignores its arguments. */
+const remoteShell = "sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'";
+
+/** `listing`: the path of the pass's listing. */
+export async function send(tree: string, listing: string, run: SendRun, { signal, pipe }: Step): Promise<StepResult> {
+  const named = (list: string): string[] => ["--from0", `--files-from=${listing}.${list}`, "--ignore-missing-args"];
+  const scopes = {
+    [SendScope.TREE]: ["--recursive", "--delete"],
+    [SendScope.FILES]: [...named("files"), "--ignore-times"],
+    [SendScope.FOLDERS]: [...named("others"), "--dirs", "--delete"],
+  };
+  const options = [
+    ...keepsAll,
+    ...scopes[run.scope],
+    ...(run.hasHoles ? ["--sparse"] : []),
+    // rsync sends holes as zeros.
+    ...(run.isMostlyHoles ? ["--compress", "--compress-level=1"] : []),
+    ...["--inplace", "--force", "--modify-window=-1", "--blocking-io", "--rsh", remoteShell],
+  ];
+  const place = { cwd: tree, signal, usesSocket: true };
+  const exit = await runOnPipe(["rsync", ...options, "./", "target::staging/"], place, pipe);
+  if (exit.code === 0 || exit.code === exitCodes.vanished) return {};
+  if (exit.code === exitCodes.partial) return { incomplete: failureOf("rsync", exit).message };
+  throw failureOf("rsync", exit);
+}
+
+/** The client reports the errors of both ends. */
+export async function receive(tree: string, configPath: string, { signal, pipe }: Step): Promise<void> {
+  const config = [
+    "log file = /dev/null",
+    "reverse lookup = no",
+    "[staging]",
+    `path = ${tree.replaceAll("%", "%%")}`,
+    "use chroot = yes",
+    "read only = no",
+    "write only = yes",
+    "uid = 0",
+    "gid = 0",
+    "numeric ids = yes",
+    "munge symlinks = no",
+  ];
+  await writeFile(configPath, `${config.join("\n")}\n`);
+  await runOnPipe(["rsync", "--server", "--daemon", `--config=${configPath}`, "."], { signal }, pipe);
+}

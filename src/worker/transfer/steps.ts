@@ -1,0 +1,224 @@
+// Carries out one step of a transfer: finds the volumes in the engine, refuses what would harm them, and leaves the
+// files to `VolumeFiles`.
+
+import { type Clock, type Log, SwarmError } from "../../base/index.js";
+import type { Engine, EngineVolume } from "../../engine/index.js";
+import { TransferStep } from "../../gen/skep/v1/transfer.js";
+import { copyName, parseCopyName } from "../../model/index.js";
+import { userOf } from "../copies.js";
+import type { Step, StepResult, TransferKey, VolumeFiles } from "./files.js";
+
+export interface TransferStepsModules {
+  readonly engine: Engine;
+  readonly files: VolumeFiles;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Whether a step of this move runs. */
+  readonly isBusy: (moveId: string) => boolean;
+}
+
+type Labels = EngineVolume["labels"];
+
+export class TransferSteps {
+  readonly #modules: TransferStepsModules;
+
+  constructor(modules: TransferStepsModules) {
+    this.#modules = modules;
+  }
+
+  async run(step: Step): Promise<StepResult> {
+    const { files } = this.#modules;
+    const { order, signal } = step;
+    // These texts become parts of paths.
+    if (!/^[a-zA-Z0-9][\w.-]*$/.test(order.volume)) {
+      throw new SwarmError("InvalidArgument", `${JSON.stringify(order.volume)} is not the name of a volume`);
+    }
+    if (order.moveId === "" || !/^[a-zA-Z0-9]+$/.test(order.moveId + order.pass + order.base)) {
+      throw new SwarmError("InvalidArgument", "the ids of a transfer have only letters and digits");
+    }
+    switch (order.step) {
+      case TransferStep.CHECK:
+        return this.#check(step);
+      case TransferStep.SCAN:
+        return files.scan(await this.#source(step), step);
+      case TransferStep.SEND:
+        return files.send(await this.#source(step), step);
+      case TransferStep.DIGEST:
+        return this.#thenIdle(files.digest(await this.#source(step), step), step);
+      case TransferStep.PACK:
+        return this.#pack(step);
+      case TransferStep.PREPARE:
+        return this.#prepare(step);
+      case TransferStep.RECEIVE:
+        return files.receive(await this.#staging(step), step);
+      case TransferStep.UNPACK:
+        return files.unpack(await this.#staging(step), step);
+      case TransferStep.COMMIT:
+        return files.commit(await this.#staging(step), step);
+      case TransferStep.INSTALL:
+        return this.#install(step);
+      case TransferStep.DISCARD:
+        return this.#discard(order, signal).then(() => ({}));
+      default:
+        throw new SwarmError("Unimplemented", `its Skep does not know step ${order.step} of a transfer: upgrade it`);
+    }
+  }
+
+  /** Removes what crashed moves left behind. */
+  async sweep(isKept: (moveId: string) => boolean, signal: AbortSignal): Promise<void> {
+    await this.#discardStagings(({ moveId }) => !isKept(moveId), signal);
+    await this.#modules.files.forgetAllBut(isKept);
+  }
+
+  async #check(step: Step): Promise<StepResult> {
+    const volume = await this.#source(step);
+    await this.#modules.files.check(volume);
+    return { labels: volume.labels, idMapping: idMappingOf(volume) };
+  }
+
+  async #pack(step: Step): Promise<StepResult> {
+    const { files } = this.#modules;
+    const volume = await this.#source(step);
+    const facts = { labels: volume.labels, idMapping: idMappingOf(volume) };
+    if (step.order.isSnapshot) return files.pack(await this.#staging(step), facts, step);
+    return this.#thenIdle(files.pack(volume, facts, step), step);
+  }
+
+  /** Also refuses if a container was started meanwhile. */
+  async #thenIdle(work: Promise<StepResult>, step: Step): Promise<StepResult> {
+    const result = await work;
+    await this.#source(step);
+    return result;
+  }
+
+  async #prepare(step: Step): Promise<StepResult> {
+    const { files, isBusy } = this.#modules;
+    const { order, signal } = step;
+    const present = order.isSnapshot ? undefined : await this.#find(order.volume, signal);
+    await files.check(present);
+    if (present) {
+      refuseUnmovable(present);
+      // A restore prepares its copy while the tasks still run.
+      if (!order.isRestore) refuseRunning(present);
+      const installed = order.isFresh ? undefined : await files.installed(present, order);
+      if (installed) return { isInstalled: true, pass: installed.pass, idMapping: idMappingOf(present) };
+    }
+    let staging = await this.#find(stagingName(order), signal);
+    if (staging === undefined) {
+      // The remains of an earlier move would take the space that this move needs.
+      await this.#discardStagings(({ volume, moveId }) => volume === order.volume && !isBusy(moveId), signal);
+      staging = await this.#create(stagingName(order), {}, signal);
+    }
+    await files.check(staging);
+    return { ...(await files.prepare(staging, step)), idMapping: idMappingOf(staging) };
+  }
+
+  async #install(step: Step): Promise<StepResult> {
+    const { engine, files, log } = this.#modules;
+    const { order, signal } = step;
+    const { volume: name, labels } = order;
+    const old = await this.#find(name, signal);
+    const installed = old && (await files.installed(old, order));
+    if (installed) return { aside: installed.aside };
+    const staging = await this.#staging(step);
+    if (old) refuseUnmovable(old);
+    if (old) refuseRunning(old);
+    const aside = old && !(await files.isEmpty(old)) ? await this.#createAside(old, signal) : undefined;
+    let isAside = false;
+    // An engine cannot change labels, and cannot remove a volume that a stopped container names.
+    if (old && !order.isRestore && !areSame(old.labels, labels)) {
+      if (old.containers.length === 0) {
+        if (aside) await files.setAside(old, aside);
+        isAside = true;
+        await engine.removeVolume(name, signal);
+      } else log.warn("the volume keeps its older labels, because a stopped container names it", { name });
+    }
+    const target = await this.#create(name, labels, signal);
+    refuseRunning(target);
+    await files.install({ staging, target, aside: isAside ? undefined : aside }, step);
+    log.info("volume installed", { name, ...(aside && { olderCopy: aside.name }) });
+    // The data is in place, so the step must not fail any more. A sweep removes the empty rest.
+    await engine.removeVolume(staging.name, signal).catch(() => undefined);
+    return { aside: aside?.name ?? "" };
+  }
+
+  /** Without Docker's own labels, so that the removal of a stack leaves the copy alone. */
+  async #createAside({ name, labels }: EngineVolume, signal: AbortSignal): Promise<EngineVolume> {
+    const own = Object.entries(labels).filter(([key]) => !key.startsWith("com.docker."));
+    for (let atMs = this.#modules.clock.now(); ; atMs += 1_000) {
+      const asideName = copyName(name, "aside", new Date(atMs).toISOString().replace(/[-:]|\.\d+/g, ""));
+      if (!(await this.#find(asideName, signal))) return this.#create(asideName, Object.fromEntries(own), signal);
+    }
+  }
+
+  async #discardStagings(isOver: (key: TransferKey) => boolean, signal: AbortSignal): Promise<void> {
+    for (const name of await this.#modules.engine.volumes({}, signal)) {
+      const copy = parseCopyName(name);
+      const key = copy?.kind === "staging" ? { volume: copy.volume, moveId: copy.suffix } : undefined;
+      if (key && isOver(key)) await this.#discard(key, signal);
+    }
+  }
+
+  /** The files go first, because an engine with a full disk cannot remove a volume. */
+  async #discard(key: TransferKey, signal: AbortSignal): Promise<void> {
+    const { engine, files, log } = this.#modules;
+    const staging = await this.#find(stagingName(key), signal);
+    if (staging && staging.containers.length > 0) return;
+    await files.discard(key, staging, signal);
+    if (staging === undefined) return;
+    await engine.removeVolume(staging.name, signal);
+    log.info("staging copy removed", { name: staging.name });
+  }
+
+  async #source({ order, signal }: Step): Promise<EngineVolume> {
+    const volume = await this.#find(order.volume, signal);
+    if (volume === undefined) throw new SwarmError("NotFound", `it has no volume ${order.volume}`);
+    refuseUnmovable(volume);
+    if (order.isFinal) refuseRunning(volume);
+    return volume;
+  }
+
+  async #staging({ order, signal }: Step): Promise<EngineVolume> {
+    const staging = await this.#find(stagingName(order), signal);
+    if (staging === undefined) throw new SwarmError("Aborted", `the staging copy ${stagingName(order)} was removed`);
+    return staging;
+  }
+
+  /** An existing volume stays as it is. */
+  async #create(name: string, labels: Labels, signal: AbortSignal): Promise<EngineVolume> {
+    await this.#modules.engine.createVolume(name, labels, signal);
+    const volume = await this.#find(name, signal);
+    if (volume === undefined) throw new SwarmError("Aborted", `volume ${name} was removed`);
+    return volume;
+  }
+
+  async #find(name: string, signal: AbortSignal): Promise<EngineVolume | undefined> {
+    return (await this.#modules.engine.describeVolumes(signal, name))[0];
+  }
+}
+
+function stagingName({ volume, moveId }: TransferKey): string {
+  return copyName(volume, "staging", moveId);
+}
+
+/** With a driver or an option, the files are not simply a folder of the engine. */
+function refuseUnmovable({ name, driver, options }: EngineVolume): void {
+  const keys = Object.keys(options).toSorted().join(", ");
+  if (driver === "local" && keys === "") return;
+  const reason = driver === "local" ? `has driver options (${keys})` : `has the driver ${driver}`;
+  throw new SwarmError("FailedPrecondition", `volume ${name} ${reason}, and Skep copies only plain local volumes`);
+}
+
+function refuseRunning({ name, containers }: EngineVolume): void {
+  const user = containers.find((each) => userOf(each).isRunning);
+  if (user) throw new SwarmError("FailedPrecondition", `container ${user.name} runs on volume ${name}: stop it first`);
+}
+
+/** With userns-remap, the engine keeps its data in a folder that is named after the ids of the mapped root. */
+function idMappingOf({ mountpoint }: EngineVolume): string {
+  return /\/(\d+\.\d+)\/volumes\/[^/]+\/_data$/.exec(mountpoint)?.[1] ?? "";
+}
+
+function areSame(a: Labels, b: Labels): boolean {
+  return Object.keys(a).length === Object.keys(b).length && Object.entries(a).every(([key, value]) => b[key] === value);
+}

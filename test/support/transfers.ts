@@ -1,0 +1,109 @@
+// A leader and nodes that copy real folders with the real programs, over real pipes. Engines and sessions are fakes.
+
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { onTestFinished } from "vitest";
+import { systemClock, systemRandom } from "../../src/base/host/index.js";
+import { silentLog } from "../../src/base/index.js";
+import type { Engine, EngineVolume } from "../../src/engine/index.js";
+import type { TransferOrder } from "../../src/gen/skep/v1/transfer.js";
+import { Copier, TransferJobs } from "../../src/manager/transfer/index.js";
+import { pipeBinding } from "../../src/rpc/index.js";
+import { openPipe } from "../../src/rpc/services/pipe.js";
+import type { View } from "../../src/store/index.js";
+import { HostVolumeFiles } from "../../src/worker/host/index.js";
+import { TransferJobs as NodeJobs } from "../../src/worker/transfer/jobs.js";
+import { sourceOf, testSwarm } from "./pki.js";
+import { testServer } from "./rpc.js";
+
+export class FolderEngine {
+  readonly all = new Map<string, EngineVolume>();
+  root: string;
+
+  constructor(root: string) {
+    this.root = root;
+  }
+
+  add(name: string, facts: Partial<EngineVolume> = {}): string {
+    const mountpoint = this.path(name);
+    mkdirSync(mountpoint, { recursive: true });
+    const plain = { name, driver: "local", options: {}, labels: {}, mountpoint, createdAt: "", containers: [] };
+    this.all.set(name, { ...plain, ...this.all.get(name), ...facts });
+    return mountpoint;
+  }
+
+  use(name: string, state: "running" | "exited"): void {
+    this.add(name, { containers: [{ id: "c", name: "db.1", labels: {}, state, writable: [] }] });
+  }
+
+  path(name: string): string {
+    return join(this.root, "volumes", name, "_data");
+  }
+
+  async volumes() {
+    return [...this.all.keys()];
+  }
+
+  async describeVolumes(_signal: AbortSignal, name: string) {
+    return [...this.all.values()].filter((each) => each.name === name);
+  }
+
+  async createVolume(name: string, labels: Record<string, string>) {
+    if (!this.all.has(name)) this.add(name, { labels });
+  }
+
+  async removeVolume(name: string) {
+    this.all.delete(name);
+    rmSync(join(this.path(name), ".."), { recursive: true });
+  }
+}
+
+/** The nodes are "a" and "b". */
+export async function transferRig() {
+  const folder = mkdtempSync(join(tmpdir(), "skep-transfer-"));
+  const life = new AbortController();
+  const world = { clock: systemClock, random: systemRandom, log: silentLog };
+  const swarm = await testSwarm();
+  const hooks = { onOrder: (_nodeId: string, _order: TransferOrder): void => {}, readIndex: async () => {} };
+  const levels: Record<string, number> = { a: 3, b: 3 };
+  const store = { table: () => ({ get: (id: string) => ({ description: { hostname: id, level: levels[id] } }) }) };
+  const jobs: TransferJobs = new TransferJobs({
+    ...world,
+    store: store as unknown as View,
+    ask: (nodeId, order) => {
+      hooks.onOrder(nodeId, order);
+      const { credentials, jobs: own } = nodes[nodeId as "a" | "b"];
+      own.ordered(order, {
+        report: (report) => jobs.reported(nodeId, report),
+        pipe: (jobId, outgoing, signal) =>
+          openPipe({ addr: server.addr, credentials }, { jobId, outgoing }, { clock: systemClock, signal }),
+      });
+      return true;
+    },
+  });
+  const server = await testServer({
+    identity: sourceOf(swarm.manager),
+    bindings: [pipeBinding(() => jobs, silentLog)],
+  });
+  const node = async (id: string) => {
+    const engine = new FolderEngine(join(folder, id));
+    const volumeFiles = new HostVolumeFiles(join(folder, id, "transfers"));
+    const own = new NodeJobs({ ...world, engine: engine as unknown as Engine, volumeFiles });
+    own.run(life.signal).catch(() => undefined);
+    return { engine, jobs: own, credentials: await swarm.node(id) };
+  };
+  const nodes = { a: await node("a"), b: await node("b") };
+  onTestFinished(async () => {
+    life.abort();
+    await server.close();
+    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  });
+  const copier = new Copier({ ...world, jobs, readIndex: () => hooks.readIndex() });
+  return { a: nodes.a.engine, b: nodes.b.engine, nodes, jobs, copier, hooks, levels, server, signal: life.signal };
+}
+
+export function sh(cwd: string, script: string): string {
+  return execFileSync("bash", ["-ec", script], { cwd, encoding: "latin1" });
+}
