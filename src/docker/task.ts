@@ -2,7 +2,7 @@
 
 import { escapeControls } from "../base/index.js";
 import type { Task as TaskRow } from "../gen/skep/v1/objects.js";
-import { shownSlot, stateText } from "../model/index.js";
+import { isStranded, shownSlot, stateText } from "../model/index.js";
 import { elsewhere, type Labels, made, unused } from "./fields.js";
 import { timeText } from "./json/write.js";
 import { meta, version } from "./meta.js";
@@ -35,12 +35,24 @@ export interface ContainerStatus {
   readonly ExitCode: number;
 }
 
+const strandedText = "node is down: the task is kept if the node returns before a replacement runs";
+
+/**
+ * A stranded task is shown as Docker shows the tasks of a node that is down. Proxies such as Traefik send requests to
+ * every running task whose desired state is "running", and never look at its node.
+ */
+export function shownDesiredState(row: TaskRow): TaskState {
+  return isStranded(row) ? "shutdown" : (stateText(row.desiredState) as TaskState);
+}
+
 const taskStatus = table("swarm.TaskStatus", {
   Timestamp: made("time", ({ status }: TaskRow) => timeText(status?.timestamp)),
   State: made("string", ({ status }: TaskRow) => stateText(status?.state ?? 0) as TaskState),
   Message: made("string", ({ status }: TaskRow) => printable(status?.message)),
-  /** If there was no other error, this shows why a manager stopped the task. */
-  Err: made("string", ({ status, stopReason }: TaskRow) => printable(status?.err || stopReason)),
+  /** If there was no other error, this shows why a manager stopped the task, or that it is stranded. */
+  Err: made("string", (row: TaskRow) =>
+    printable(row.status?.err || (isStranded(row) ? strandedText : row.stopReason)),
+  ),
   ContainerStatus: made("*swarm.ContainerStatus", ({ status }: TaskRow): ContainerStatus | undefined => {
     const container = status?.container;
     return container && { ContainerID: container.containerId, PID: container.pid, ExitCode: container.exitCode };
@@ -82,7 +94,7 @@ export const task = table("swarm.Task", {
   Slot: made("int", (row: TaskRow) => (shownSlot(row) > 0 ? shownSlot(row) : undefined)),
   NodeID: made("string", ({ nodeId }: TaskRow) => nodeId || undefined),
   Status: made("swarm.TaskStatus", (row: TaskRow) => encode(taskStatus, row), { table: taskStatus }),
-  DesiredState: made("string", ({ desiredState }: TaskRow) => stateText(desiredState) as TaskState),
+  DesiredState: made("string", shownDesiredState),
   NetworksAttachments: made(
     "[]swarm.NetworkAttachment",
     ({ attached = [] }: ShownTask) => (attached.length > 0 ? attached.map(encodeAttached) : undefined),

@@ -1,6 +1,7 @@
 // /tasks
 
 import { SwarmError } from "../../base/index.js";
+import { shownDesiredState } from "../../docker/index.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { findNode, findService, findTask, revisionId, specOf, type View } from "../../manager/control/index.js";
 import { isDirty, stateText, taskName } from "../../model/index.js";
@@ -59,7 +60,7 @@ function matches(view: View, task: Task, filters: Filters): boolean {
   if (filters === Filters.empty) return true;
   return (
     filters.some("id", (value) => task.id.startsWith(value)) &&
-    filters.some("desired-state", (value) => value === stateText(task.desiredState)) &&
+    filters.some("desired-state", (value) => value === shownDesiredState(task)) &&
     filters.some("runtime", (value) => value === "" || value === "container") &&
     filters.some("name", (value) => nameOf(view, task).startsWith(value)) &&
     filters.labels("label", annotationsOf(view, task)?.labels) &&
