@@ -35,6 +35,8 @@ describe("R-207 a node that returns keeps each task whose replacement does not r
     ["with no other node", pinned, "0/1"],
     ["that is never restarted", { ...pinned, restart: "NONE" }, "0/1"],
     ["with a slow replacement", slow, "0/1"],
+    ["with a home under follow", { volume: "rows", dataPolicy: "follow" }, "0/1"],
+    ["with a home under pin", { volume: "rows", dataPolicy: "pin" }, "0/1"],
     ["under start-first", { ...slow, order: "START_FIRST" }, "0/1"],
     ["of a global service", { mode: "global" }, "2/2"],
     ["of a job", { ...slow, mode: "replicated-job" }, "0/1"],
@@ -67,6 +69,21 @@ describe("R-207 a node that returns keeps each task whose replacement does not r
     host.healLine();
     await cluster.advance(10_000);
     expect(backends()).toEqual(before);
+  });
+
+  test("under prefer the volume keeps its home, though the replacement had another node", async () => {
+    const { cluster, host, ids, before, untilDown } = await running({ ...slow, volume: "rows", dataPolicy: "prefer" });
+    host.pauseDaemon();
+    await untilDown();
+    await cluster.advance(5_000);
+    expect(cluster.tasks("app").map(stateOf)).toEqual([TaskState.RUNNING, TaskState.STARTING]);
+    host.resumeDaemon();
+    await cluster.advance(40_000);
+    expect(ids()).toEqual(before);
+    expect(cluster.store.table("volume").get("rows")?.home).toBe(host.nodeId);
+    await cluster.do(cluster.user.force("app"));
+    await cluster.advance(40_000);
+    expect(cluster.spread("app")).toEqual({ [host.name]: 1 });
   });
 
   test("after an outage of its engine", async () => {
