@@ -81,3 +81,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Nodes that are down: {{ $value }}. Run: skep node ls"
+
+      - alert: SkepVolumeProblem
+        expr: max without (instance) (skep_volume_problems) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Volumes with the problem {{ $labels.kind }}: {{ $value }}. Run: skep system status"

@@ -17,6 +17,7 @@ const clicks = {
   node: ["h2"],
   stacks: ["Stacks"],
   events: ["Events"],
+  volumes: ["Volumes"],
   services: ["Services"],
   waiting: ["shop_db"],
   service: ["Services", "shop_web"],

@@ -22,6 +22,8 @@ export interface CopiesQuery {
   readonly nodeIds?: readonly string[] | undefined;
   /** Also reads the size and the last write of each copy, for at most 10 s. */
   readonly measure?: boolean;
+  /** How long a node may take. Absent: 20 s. */
+  readonly withinMs?: number;
 }
 
 /** A node without an answer may have any copy. */

@@ -1,5 +1,5 @@
 // `skep volume` against whole clusters in memory.
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { humanSize } from "../../src/cli/commands/volume/words.js";
 import { runCli } from "../../src/cli/index.js";
 import { withDatabase } from "./support/volumes.js";
@@ -81,6 +81,14 @@ test("inspect gives the home and all copies", async () => {
   expect(volume.Copies.map(({ Role }: { Role: string }) => Role)).toEqual(["home", "stale", "set aside", "unfinished"]);
   expect((await skep("volume inspect -f {{.Home.Hostname}} data")).out).toBe("w1\n");
   expect(await skep("volume inspect none")).toMatchObject(failure("get none: no such volume"));
+});
+
+test("inspect answers in time although an engine hangs", async () => {
+  const { cluster, skep } = await withCopies();
+  vi.spyOn(cluster.host("w2").engine, "describeVolumes").mockReturnValue(new Promise(() => {}));
+  const [volume] = JSON.parse((await skep("volume inspect data")).out);
+  expect(volume.Copies).toContainEqual(expect.objectContaining({ Role: "stale", Presence: "unknown" }));
+  expect((await skep("volume ls")).err).toContain("the volumes of w2 are unknown: no answer in 14 s");
 });
 
 describe("rm", () => {

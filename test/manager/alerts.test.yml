@@ -142,7 +142,16 @@ tests:
         values: 1x9
       - series: 'skep_managers{instance="m1",state="reachable"}'
         values: 2x9
+      - series: 'skep_volume_problems{instance="m1",kind="left_behind"}'
+        values: 1x9
+      - series: 'skep_volume_problems{instance="m1",kind="failed_move"}'
+        values: 0x9
     alert_rule_test:
+      - eval_time: 2m
+        alertname: SkepVolumeProblem
+        exp_alerts:
+          - exp_labels: { severity: warning, kind: left_behind }
+            exp_annotations: { summary: "Volumes with the problem left_behind: 1. Run: skep system status" }
       - eval_time: 4m
         alertname: SkepNodeDown
       - eval_time: 5m

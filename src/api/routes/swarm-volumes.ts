@@ -112,10 +112,11 @@ async function dismiss(call: LeaderCall): Promise<ApiResponse> {
 async function find(call: LeaderCall): Promise<{ volume: SwarmVolume | undefined; warnings: readonly string[] }> {
   const has = ({ Name, Copies }: SwarmVolume): boolean =>
     Name === call.id || Copies.some(({ Name }) => Name === call.id);
-  const all = await survey(call, { measure: false });
   // Only a question by name finds an anonymous volume, and reaches a node with too many volumes.
-  const isEnough = all.Warnings.length === 0 && all.Volumes.some(has);
-  const named = isEnough ? all : await survey(call, { names: [call.id], measure: false });
+  const [all, named] = await Promise.all([
+    survey(call, { measure: false }),
+    survey(call, { names: [call.id], measure: false }),
+  ]);
   const best = named.Warnings.length < all.Warnings.length || !all.Volumes.some(has) ? named : all;
   return { volume: best.Volumes.find(has), warnings: best.Warnings };
 }

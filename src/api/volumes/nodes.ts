@@ -9,6 +9,10 @@ import { askerOf } from "../changes.js";
 import { isReachable } from "./removable.js";
 import { surveyOf } from "./survey.js";
 
+/** A call may list first and then measure or remove, and must end within 25 s. */
+const listAnswerMs = 8_000;
+const measureAnswerMs = 14_000;
+
 export function nodeVolumesOf({ shared }: LeaderCall): NodeVolumes {
   const volumes = shared.modules.node.volumes?.();
   if (volumes === undefined) throw new SwarmError("Unavailable", "this manager no longer leads");
@@ -26,14 +30,16 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyWish): 
   const volumes = nodeVolumesOf(call);
   const stored = () => view.table("volume");
   const rows = () => (names ? [...new Set(names)].flatMap((name) => stored().get(name) ?? []) : [...stored().all()]);
+  const withinMs = measure ? measureAnswerMs : listAnswerMs;
   const asked = rows();
   const folders = asked.filter(({ id }) => isBindFolder(id));
   const [named, bound] = await Promise.all([
-    volumes.list({ names: names?.filter((name) => !isBindFolder(name)), measure }),
+    volumes.list({ names: names?.filter((name) => !isBindFolder(name)), measure, withinMs }),
     volumes.list({
       names: folders.map(({ id }) => id),
       nodeIds: folders.flatMap(({ home, stale }) => [home, ...stale]),
       measure,
+      withinMs,
     }),
   ]);
   const ids = new Set(asked.map(({ id }) => id));

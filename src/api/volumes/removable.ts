@@ -4,6 +4,9 @@ import { SwarmError } from "../../base/index.js";
 import type { SwarmVolume, SwarmVolumeCopy } from "../../docker/index.js";
 import { isBindFolder } from "../../model/index.js";
 
+/** A file system or an archive may round the times of files. */
+const sameWriteMs = 1_000;
+
 export interface RemovalWish {
   /** The name of the volume, or of one of its set-aside copies. */
   readonly name: string;
@@ -66,7 +69,9 @@ function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | unde
   const [own, home] = [copy.Usage, volume.Copies[0]?.Usage];
   if (own?.LastWrite === undefined || home === undefined) return undefined;
   if (home.LastWrite === undefined) return "the home's copy is empty";
-  return Date.parse(own.LastWrite) > Date.parse(home.LastWrite) ? "it was written after the home's copy" : undefined;
+  return Date.parse(own.LastWrite) - Date.parse(home.LastWrite) >= sameWriteMs
+    ? "it was written after the home's copy"
+    : undefined;
 }
 
 /** Undefined: the home has just reported its copy. */

@@ -21,7 +21,7 @@ export function volumeProblem(volume: VolumeOverview): Problem {
     kind: "volume",
     id: ID,
     health: volumeHealth(volume),
-    title: `${Name}: ${volumeState(volume)}.`,
+    title: `${Name}: ${volume.State === "warning" ? "a task may lack its data" : volumeState(volume)}.`,
     reasons: Problems.map(({ Message }) => Message),
     wouldHelp: [...new Set(Problems.flatMap(({ WouldHelp }) => WouldHelp))],
   };
@@ -37,5 +37,5 @@ export function* volumeNotes(
   if (Failure && Failure.At !== old?.Failure?.At)
     yield ["warning", `could not move: ${Failure.Message}`, timeOf(Failure.At)];
   if (Warning && Warning.At !== old?.Warning?.At)
-    yield ["failed", `was left behind: ${Warning.Message}`, timeOf(Warning.At)];
+    yield ["failed", `has a warning: ${Warning.Message}`, timeOf(Warning.At)];
 }

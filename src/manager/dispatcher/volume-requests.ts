@@ -17,6 +17,7 @@ const pruneLevel = 2;
 const byNameLevel = 3;
 
 type Request = NonNullable<ManagerMessage["message"]>;
+type VolumeRequest = Extract<Request, { readonly $case: "listCopies" | "pruneVolumes" }>;
 type Answer = CopiesAnswer | VolumesPruned;
 
 interface AskedSession {
@@ -43,14 +44,14 @@ export class VolumeRequests implements NodeVolumes {
     this.#modules = modules;
   }
 
-  list({ names, nodeIds, measure = false }: CopiesQuery): Promise<readonly NodeCopies[]> {
+  list({ names, nodeIds, measure = false, withinMs }: CopiesQuery): Promise<readonly NodeCopies[]> {
     const table = this.#modules.store.table("node");
     const nodes = nodeIds ? [...new Set(nodeIds)].flatMap((id) => table.get(id) ?? []) : [...table.all()];
     const value = { number: ++this.#number, names: [...(names ?? [])], measure };
     return Promise.all(
       nodes.map(async (node): Promise<NodeCopies> => {
         if (names?.length === 0) return { node, copies: [] };
-        const outcome = await this.#ask(node, byNameLevel, value.number, { $case: "listCopies", value });
+        const outcome = await this.#ask(node, byNameLevel, { $case: "listCopies", value }, withinMs);
         if ("kind" in outcome) return { node, unanswered: outcome };
         if ("copies" in outcome && outcome.error === "") return { node, copies: outcome.copies };
         return { node, unanswered: { kind: "failed", message: "error" in outcome ? outcome.error : "a wrong answer" } };
@@ -81,20 +82,25 @@ export class VolumeRequests implements NodeVolumes {
   }
 
   async #remove(node: Node, level: number, value: VolumePrune): Promise<Removal> {
-    const outcome = await this.#ask(node, level, value.number, { $case: "pruneVolumes", value });
+    const outcome = await this.#ask(node, level, { $case: "pruneVolumes", value });
     if ("removed" in outcome) return { removed: outcome.removed, errors: outcome.errors };
     return { removed: [], errors: ["kind" in outcome ? outcome.message : "a wrong answer"] };
   }
 
-  async #ask(node: Node, level: number, number: number, request: Request): Promise<Answer | Unanswered> {
+  async #ask(
+    node: Node,
+    level: number,
+    request: VolumeRequest,
+    withinMs = volumesAnswerMs,
+  ): Promise<Answer | Unanswered> {
     const { clock, sessionOf } = this.#modules;
     const session = sessionOf(node.id);
     if (session === undefined) return away;
     if (levelIn(node) < level) return { kind: "old", message: "its Skep is too old: upgrade that node" };
     if (!session.request(request)) return away;
-    const untilMs = clock.monotonic() + volumesAnswerMs;
+    const untilMs = clock.monotonic() + withinMs;
     return new Promise((resolve) => {
-      const key = `${node.id} ${number}`;
+      const key = `${node.id} ${request.value.number}`;
       const settle = (outcome: Answer | Unanswered): void => {
         timer.cancel();
         this.#waiting.delete(key);
@@ -103,7 +109,7 @@ export class VolumeRequests implements NodeVolumes {
       const check = (): void => {
         if (session.isOver) settle({ kind: "away", message: "the node lost its connection before it answered" });
         else if (clock.monotonic() < untilMs) timer = clock.after(sessionCheckMs, check);
-        else settle({ kind: "silent", message: `no answer in ${volumesAnswerMs / 1000} s` });
+        else settle({ kind: "silent", message: `no answer in ${withinMs / 1000} s` });
       };
       let timer = clock.after(sessionCheckMs, check);
       this.#waiting.set(key, settle);

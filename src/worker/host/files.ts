@@ -17,8 +17,16 @@ const encoding = "latin1";
 export class RealFiles implements HostFiles {
   readonly #reads = new Semaphore(() => readsMax);
 
-  async exists(path: string): Promise<boolean> {
-    return (await stat(path).catch(goneIsUndefined)) !== undefined;
+  /** A folder on a file system that hangs takes one thread, however often the leader asks. */
+  readonly #checks = new Map<string, Promise<boolean>>();
+
+  exists(path: string): Promise<boolean> {
+    const check = async (): Promise<boolean> => (await stat(path).catch(goneIsUndefined)) !== undefined;
+    const answer =
+      this.#checks.get(path) ??
+      this.#reads.run(-1, check, new AbortController().signal).finally(() => this.#checks.delete(path));
+    this.#checks.set(path, answer);
+    return answer;
   }
 
   async measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined> {

@@ -98,6 +98,15 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
     () => ({ body: { HostConfig: { NetworkMode: "net" }, NetworkingConfig: { EndpointsConfig: { net: {} } } } }),
   ],
   [/\/containers\/json$/, () => ({ query: { limit: "1" }, filters: { "is-task": "false", label: "a" } })],
+  [
+    /^POST \/skep\/v1\/volumes\/prune$/,
+    () => ({ body: { Copies: [{ Name: "a", NodeID: "b" }] }, query: { all: "1" }, filters: { node: "h2" } }),
+  ],
+  [
+    /\/skep\/v1\/volumes(\/\{id\}(\/forget)?)?$/,
+    () => ({ query: { size: "1", force: "1", node: "h2" }, filters: { state: "stale", dangling: "true", name: "a" } }),
+  ],
+  [/\/nodes\/.*\/plan$/, () => ({ body: { Role: "worker", Availability: "drain", Labels } })],
   [/\/volumes\/create$/, ({ name, random }) => ({ body: { Name: name, ...some(random, { ClusterVolumeSpec: {} }) } })],
   [
     /\/events$/,

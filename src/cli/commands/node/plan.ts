@@ -34,15 +34,19 @@ export async function dataNotes(client: Client, node: Node, spec: NodeSpec): Pro
 
 /** The data that a removed node took with it. `name`: its hostname, or a prefix of its id. */
 export async function removalNotes(client: Client, name: string): Promise<readonly string[]> {
-  if (!(await client.hello()).isSkep) return [];
-  const records = await client.getOwn<readonly VolumeRecord[]>("/skep/v1/volume-records").catch(unlessRefused);
-  return (records ?? []).flatMap(({ Name, Home, Problems }) => {
+  return (await recordsOf(client)).flatMap(({ Name, Home, Problems }) => {
     if (Home?.State !== "removed" || (Home.Hostname !== name && !Home.ID.startsWith(name))) return [];
     const lost = Problems.find(({ Kind }) => Kind === "lost home");
     return lost
       ? `WARNING: ${lost.Message} Possible fix: ${lost.WouldHelp.join(", or ")}.`
       : `WARNING: ${Name} stays on ${Home.Hostname}, and no service names it. 'skep volume rm ${Name}' drops its record.`;
   });
+}
+
+/** Empty for a manager that does not know the route. */
+export async function recordsOf(client: Client): Promise<readonly VolumeRecord[]> {
+  if (!(await client.hello()).isSkep) return [];
+  return (await client.getOwn<readonly VolumeRecord[]>("/skep/v1/volume-records").catch(unlessRefused)) ?? [];
 }
 
 /** A note never blocks the change. An older manager does not know the route, and the change reports its own refusal. */

@@ -13,8 +13,8 @@ export function dataLines({ Policy, Volumes, LeftOut }: ExplainedData): readonly
 }
 
 function placeText({ Name, Home, Move }: VolumeRecord): string {
-  if (Home === undefined) return `${nameOf(Name)} has no home, so its next task starts empty`;
-  const place = `${nameOf(Name)} is on ${Home.Hostname}`;
+  if (Home === undefined) return `${dataName(Name)} has no home, so its next task starts empty`;
+  const place = `${dataName(Name)} is on ${Home.Hostname}`;
   if (Move === undefined) return place;
   return Move.To.ID === Home.ID
     ? `${place}, for a backup or restore`
@@ -28,7 +28,7 @@ export function stepLines(steps: readonly DataStep[], leftOut: number, verb: "wo
 }
 
 function stepLine({ Volume, Task, Effect, From, To, Reason }: DataStep, verb: string): string {
-  const data = nameOf(Volume);
+  const data = dataName(Volume);
   switch (Effect) {
     case "stays":
       return `The ${data} ${verb} stay on ${From}, with ${Task}.`;
@@ -49,6 +49,6 @@ function stepLine({ Volume, Task, Effect, From, To, Reason }: DataStep, verb: st
   }
 }
 
-function nameOf(name: string): string {
+export function dataName(name: string): string {
   return `${name.startsWith("/") ? "folder" : "volume"} ${name}`;
 }

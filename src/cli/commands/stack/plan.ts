@@ -1,10 +1,12 @@
 // `skep stack plan`: shows what `stack deploy` would do.
-import type { Plan } from "../../../docker/index.js";
+import type { Plan, VolumeRecord } from "../../../docker/index.js";
 import { goJson } from "../../../gotemplate/index.js";
 import { type Paint, paintFor } from "../../colour.js";
 import { verb } from "../../command.js";
 import { inspectFormat } from "../../flags/shared.js";
+import { recordsOf } from "../node/plan.js";
 import { renderOne } from "../render-one.js";
+import { dataName } from "../service/data-text.js";
 import { planLines } from "../service/plan-text.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
 import { fileFlags, readStack } from "./files.js";
@@ -21,7 +23,8 @@ export const plan = verb({
   async run({ flags, args: [name], client, world }) {
     const stack = await readStack(name, flags, world);
     const changes = await stackChanges(stack, flags, { client, world });
-    const Steps = stepsOf(changes, flags.prune === true);
+    const records = flags.prune === true && changes.orphans.length > 0 ? await recordsOf(client) : [];
+    const Steps = stepsOf(changes, flags.prune === true, records);
     const Refusal = flags.force === true ? undefined : refusalOf(changes, flags.prune === true);
     const answer = {
       Name: stack.name,
@@ -51,7 +54,11 @@ interface Step {
   readonly Plan?: Plan;
 }
 
-function stepsOf({ resources, services, orphans, takeover }: StackChanges, prunes: boolean): readonly Step[] {
+function stepsOf(
+  { resources, services, orphans, takeover }: StackChanges,
+  prunes: boolean,
+  records: readonly VolumeRecord[],
+): readonly Step[] {
   const step = (Action: string, Kind: string, Name: string, Notes: readonly string[] = []): Step => ({
     Action,
     Kind,
@@ -73,7 +80,7 @@ function stepsOf({ resources, services, orphans, takeover }: StackChanges, prune
         prunes ? "remove" : "keep",
         "service",
         nameOf(service),
-        prunes ? [] : ["not in the file: --prune removes it"],
+        prunes ? dataNotes(nameOf(service), records) : ["not in the file: --prune removes it"],
       ),
     ),
     ...services.map(({ action, name, causes, plan }) => ({
@@ -96,6 +103,12 @@ function withoutValues(plan: Plan, names: ReadonlySet<string> | undefined): Plan
       : change,
   );
   return { ...plan, Changes };
+}
+
+function dataNotes(service: string, records: readonly VolumeRecord[]): readonly string[] {
+  return records.flatMap(({ Name, Home, Services }) =>
+    Home && Services.includes(service) ? `the ${dataName(Name)} stays on ${Home.Hostname}` : [],
+  );
 }
 
 function stepLines({ Action, Kind, Name, Notes, Plan }: Step, paint: Paint): readonly string[] {
