@@ -381,6 +381,19 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       });
     });
 
+    story("a list names the volumes and folders that a container can write", async () => {
+      const Labels = { "skep.writable": String(run) };
+      const Mounts = [
+        { Type: "volume", Source: nameOf("written"), Target: "/a" },
+        { Type: "volume", Source: nameOf("read"), Target: "/b", ReadOnly: true },
+        { Type: "bind", Source: "/tmp", Target: "/c" },
+        { Type: "tmpfs", Target: "/d" },
+      ] as const;
+      await started("writable", aContainer(["sleep", "600"], { Labels, HostConfig: { NetworkMode: "none", Mounts } }));
+      const [summary] = await engine.list(Labels, signal);
+      expect(summary?.writable.toSorted()).toEqual(["/tmp", nameOf("written")].sort());
+    });
+
     story("events tell a container's life, from the call on, by labels", async () => {
       const labels = { "skep.events": String(run) };
       const stop = new AbortController();

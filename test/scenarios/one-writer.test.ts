@@ -2,21 +2,14 @@
 // ignores this.
 
 import { afterEach, expect, test, vi } from "vitest";
-import { Mount, MountType } from "../../src/gen/skep/v1/specs.js";
 import { type ServiceWish, SimCluster } from "../../src/sim/cluster/index.js";
-import { serviceSpec } from "../../src/sim/cluster/spec.js";
 import { WriteGate } from "../../src/worker/write-gate.js";
 import { commandLineOf } from "../cli/support/cluster.js";
 
 /** Creates db on w1, with the volume data. Its containers take 25 s to stop. */
 async function create(cluster: SimCluster, wish: Partial<ServiceWish> = {}): Promise<void> {
   const db = { name: "db", image: "db:1", constraints: ["node.hostname==w1"], stopGraceMs: 25_000, sim: "hang=stop" };
-  const spec = serviceSpec({ ...db, ...wish });
-  const mounts = [Mount.fromPartial({ type: MountType.VOLUME, source: "data", target: "/data" })];
-  const { task = expect.unreachable() } = spec;
-  const whole = { ...spec, task: { ...task, container: task.container && { ...task.container, mounts } } };
-  const { services } = cluster.leading?.control ?? expect.unreachable();
-  await cluster.do(services.create(`create ${cluster.store.version}`, whole));
+  await cluster.do(cluster.user.create({ ...db, volume: "data", ...wish }));
 }
 
 async function start(wish: Partial<ServiceWish> = {}) {
