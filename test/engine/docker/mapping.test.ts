@@ -83,9 +83,10 @@ test("a list entry, and garbage in its place", () => {
     name: "web",
     labels: { a: "1" },
     state: "running",
+    writable: [],
   });
-  for (const garbage of [null, 7, "x", [], { Names: 3, Labels: [] }]) {
-    expect(summaryOf(garbage)).toEqual({ id: "", name: "", labels: {}, state: "" });
+  for (const garbage of [null, 7, "x", [], { Names: 3, Mounts: [7, null], Labels: [] }]) {
+    expect(summaryOf(garbage)).toEqual({ id: "", name: "", labels: {}, state: "", writable: [] });
   }
 });
 
