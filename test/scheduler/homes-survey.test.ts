@@ -57,6 +57,14 @@ describe("a volume without a row", () => {
     expect([w.where("db1"), w.row(), w.questions[0]?.measure]).toEqual(["n3", undefined, false]);
   });
 
+  test("draws a new reader to the copy that was written last, where a writer goes later", async () => {
+    const w = await started({ mounts: [volume("data", { readOnly: true })] });
+    w.copy("n2", 1);
+    w.copy("n3", 2);
+    await w.add("db1");
+    expect(w.where("db1")).toBe("n3");
+  });
+
   test("goes to a reader that was placed a moment earlier", async () => {
     const w = await started();
     await w.service("web", { mounts: [volume("data", { readOnly: true })] });

@@ -104,6 +104,7 @@ function withoutRow(view: View, { id, task }: Question, evidence: Evidence): Ver
   const isOnlyCopy = user.data.some((data) => data.id === id && data.isOnlyCopy);
   const { held, silent, waitedMs } = evidence;
   const isBriefWaitOver = waitedMs >= surveyTickMs || !silent.some(isListening);
+  if (!isOnlyCopy && evidence.isMeasured) return forReader(evidence);
   if (!isOnlyCopy || (isBindFolder(id) && held.length > 0)) return verdict(evidence, isBriefWaitOver);
   const own = isBindFolder(id) ? undefined : nodeThatUsed(view, task, id);
   const ownCopy = held.find(({ node }) => node === own)?.copy;
@@ -122,6 +123,13 @@ function withoutRow(view: View, { id, task }: Question, evidence: Evidence): Ver
   if (own !== undefined && silent.includes(own)) return homeAt(own);
   const home = lastWritten(held, own?.id) ?? (isRunning && ownCopy ? own : undefined);
   return home === undefined || isBindFolder(id) ? found : homeAt(home);
+}
+
+/** A reader prefers the copies that were written last, and gives them no home. */
+function forReader(evidence: Evidence): Verdict {
+  const { held, silent, waitedMs } = evidence;
+  const latest = held.filter(({ copy }) => writtenAtMs(copy) === writtenAtMs(held[0]?.copy ?? copy));
+  return verdict({ ...evidence, held: latest }, waitedMs >= firstAnswerMs || !silent.some(isListening));
 }
 
 /** The node on which the task runs, or on which its slot last had a container with this volume. */

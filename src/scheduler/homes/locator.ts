@@ -21,6 +21,7 @@ import {
   type View,
   type Writer,
 } from "../../store/index.js";
+import { lastPlaced } from "./history.js";
 import { isInDoubt, judge, type Question } from "./judge.js";
 import { type Departure, putRow, recordStart } from "./record.js";
 import type { Finding } from "./stay.js";
@@ -197,7 +198,11 @@ export class Locator {
     const isOnlyCopy =
       task !== undefined && dataUserOf(store, task).data.some((each) => each.id === id && each.isOnlyCopy);
     const measure = row === undefined ? isOnlyCopy && !isBindFolder(id) : row.isUnverified || row.home !== "";
-    return { id, task, answers: this.#survey.answersOf(id, measure), nowMs: clock.now() };
+    const answers = this.#survey.answersOf(id, measure);
+    // A new reader goes where a writer would go. Measuring takes time, so it is done only if there is a choice.
+    const isNew = task !== undefined && !isBindFolder(id) && lastPlaced(store, task) === undefined;
+    const hasChoice = isNew && [...answers.copies.values()].filter((copy) => copy !== undefined).length > 1;
+    return { id, task, answers: hasChoice ? this.#survey.answersOf(id, true) : answers, nowMs: clock.now() };
   }
 }
 

@@ -17,6 +17,8 @@ const namesMax = 100;
 export interface Answers {
   /** By the id of each node that answered. Undefined: the node has no copy. */
   readonly copies: ReadonlyMap<string, VolumeCopy | undefined>;
+  /** The copies show their last write. */
+  readonly isMeasured: boolean;
   /** The time since the nodes were first asked. */
   readonly waitedMs: number;
   /** The node of a task that was placed with this data since. */
@@ -71,7 +73,12 @@ export class Survey {
       this.#inquiries.set(id, inquiry);
       this.#unsent.add(inquiry);
     }
-    return { copies: inquiry.copies, waitedMs: nowMs - inquiry.sinceMs, expectedOn: inquiry.expectedOn };
+    return {
+      copies: inquiry.copies,
+      isMeasured: inquiry.measure,
+      waitedMs: nowMs - inquiry.sinceMs,
+      expectedOn: inquiry.expectedOn,
+    };
   }
 
   expect(id: string, nodeId: string): void {
