@@ -1,9 +1,11 @@
-// The swarm knows where data is. The tests run in order on one swarm: h1 is the manager and runs no tasks.
+// The swarm knows where data is. The tests of a group run in order on one swarm: h1 is the manager and runs no tasks.
 
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { VolumeRecord } from "../../src/docker/index.js";
+import { skepProgram } from "./support/daemon.js";
 import { eventually, type Host, type Hosts, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
+import { firstRelease, hasRelease, releasedProgram } from "./support/release.js";
 import { join, serviceContainers, setHeartbeat, startSwarm } from "./support/swarm.js";
 
 const timeout = 240_000;
@@ -96,6 +98,38 @@ onRealHosts("the homes of volumes", () => {
     await h(2).skep(["swarm", "leave"]);
     await join(h(2), h(1), "worker");
     expect(await untilLog("s_db", 4)).toEqual(["by hand on h2", "h2", "h2", "h2"]);
+  });
+});
+
+describe.skipIf(!hasRelease(firstRelease))("the homes of volumes in an upgrade", () => {
+  beforeAll(async () => {
+    hosts = await startHosts(2, { images: [web("1")] });
+    for (const { daemon } of hosts.all) daemon.program = releasedProgram(firstRelease);
+    await startSwarm(hosts);
+    await setHeartbeat(h(1), "4s");
+  }, timeout);
+  afterAll(() => hosts?.end());
+
+  test("a running task keeps its container and gives its volume a home, also on an old worker", {
+    timeout,
+  }, async () => {
+    const flags = [
+      "--detach",
+      "--no-resolve-image",
+      "--constraint",
+      "node.hostname==h2",
+      "--mount",
+      "src=data,dst=/data",
+    ];
+    await h(1).skep(["service", "create", "--name", "db", ...flags, "web:1"]);
+    await until("db runs", async () => (await h(1).skep(["service", "ps", "db"])).stdout.match(/Running +Running/));
+    const before = await serviceContainers(hosts, "db");
+    await h(1).killDaemon("SIGTERM");
+    h(1).daemon.program = skepProgram;
+    await h(1).startDaemon();
+    await until("the volume has a home", async () => (await homes())["data"] === "h2");
+    expect((await h(1).skep(["info"])).stdout).toContain("Data Policy: prefer");
+    expect(await serviceContainers(hosts, "db")).toEqual(before);
   });
 });
 

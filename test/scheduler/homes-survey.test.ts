@@ -12,7 +12,7 @@ async function started(options = {}, level = 3) {
 const inUse = { containers: [{ name: "c", isRunning: true }] };
 const hadContainer = { task: { status: { state: 640, container: { containerId: "c" } } }, desired: "SHUTDOWN" };
 
-describe("a volume without a row", () => {
+describe("R-521 a volume without a row", () => {
   test("gets its home where it was written last, and the other copies are stale", async () => {
     const w = await started();
     w.copy("n1", 0);

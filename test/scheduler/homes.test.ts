@@ -13,7 +13,7 @@ async function started(options = {}) {
 
 const replacing = (replaces: string, more = {}) => ({ task: { restart: { replaces } }, ...more });
 
-describe("the first home", () => {
+describe("R-519 the first home", () => {
   test("is written in the transaction that assigns the task", async () => {
     const w = await started();
     await w.add("db1");
@@ -199,7 +199,7 @@ describe("a task goes to the home", () => {
     expect(w.where("db2")).toBe("n3");
   });
 
-  test("although it is paused, if the slot ran there", async () => {
+  test("R-520 although it is paused, if the slot ran there", async () => {
     const w = await started();
     await w.add("db1");
     await w.node("n1", paused);
