@@ -1,10 +1,12 @@
 // Shows Skep's main work on this machine in under a minute. Hosts start as real processes, three of them as managers,
 // and a service is spread over the others. Then a container, a worker and the leader are killed, and an update runs.
 // The demo stays up until Ctrl-C; with --once it checks each step and ends. The exit code is 0 only if all steps
-// succeeded. In any case nothing is left behind.
+// succeeded. Nothing is left behind, except the logs after a failure.
 
 import process from "node:process";
+import { messageOf } from "../src/base/index.js";
 import { chooseEngine } from "./demo/engine.js";
+import type { Host } from "./demo/host.js";
 import { ready, remove, story } from "./demo/story.js";
 import { DemoSwarm } from "./demo/swarm.js";
 import { Narrator } from "./demo/tell.js";
@@ -20,20 +22,40 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
   process.on(signal, () => stop.abort(new Error("stopped by hand")));
 }
 
+/** The first host whose daemon ended by itself. */
+let dead: Host | undefined;
+let hasFailed = false;
+let isTold = false;
+function onDeath(host: Host, error: Error): void {
+  if (isTold || stop.signal.aborted) return;
+  dead = host;
+  stop.abort(error);
+}
+
 const tell = new Narrator(stop.signal);
 const engine = await chooseEngine(process.env["DOCKER_HOST"]);
 tell.say(engine.says);
-const swarm = await DemoSwarm.prepare(engine, { managers: managerNames, workers: workerNames }, stop.signal);
+const swarm = await DemoSwarm.prepare(
+  engine,
+  { managers: managerNames, workers: workerNames },
+  { signal: stop.signal, onDeath },
+);
 try {
   await story(swarm, tell);
   if (once) await remove(swarm, tell);
   tell.sum();
+  // From here on, the user may kill a daemon to see what happens.
+  isTold = true;
   if (!once) await ready(swarm, tell);
 } catch (error) {
-  process.exitCode = stop.signal.aborted ? stoppedByHand : 1;
-  const reason = error instanceof Error ? error.message : String(error);
-  if (!stop.signal.aborted) console.error(`\nThe demo failed: ${reason}\n${await swarm.lastWords()}`);
+  hasFailed = dead !== undefined || !stop.signal.aborted;
+  process.exitCode = hasFailed ? 1 : stoppedByHand;
+  const host = dead ?? swarm.manager;
+  // Ends the other waits of the step. The first reason stays.
+  stop.abort(error);
+  const log = `The end of the log of ${host.name}:\n${await host.logTail()}`;
+  if (hasFailed) console.error(`\nThe demo failed: ${messageOf(stop.signal.reason)}\n${log}`);
 } finally {
   tell.say("Cleaning up …");
-  console.log(`    ${await swarm.cleanUp()}`);
+  console.log(`    ${await swarm.cleanUp({ keepsLogs: hasFailed })}`);
 }

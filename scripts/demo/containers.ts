@@ -2,14 +2,13 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { ask, call } from "./http.js";
+import { hangsMs } from "./patience.js";
 
 export interface DemoContainer {
   readonly id: string;
   readonly nodeId: string;
 }
 
-/** Within this time, all containers are gone. */
-const goneMs = 30_000;
 /** Within this time, a container appears whose create was under way when its daemon was killed. */
 const stragglerMs = 500;
 
@@ -27,7 +26,7 @@ export async function containersOf(
 /** Removes the containers that `list` finds until it finds no more. Returns how many there were. */
 export async function removeAll(socket: string, list: () => Promise<readonly DemoContainer[]>): Promise<number> {
   const removed = new Set<string>();
-  const deadline = performance.now() + goneMs;
+  const deadline = performance.now() + hangsMs;
   let isQuiet = false;
   while (!isQuiet) {
     const found = await list();
@@ -35,7 +34,7 @@ export async function removeAll(socket: string, list: () => Promise<readonly Dem
       throw new Error(`containers are left: ${found.map(({ id }) => id.slice(0, 12)).join(" ")}`);
     }
     // 409 means that another removal is already under way.
-    await Promise.all(found.map(({ id }) => call(socket, "DELETE", `/containers/${id}?force=1&v=1`, goneMs)));
+    await Promise.all(found.map(({ id }) => call(socket, "DELETE", `/containers/${id}?force=1&v=1`)));
     for (const { id } of found) removed.add(id);
     await pause(stragglerMs);
     isQuiet = found.length === 0;

@@ -19,6 +19,8 @@ export interface DemoEngine {
 const images = ["busybox:latest", "alpine:latest", "nginx:alpine", "nginx:latest"] as const;
 const command = ["sh", "-c", "trap 'exit 0' TERM; while true; do sleep 1; done"];
 const pullMs = 30_000;
+/** An engine that takes longer for an answer counts as absent. */
+const answerMs = 30_000;
 
 /** Tries DOCKER_HOST, or Docker's default socket if it is not set. */
 export async function chooseEngine(dockerHost: string | undefined): Promise<DemoEngine> {
@@ -40,7 +42,7 @@ function embedded(why: string): DemoEngine {
 }
 
 async function whyUnusable(socket: string, address: string): Promise<string | undefined> {
-  const answer = await quietly(call(socket, "GET", "/info"));
+  const answer = await quietly(call(socket, "GET", "/info", answerMs));
   if (answer?.status !== 200) return `No Docker Engine answers at ${address}`;
   const { Swarm } = JSON.parse(answer.body) as { readonly Swarm?: { readonly LocalNodeState?: string } };
   const isInSwarm = Swarm?.LocalNodeState !== undefined && Swarm.LocalNodeState !== "inactive";
@@ -48,7 +50,8 @@ async function whyUnusable(socket: string, address: string): Promise<string | un
 }
 
 async function findImage(socket: string): Promise<string | undefined> {
-  const has = async (image: string) => (await quietly(call(socket, "GET", `/images/${image}/json`)))?.status === 200;
+  const has = async (image: string) =>
+    (await quietly(call(socket, "GET", `/images/${image}/json`, answerMs)))?.status === 200;
   for (const image of images) if (await has(image)) return image;
   const [first] = images;
   await quietly(call(socket, "POST", `/images/create?fromImage=${encodeURIComponent(first)}`, pullMs));

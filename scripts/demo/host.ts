@@ -6,10 +6,9 @@ import { join, resolve } from "node:path";
 import process from "node:process";
 import { setTimeout as pause } from "node:timers/promises";
 import { call } from "./http.js";
+import { hangsMs } from "./patience.js";
 
 const program = resolve("bin/skep.js");
-const startMs = 10_000;
-const commandMs = 60_000;
 
 export interface HostOptions {
   readonly name: string;
@@ -21,6 +20,8 @@ export interface HostOptions {
   readonly engine: string;
   /** Ends the running commands. */
   readonly signal: AbortSignal;
+  /** Called when the daemon ends although the demo did not kill it. */
+  readonly onDeath: (host: Host, error: Error) => void;
 }
 
 export class Host {
@@ -29,6 +30,7 @@ export class Host {
   readonly socket: string;
   readonly #options: HostOptions;
   #daemon: ChildProcess | undefined;
+  #killed: ChildProcess | undefined;
 
   constructor(options: HostOptions) {
     this.#options = options;
@@ -46,20 +48,28 @@ export class Host {
     const { name, folder, engine, signal } = this.#options;
     const from = performance.now();
     const log = await open(this.#logFile, "a");
+    if (signal.aborted) await log.close();
+    signal.throwIfAborted();
     const flags = ["--name", name, "--data-dir", join(folder, name), "--host", `unix://${this.socket}`];
     // The daemon is not in the terminal's process group, so Ctrl-C reaches only the demo. The demo then ends its
     // daemons and their containers.
-    this.#daemon = spawn(process.execPath, [program, "daemon", ...flags, "--engine", engine], {
+    const daemon = spawn(process.execPath, [program, "daemon", ...flags, "--engine", engine], {
       detached: true,
       stdio: ["ignore", log.fd, log.fd],
     });
+    this.#daemon = daemon;
+    const died = (how: string): void => {
+      if (this.#killed !== daemon) this.#options.onDeath(this, new Error(`the daemon of ${name} ${how}`));
+    };
+    daemon.once("error", (error) => died(`could not be started: ${error.message}`));
+    daemon.once("exit", (code, by) => died(by === null ? `ended with exit code ${code}` : `was ended by ${by}`));
     await log.close();
     while (!(await this.#answers())) {
       signal.throwIfAborted();
-      if (!this.isUp || performance.now() - from > startMs) {
-        throw new Error(`the daemon of ${name} did not come up:\n${await this.logTail()}`);
-      }
-      await pause(10);
+      const passedMs = performance.now() - from;
+      if (passedMs > hangsMs) throw new Error(`the daemon of ${name} runs, but gave no answer in ${hangsMs / 1000} s`);
+      // On a slow machine, frequent questions would take the processor from the daemons.
+      await pause(Math.min(10 + passedMs / 20, 500));
     }
     return performance.now() - from;
   }
@@ -68,8 +78,11 @@ export class Host {
   skep(...args: readonly string[]): Promise<string> {
     const all = [program, "-H", `unix://${this.socket}`, ...args];
     return new Promise((done, fail) => {
-      execFile(process.execPath, all, { timeout: commandMs, signal: this.#options.signal }, (error, stdout, stderr) => {
-        if (error) fail(new Error(`skep ${args.join(" ")}: ${stderr.trim() || error.message}`));
+      execFile(process.execPath, all, { timeout: hangsMs, signal: this.#options.signal }, (error, stdout, stderr) => {
+        const why =
+          stderr.trim() || (error?.killed ? `it did not end in ${hangsMs / 1000} s` : `exit code ${error?.code}`);
+        // Further words may hold a join token.
+        if (error) fail(new Error(`skep ${args.slice(0, 2).join(" ")} on ${this.name}: ${why}`));
         else done(stdout);
       });
     });
@@ -80,13 +93,14 @@ export class Host {
     const daemon = this.#daemon;
     if (daemon === undefined || !this.isUp) return;
     const gone = new Promise((done) => daemon.once("exit", done));
+    this.#killed = daemon;
     daemon.kill("SIGKILL");
     await gone;
   }
 
   async logTail(): Promise<string> {
-    const text = await readFile(this.#logFile, "utf8").catch(() => "(no log)");
-    return text.trimEnd().split("\n").slice(-15).join("\n");
+    const text = await readFile(this.#logFile, "utf8").catch(() => "");
+    return text.trimEnd().split("\n").slice(-15).join("\n") || "(The log is empty.)";
   }
 
   get #logFile(): string {

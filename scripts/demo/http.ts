@@ -1,16 +1,15 @@
 // The part of Docker's HTTP API over a unix socket that the demo needs.
 
 import { request } from "node:http";
+import { hangsMs } from "./patience.js";
 
 export interface Answer {
   readonly status: number;
   readonly body: string;
 }
 
-const answerMs = 10_000;
-
 /** Rejects when there is no answer within the time limit. */
-export function call(socketPath: string, method: string, path: string, timeoutMs = answerMs): Promise<Answer> {
+export function call(socketPath: string, method: string, path: string, timeoutMs = hangsMs): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const outgoing = request({ socketPath, method, path, timeout: timeoutMs }, (response) => {
       let body = "";

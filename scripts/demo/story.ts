@@ -7,16 +7,20 @@ import { check, type Narrator } from "./tell.js";
 
 const replicas = 3;
 const scaledTo = 5;
+/** If a daemon takes longer to start, the machine may also delay heartbeats until a healthy node counts as down. */
+const slowStartMs = 4_000;
+const heartbeatSecondsMax = 20;
 
 /** Goes from an empty machine to a service that survived the faults. */
 export async function story(swarm: DemoSwarm, tell: Narrator): Promise<void> {
   const { manager } = swarm;
+  let slowestMs = 0;
   await tell.step("Six hosts come up, each a process of its own with its own data folder", async () => {
-    const slowestMs = await swarm.startDaemons();
+    slowestMs = await swarm.startDaemons();
     return { seen: `${swarm.hosts.map(({ name }) => name).join(", ")} answer`, tookMs: slowestMs };
   });
   await tell.step("The first becomes a swarm; the others join with its tokens, over mutual TLS", () =>
-    form(swarm, tell),
+    form(swarm, tell, slowestMs),
   );
   await tell.step(`A service of ${replicas} replicas spreads over the workers`, async () => {
     await tell.show(manager, ...swarm.createService("web", replicas));
@@ -84,9 +88,14 @@ export async function ready(swarm: DemoSwarm, tell: Narrator): Promise<void> {
   });
 }
 
-async function form(swarm: DemoSwarm, tell: Narrator) {
+async function form(swarm: DemoSwarm, tell: Narrator, startMs: number) {
   const { manager, managers, workers } = swarm;
   tell.ran(manager, await swarm.init());
+  if (startMs > slowStartMs) {
+    const seconds = Math.min(Math.ceil(startMs / 2_000), heartbeatSecondsMax);
+    tell.did("This machine is slow, so the nodes get more time for their heartbeats:");
+    await tell.show(manager, "swarm", "update", "--dispatcher-heartbeat", `${seconds}s`);
+  }
   const groups = [
     ["manager", managers.slice(1)],
     ["worker", workers],

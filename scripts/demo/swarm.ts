@@ -1,13 +1,15 @@
 // All hosts of the demo, managers and workers. They share one Docker Engine, or each has an embedded one.
 
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { containersOf, type DemoContainer, removeAll } from "./containers.js";
 import type { DemoEngine } from "./engine.js";
-import { Host } from "./host.js";
+import { Host, type HostOptions } from "./host.js";
 import { ask } from "./http.js";
+import { hangsMs } from "./patience.js";
 
 export class DemoSwarm {
   readonly folder: string;
@@ -28,13 +30,13 @@ export class DemoSwarm {
   static async prepare(
     engine: DemoEngine,
     names: { readonly managers: readonly string[]; readonly workers: readonly string[] },
-    signal: AbortSignal,
+    ends: Pick<HostOptions, "signal" | "onDeath">,
   ): Promise<DemoSwarm> {
     const folder = await mkdtemp(join(tmpdir(), "skep-demo-"));
     const all = [...names.managers, ...names.workers];
     const ports = await freePorts(all.length);
     const hosts = all.map(
-      (name, at) => new Host({ name, address: `127.0.0.1:${ports[at]}`, folder, engine: engine.address, signal }),
+      (name, at) => new Host({ name, address: `127.0.0.1:${ports[at]}`, folder, engine: engine.address, ...ends }),
     );
     return new DemoSwarm(folder, engine, hosts.slice(0, names.managers.length), hosts.slice(names.managers.length));
   }
@@ -69,7 +71,12 @@ export class DemoSwarm {
   /** Runs `skep swarm join` on a host and returns the command. */
   async join(host: Host, token: string): Promise<readonly string[]> {
     const command = ["swarm", "join", "--listen-addr", host.address, "--token", token, this.manager.address];
-    await host.skep(...command);
+    // After 20 s the command fails, and the join continues in the background.
+    await host.skep(...command).catch(async (error: unknown) => {
+      const endMs = performance.now() + hangsMs;
+      while ((await swarmOf(host)).LocalNodeState === "pending" && performance.now() < endMs) await pause(200);
+      if ((await swarmOf(host)).LocalNodeState !== "active") throw error;
+    });
     await this.#remember(host);
     return command;
   }
@@ -124,25 +131,31 @@ export class DemoSwarm {
   /**
    * Ends every process and removes every container and the folder. Returns a text about it. Needs no running daemon.
    */
-  async cleanUp(): Promise<string> {
+  async cleanUp({ keepsLogs }: { readonly keepsLogs: boolean }): Promise<string> {
     const daemons = this.hosts.filter(({ isUp }) => isUp).length;
     await Promise.all(this.hosts.map((host) => host.kill()));
     const { socket } = this.#engine;
     const isClean = socket === undefined || this.#clusterId === undefined;
     const containers = isClean ? 0 : await removeAll(socket, () => this.containers());
-    await rm(this.folder, { recursive: true, force: true });
-    return `${daemons} daemons ended, ${containers} containers removed, ${this.folder} removed`;
-  }
-
-  /** The last lines of the manager's log. */
-  lastWords(): Promise<string> {
-    return this.manager.logTail();
+    const inside = (await readdir(this.folder)).filter((name) => !name.endsWith(".log"));
+    const paths = keepsLogs ? inside.map((name) => join(this.folder, name)) : [this.folder];
+    for (const path of paths) await rm(path, { recursive: true, force: true });
+    const files = keepsLogs ? `the logs stay in ${this.folder}` : `${this.folder} removed`;
+    return `${daemons} daemons ended, ${containers} containers removed, ${files}`;
   }
 
   async #remember(host: Host): Promise<void> {
-    const { Swarm } = (await ask(host.socket, "GET", "/info")) as { readonly Swarm: { readonly NodeID: string } };
-    this.#hostOfNode.set(Swarm.NodeID, host);
+    this.#hostOfNode.set((await swarmOf(host)).NodeID, host);
   }
+}
+
+interface SwarmInfo {
+  readonly NodeID: string;
+  readonly LocalNodeState: string;
+}
+
+async function swarmOf({ socket }: Host): Promise<SwarmInfo> {
+  return ((await ask(socket, "GET", "/info")) as { readonly Swarm: SwarmInfo }).Swarm;
 }
 
 interface ListedNode {

@@ -2,11 +2,13 @@
 
 import { performance } from "node:perf_hooks";
 import { setTimeout as pause } from "node:timers/promises";
+import { messageOf } from "../../src/base/index.js";
 import type { Host } from "./host.js";
+import { hangsMs } from "./patience.js";
 
-/** The time limit for whatever a step waits for. */
-const boundMs = 30_000;
 const everyMs = 50;
+/** A step that takes this long says that it still works. */
+const slowMs = 20_000;
 
 export class Narrator {
   readonly signal: AbortSignal;
@@ -27,7 +29,8 @@ export class Narrator {
     this.#steps += 1;
     this.say(`${this.#steps}. ${title}`);
     const from = performance.now();
-    const { seen, tookMs = performance.now() - from } = await run();
+    const slow = setInterval(() => this.did(`(still working after ${seconds(performance.now() - from)})`), slowMs);
+    const { seen, tookMs = performance.now() - from } = await run().finally(() => clearInterval(slow));
     this.signal.throwIfAborted();
     console.log(`    ✓ ${seen} (${seconds(tookMs)})`);
   }
@@ -48,15 +51,23 @@ export class Narrator {
     return output;
   }
 
-  /** Polls until the condition holds. Returns how long that took, in milliseconds. */
+  /**
+   * Polls until the condition holds. Returns how long that took, in milliseconds. An error counts as "not yet", because
+   * the managers of a busy machine may be electing a leader.
+   */
   async until(what: string, holds: () => Promise<boolean>): Promise<number> {
     const from = performance.now();
-    while (!(await holds())) {
+    for (;;) {
+      const askedAt = performance.now();
+      const answer = await holds().catch((error: unknown) => `: ${messageOf(error)}`);
+      const passedMs = performance.now() - from;
+      if (answer === true) return passedMs;
       this.signal.throwIfAborted();
-      if (performance.now() - from > boundMs) throw new Error(`after ${seconds(boundMs)} still not: ${what}`);
-      await pause(everyMs);
+      if (passedMs > hangsMs) throw new Error(`after ${seconds(hangsMs)} still not: ${what}${answer || ""}`);
+      // A question that is this slow takes the processor from the daemons.
+      const askMs = performance.now() - askedAt;
+      await pause(askMs > 1_000 ? Math.min(2 * askMs, slowMs) : everyMs, undefined, { signal: this.signal });
     }
-    return performance.now() - from;
   }
 
   sum(): void {

@@ -1,4 +1,4 @@
-// Runs the README's demo like a user, on both engines. Whenever it ends, nothing is left behind.
+// Runs the README's demo like a user, on both engines. Only a failure leaves something behind: the logs.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -48,12 +48,26 @@ describe("npm run demo, without a Docker Engine", () => {
     nothingIsLeft();
   });
 
-  test("fails when a step is not seen, tells why, and cleans up", async () => {
+  test("fails when a step is not seen, tells why, and keeps only the logs", async () => {
     const demo = new Demo(nobody, ["--once"]);
     await demo.said("A service of 3 replicas", storyMs);
     kill("m1");
     expect(await demo.ended(60_000), demo.output).toBe(1);
-    expect(demo.output).toContain("The demo failed: ");
+    expect(demo.output).toContain("The demo failed: the daemon of m1 was ended by SIGKILL\nThe end of the log of m1:");
+    onlyLogsAreLeft(demo.output);
+  });
+
+  test("waits for a daemon that is slow to start", { timeout: 2 * storyMs }, async () => {
+    const demo = new Demo(nobody, ["--once"]);
+    await demo.said("Six hosts come up", storyMs);
+    const { value: pid } = await eventually(() => pidOf("w3"), { what: "w3 starts", withinMs: storyMs, everyMs: 1 });
+    process.kill(pid, "SIGSTOP");
+    await demo.said("(still working after", storyMs);
+    process.kill(pid, "SIGCONT");
+    await demo.said("This machine is slow", storyMs);
+    await demo.said("3 managers and 3 workers are ready", storyMs);
+    demo.interrupt();
+    expect(await demo.ended(60_000), demo.output).toBe(130);
     nothingIsLeft();
   });
 });
@@ -89,13 +103,13 @@ onRealHosts("npm run demo, with a Docker Engine", () => {
     expect(containers()).toEqual([other]);
   });
 
-  test("leaves nothing when its manager is killed under it", async () => {
+  test("leaves only logs when its manager is killed under it", async () => {
     const demo = new Demo(engine.address, ["--once"]);
     await demo.said("A worker dies", storyMs);
     expect(containers().length).toBeGreaterThan(1);
     kill("m1");
     expect(await demo.ended(60_000), demo.output).toBe(1);
-    nothingIsLeft();
+    onlyLogsAreLeft(demo.output);
     expect(containers()).toEqual([other]);
   });
 
@@ -120,10 +134,21 @@ function nothingIsLeft(): void {
   expect(processesOf(folder)).toEqual([]);
 }
 
+function onlyLogsAreLeft(output: string): void {
+  const kept = /the logs stay in (\S+)/.exec(output)?.[1] ?? "";
+  expect(readdirSync(kept).sort()).toEqual(["m1", "m2", "m3", "w1", "w2", "w3"].map((host) => `${host}.log`));
+  rmSync(kept, { recursive: true });
+  nothingIsLeft();
+}
+
+function pidOf(host: string): number | undefined {
+  return processesOf(folder).find(({ command }) => command.includes(`daemon --name ${host} `))?.pid;
+}
+
 function kill(host: string): void {
-  const found = processesOf(folder).find(({ command }) => command.includes(`daemon --name ${host} `));
-  if (found === undefined) throw new Error(`no daemon of ${host} runs`);
-  process.kill(found.pid, "SIGKILL");
+  const pid = pidOf(host);
+  if (pid === undefined) throw new Error(`no daemon of ${host} runs`);
+  process.kill(pid, "SIGKILL");
 }
 
 /**
