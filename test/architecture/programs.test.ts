@@ -43,15 +43,19 @@ test("a program that is not in the list is refused", () => {
 
 /** Every machine with Node, or every real host, has these programs. Some names are also words of other commands. */
 const assumed =
-  "bash busybox containerd curl docker dockerd ip iptables nft nsenter ps runc script setpriv tar unshare";
+  "bash busybox conntrack containerd curl docker dockerd ip iptables nft nsenter ps runc script setpriv tar unshare";
 
 test("each test file that starts a program of the list says that it needs the program", () => {
   const optional = Object.keys(programs).filter((name) => !assumed.split(" ").includes(name));
-  const files = readdirSync("test", { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".test.ts"));
+  const files = readdirSync("test", { recursive: true, encoding: "utf8" }).filter(
+    (file) => file.endsWith(".test.ts") && file !== "architecture/programs.test.ts",
+  );
   const starts = files.flatMap((file) => {
-    const source = readFileSync(`test/${file}`, "utf8");
+    const source = readFileSync(`test/${file}`, "utf8").replaceAll("opensslCertificate(", 'run("openssl"');
     const started = [
-      ...source.matchAll(/\b(?:run|exec|start|spawn|spawnSync|execFile|execFileSync)\(\s*\[?\s*"([\w-]+)"/g),
+      ...source.matchAll(
+        /\b(?:run|exec|start|spawn|spawnSync|execFile|execFileSync|programPath)\(\s*\[?\s*"([\w-]+)"/g,
+      ),
     ];
     return started
       .map(([, name = ""]) => name)

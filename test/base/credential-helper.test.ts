@@ -8,7 +8,8 @@ import { VirtualClock } from "../../src/sim/index.js";
 const folder = mkdtempSync(join(tmpdir(), "skep-helper-"));
 const clock = new VirtualClock();
 
-beforeAll(() => void vi.stubEnv("PATH", `${folder}:${process.env["PATH"]}`));
+// The user's own PATH may have a folder that the user cannot enter. A missing program then gives EACCES.
+beforeAll(() => void vi.stubEnv("PATH", `${folder}:/usr/bin:/bin`));
 afterAll(() => {
   vi.unstubAllEnvs();
   rmSync(folder, { recursive: true });

@@ -3,7 +3,6 @@
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { namePort, uplinkAddress } from "../../src/worker/network/uplink.js";
-import { needs } from "../support/programs.js";
 import { eventually, type Host, type Hosts, nodeWeb, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { inContainer, inside, lockUp, type Place, placeOf, untilClean } from "./support/overlay.js";
@@ -17,7 +16,7 @@ const inBalancer = "nsenter --net=/run/netns/skep-lb";
 let hosts: Hosts;
 let [h1, h2, h3] = [] as unknown as [Host, Host, Host];
 
-onRealHosts(...needs(["conntrack"], "virtual addresses and the routing mesh"), () => {
+onRealHosts("virtual addresses and the routing mesh", () => {
   beforeAll(async () => {
     hosts = await startHosts(3, { images: [nodeWeb], isLiveRestore: true });
     [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];

@@ -3,7 +3,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { needs, programPath } from "../support/programs.js";
 import { busybox, eventually, type Host, type Hosts, nodeWeb, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
@@ -32,8 +32,8 @@ function stack(version: string): object {
   const traefik = {
     image: busybox.name,
     command: ["/traefik", "--providers.swarm", "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false"],
-    // The program is statically linked, and too large to import quickly.
-    volumes: [`${programPath("traefik")}:/traefik:ro`, `${socket}:${socket}`],
+    // The program is too large to import quickly.
+    volumes: [`${programPath("traefik")}:/traefik:ro`, "/lib:/lib:ro", "/lib64:/lib64:ro", `${socket}:${socket}`],
     ports: [{ target: 80, published: 8080, mode: "host" }],
   };
   return {
@@ -56,6 +56,14 @@ onRealHosts(...needs(["traefik"], "behind Traefik", { timeout: 4 * withinMs }), 
     await host.startDaemon();
     await host.skep(["swarm", "init", "--advertise-addr", host.address]);
     await setHeartbeat(host, "4s");
+  });
+  afterEach(async ({ task }) => {
+    if (task.result?.state !== "fail") return;
+    for (const args of [
+      ["stack", "ps", "--no-trunc", "shop"],
+      ["service", "logs", "shop_traefik"],
+    ])
+      console.error(await host.skep(args, { mayFail: true }));
   });
   afterAll(() => hosts?.end());
 
