@@ -14,7 +14,7 @@ import type {
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
 import type { Control, ServiceWish, View } from "../manager/control/index.js";
-import type { Execs, LogPart, LogSelector, NetworkAttacher, NodeVolumes, Quorum } from "../model/index.js";
+import type { Execs, LogPart, LogSelector, NetworkAttacher, NodeVolumes, Quorum, VolumeMoves } from "../model/index.js";
 import type { ApiRequest, ApiResponse } from "./http.js";
 
 export interface ApiOptions {
@@ -98,6 +98,8 @@ export interface SwarmNode {
   control(): Control | undefined;
   /** The volumes of all nodes, while this node leads. */
   volumes?(): NodeVolumes | undefined;
+  /** Moves of volumes, while this node leads. */
+  moves?(): VolumeMoves | undefined;
   /** Logs of services and tasks, while this node leads. */
   logs?(): Logs | undefined;
   /** Commands in the containers of tasks, while this node leads. */

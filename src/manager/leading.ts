@@ -17,6 +17,7 @@ import {
   Members,
   RoleManager,
 } from "./members/index.js";
+import { Mover } from "./mover/index.js";
 import { Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
 import { Copier, TransferJobs } from "./transfer/index.js";
@@ -55,6 +56,7 @@ export class Leading {
   readonly execs: ExecBroker;
   readonly transfers: TransferJobs;
   readonly copier: Copier;
+  readonly mover: Mover;
   readonly usage: UsageCollector;
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
@@ -81,12 +83,14 @@ export class Leading {
     );
     this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });
     this.members = new Members({}, { ...modulesOf("members"), signal: this.#scope.signal });
+    this.mover = new Mover({ ...modulesOf("mover"), copier: this.copier });
     this.#parts = {
       orchestrator: new Orchestrator({}, modulesOf("orchestrator")),
       allocator: new Allocator({}, modulesOf("allocator")),
       scheduler: new Scheduler({}, { ...modulesOf("scheduler"), volumes: this.dispatcher.volumes }),
       dispatcher: this.dispatcher,
       enforcer: new Enforcer({}, modulesOf("enforcer")),
+      mover: this.mover,
       reaper: new Reaper({}, modulesOf("reaper")),
       versions: new VersionReaper({}, modulesOf("versions")),
       logins: new LoginRefresher({}, { ...modulesOf("logins"), logins: this.control.logins }),

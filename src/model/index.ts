@@ -89,4 +89,5 @@ export { validateService } from "./validation/service.js";
 export { TemplateTrial } from "./validation/start.js";
 export type { CopyOrder, CopyProgress, VolumeCopier } from "./volume-copier.js";
 export * from "./volume-copies.js";
+export type { VolumeMoves } from "./volume-moves.js";
 export type * from "./volumes.js";

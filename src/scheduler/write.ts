@@ -2,7 +2,7 @@
 
 import type { WallTime } from "../base/index.js";
 import { type Task, TaskState, type TaskStatus, WaitStage } from "../gen/skep/v1/objects.js";
-import { heldByPredecessor, isWanted, stateOf } from "../model/index.js";
+import { heldByPredecessor, isAnswering, isWanted, stateOf } from "../model/index.js";
 import { predecessorOf, type Transaction } from "../store/index.js";
 import type { Needs } from "./decide/needs.js";
 import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
@@ -97,6 +97,7 @@ export function isStale(task: Task): boolean {
 function stillAccepts(tx: Transaction, { info, needs, basis }: Assignment): boolean {
   const node = tx.table("node").get(info.id);
   // `info` may be newer than the decision: the node's labels may have changed in between.
+  if (basis?.keptHome === info.id) return isAnswering(node);
   if (node === undefined || !needs.matches(node)) return false;
   return acceptsTasks(node) || (basis?.pausedHome === node.id && isOnlyPaused(node));
 }

@@ -19,6 +19,7 @@ export { type DataUser, dataUserIn, dataUserOf, isBoundBy, keptSlotOf, volumesOf
 export { networkWithoutNode, predecessorOf, revisionOf, specOf, taskSpecOf } from "./joins.js";
 export { NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders } from "./mesh.js";
+export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./moves.js";
 export {
   type AnyRow,
   anyManager,

@@ -22,6 +22,7 @@ import { swarmVolumeRoutes } from "./swarm-volumes.js";
 import { systemRoutes } from "./system.js";
 import { taskRoutes } from "./tasks.js";
 import { usageRoutes } from "./usage.js";
+import { volumeMoveRoutes } from "./volume-moves.js";
 import { volumeRoutes } from "./volumes.js";
 
 export const routes: readonly RouteSpec[] = [
@@ -40,6 +41,7 @@ export const routes: readonly RouteSpec[] = [
   ...swarmNetworkRoutes,
   ...volumeRoutes,
   ...swarmVolumeRoutes,
+  ...volumeMoveRoutes,
   ...stackRoutes,
   ...insightRoutes,
   ...overviewRoutes,

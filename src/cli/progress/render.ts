@@ -95,7 +95,7 @@ function reasonOf({ reason = "", sinceMs }: TaskLine, nowMs: number): string {
   return `${reason}${seconds}`;
 }
 
-function bar(fraction: number): string {
+export function bar(fraction: number): string {
   const full = Math.round(fraction * barWidth);
   return `[${"=".repeat(full)}>${" ".repeat(barWidth - full)}]`;
 }

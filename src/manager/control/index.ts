@@ -36,4 +36,4 @@ export { hasOlderManagers, requireStorableNode, requireStorableSpec } from "./st
 export type { UpdateOptions } from "./update.js";
 export { forgettable, type GoneCopy } from "./volumes/records.js";
 export { type VolumeUser, volumeUsers } from "./volumes/users.js";
-export { lostLeadership, noLeaderMessage } from "./write.js";
+export { lostLeadership, noLeaderMessage, Writes } from "./write.js";

@@ -1,10 +1,20 @@
 // Decides which slots and services a committed change concerns. Only those are queued.
 
 import { millis } from "../../base/index.js";
-import { type Node, NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { type Cluster, type Node, NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
-import { deepEqual, isAnswering, isGlobal, isStranded, isTerminal, isWanted, stateOf } from "../../model/index.js";
-import { type RowChange, specOf, type View } from "../../store/index.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  deepEqual,
+  hasLocalMounts,
+  isAnswering,
+  isGlobal,
+  isStranded,
+  isTerminal,
+  isWanted,
+  stateOf,
+} from "../../model/index.js";
+import { type RowChange, specOf, taskSpecOf, type View } from "../../store/index.js";
 import { hasUpdate } from "./service-context.js";
 import { keyOf, slotOf } from "./slot-ref.js";
 import type { WorkQueue } from "./work-queue.js";
@@ -37,6 +47,27 @@ export class ChangeFilter {
       if (change.table === "service") this.#service(queue, change.id, change.row, change.previous);
       else if (change.table === "task") this.#task(queue, change.row, change.previous);
       else if (change.table === "node") this.#node(queue, change.id, change.row, change.previous);
+      else if (change.table === "volume") this.#volume(queue, change.row, change.previous);
+      else if (change.table === "cluster") this.#cluster(queue, change.row, change.previous);
+    }
+  }
+
+  /** A step of a move concerns the tasks on the volume's home, and the updates that wait for it. */
+  #volume(queue: WorkQueue, row: Volume | undefined, previous: Volume | undefined): void {
+    if (!previous?.home) return;
+    if (row?.home === previous.home && same(row.move, previous.move) && same(row.failure, previous.failure)) return;
+    for (const task of this.#view.table("task").by("node", previous.home)) {
+      if (!isWanted(task) || !hasLocalMounts(taskSpecOf(this.#view, task))) continue;
+      queue.addSlot(slotOf(task));
+    }
+    for (const service of this.#view.table("service").all()) if (hasUpdate(service)) queue.addRecount(service.id);
+  }
+
+  /** The default policy decides whether a task waits for its data's move. */
+  #cluster(queue: WorkQueue, row: Cluster | undefined, previous: Cluster | undefined): void {
+    if (row?.spec?.dataPolicy === previous?.spec?.dataPolicy) return;
+    for (const service of this.#view.table("service").all()) {
+      if (hasLocalMounts(specOf(this.#view, service))) queue.addService(service.id);
     }
   }
 

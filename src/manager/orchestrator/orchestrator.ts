@@ -28,7 +28,7 @@ export interface OrchestratorModules {
 }
 
 export class Orchestrator implements ControlLoop {
-  readonly tables = ["service", "task", "node"] as const;
+  readonly tables = ["service", "task", "node", "volume", "cluster"] as const;
   readonly bell = new Wake();
   readonly #modules: OrchestratorModules;
   /**

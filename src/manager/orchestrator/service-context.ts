@@ -11,6 +11,7 @@ import {
   UpdateState,
 } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   type Constraint,
   createdAtMs,
@@ -22,7 +23,7 @@ import {
   satisfiesAll,
   statusAtMs,
 } from "../../model/index.js";
-import { mayWrite, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { mayWrite, specOf, switchingVolumeOf, taskSpecOf, type View, volumesToMove } from "../../store/index.js";
 
 export interface ServiceContext {
   readonly service: Service;
@@ -39,6 +40,10 @@ export interface ServiceContext {
   network(id: string): Network | undefined;
   /** Whether a node satisfies the service's current placement constraints. */
   fits(node: Node): boolean;
+  /** The volumes that must move before the slot can run as the current spec asks. Its task stays with them. */
+  volumesToMove(slot: number): readonly Volume[];
+  /** The volume for whose move or backup the task must stop now. */
+  switchingVolume(task: Task): Volume | undefined;
   /** How much longer to wait for a task that stops, if the whole wait is `maxMs`. */
   stopWaitMs(task: Task, maxMs: number): number;
   newId(): string;
@@ -73,6 +78,8 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
       constraints ??= placementConstraints(spec);
       return satisfiesAll(node, constraints);
     },
+    volumesToMove: (slot) => volumesToMove(view, spec, { serviceId: service.id, slot }),
+    switchingVolume: (task) => switchingVolumeOf(view, task),
     stopWaitMs,
     newId,
   };

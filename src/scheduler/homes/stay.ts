@@ -3,7 +3,7 @@
 
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
-import { dataName, heldByPredecessor, isBindFolder, isGlobal, type LocalData } from "../../model/index.js";
+import { dataName, heldByPredecessor, isAnswering, isBindFolder, isGlobal, type LocalData } from "../../model/index.js";
 import {
   type DataUser,
   dataUserOf,
@@ -12,9 +12,10 @@ import {
   predecessorOf,
   taskSpecOf,
   type View,
+  volumesToMove,
 } from "../../store/index.js";
 import { preference } from "../decide/candidates.js";
-import type { Filter } from "../decide/filters.js";
+import type { Filter, FilterName } from "../decide/filters.js";
 import { isOnlyPaused, type NodeInfo } from "../decide/node-info.js";
 import type { NodeSet } from "../decide/node-set.js";
 import { type Group, mayExceedLimit } from "../decide/place.js";
@@ -76,6 +77,8 @@ export interface Basis {
   obstacle?: Obstacle;
   /** A paused node that takes the task all the same. */
   pausedHome?: string;
+  /** A home that takes the task despite a drain or a constraint, because the data has yet to move. */
+  keptHome?: string;
 }
 
 /** Whether the homes are still those that the decision read. */
@@ -97,7 +100,8 @@ function signatureOf(view: View, user: DataUser): string {
         ]
       : data.isOnlyCopy;
   });
-  return JSON.stringify([user.policy, mayWrite(view, "volume"), rows]);
+  const isLeaving = volumesToMove(view, user.spec, user).length > 0;
+  return JSON.stringify([user.policy, isLeaving, mayWrite(view, "volume"), rows]);
 }
 
 function isSwitching({ move }: Volume): boolean {
@@ -196,8 +200,17 @@ class Decision {
     // A pause keeps the tasks that a node has. A slot that cannot go elsewhere would otherwise end at its next restart.
     const isResident = this.#last?.nodeId === info.id && isOnlyPaused(info.node);
     if (isResident) this.basis.pausedHome = info.id;
-    const failed = this.#failedFilter(info, isResident);
+    const isKept = this.#staysUntilMoved(row, info);
+    if (isKept) this.basis.keptHome = info.id;
+    const failed = this.#failedFilter(info, isKept ? ["ready", "constraint"] : isResident ? ["ready"] : []);
     return failed === undefined ? info : obstacleAt(row, info, failed, group);
+  }
+
+  /** A slot that ran at home restarts there until its data has moved. After a failed move every slot runs there. */
+  #staysUntilMoved(row: Volume, { id, node }: NodeInfo): boolean {
+    const { view, task } = this.#scene;
+    if (task === undefined || !isAnswering(node) || (this.#last?.nodeId !== id && !row.failure?.to)) return false;
+    return volumesToMove(view, this.#user.spec, task).length > 0;
   }
 
   /** Whether the node is about to answer again, or to get back what the replaced task holds. */
@@ -254,10 +267,10 @@ class Decision {
     return taskSpecOf(this.#scene.view, this.#last).task?.forceUpdate !== this.#user.spec.task?.forceUpdate;
   }
 
-  #failedFilter(info: NodeInfo, isResident = false): Filter | undefined {
+  #failedFilter(info: NodeInfo, waived: readonly FilterName[] = []): Filter | undefined {
     const { group, task } = this.#scene;
     return group.filters.find((filter) => {
-      if (filter.passes(info, group) || (filter.name === "ready" && isResident)) return false;
+      if (filter.passes(info, group) || waived.includes(filter.name)) return false;
       return filter.name !== "max replicas" || !mayExceedLimit(info, group, task?.restart?.replaces ?? "");
     });
   }

@@ -22,7 +22,9 @@ function waitsRightly(task: Task, wish: ServiceWish, tasks: readonly Task[], clu
   if (home === undefined || stateOf(task) !== TaskState.PENDING || policyOf(task, store) === "prefer") return false;
   if (!task.wait?.reason.startsWith("waiting for ")) return false;
   const node = store.table("node").get(home);
-  if (node === undefined || !isMember(home, cluster) || !satisfiesAll(taskSpecOf(store, task), node)) return true;
+  if (node === undefined || !isMember(home, cluster)) return true;
+  const hasFailedMove = [...store.table("volume").by("home", home)].some(({ failure }) => failure !== undefined);
+  if (!satisfiesAll(taskSpecOf(store, task), node)) return policyOf(task, store) === "pin" || hasFailedMove;
   const isAlone = wish.hostPort !== undefined || wish.maxReplicasPerNode !== undefined;
   return isAlone && tasks.some((other) => other.nodeId === home && isWanted(other) && isOnNode(other));
 }

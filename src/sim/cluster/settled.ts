@@ -49,6 +49,7 @@ export function unsettled(cluster: SimCluster, model: Model): string | undefined
   return (
     unsettledManagers(cluster) ??
     leftovers(cluster, model) ??
+    unsettledMoves(cluster) ??
     unsettledServices(cluster, model) ??
     misplacedSecret(cluster.members, cluster.store)
   );
@@ -69,6 +70,11 @@ export function standings({ members, managers }: SimCluster): readonly string[] 
 /** Managers that have not applied everything. */
 export function behind({ managers, store }: SimCluster): readonly string[] {
   return managers.all.filter((each) => each.store?.version !== store.version).map(({ name }) => name);
+}
+
+function unsettledMoves({ store }: SimCluster): string | undefined {
+  for (const { id, move } of store.table("volume").all()) if (move) return `volume ${id} still moves`;
+  return undefined;
 }
 
 function unsettledServices(cluster: SimCluster, model: Model): string | undefined {

@@ -142,6 +142,12 @@ export class User {
     });
   }
 
+  /** Returns the id of the move. */
+  moveVolume(name: string, node: string): Promise<string> {
+    const requestId = this.#newRequestId();
+    return this.#askLeader(({ control, mover }) => control.change(() => mover.begin(requestId, name, node)));
+  }
+
   setAvailability(name: string, availability: keyof typeof NodeAvailability): Promise<void> {
     return this.updateNode(name, (spec) => ({ ...spec, availability: NodeAvailability[availability] }));
   }
@@ -178,9 +184,13 @@ export class User {
 
   /** Never waits for a leader that died with the request: the next one gets the same request. */
   #ask<T>(request: (control: Control, requestId: string) => Promise<T>): Promise<T> {
-    this.#requests += 1;
-    const requestId = `request-${this.#name}${this.#requests}`;
+    const requestId = this.#newRequestId();
     return this.#askLeader(({ control }) => control.change(() => request(control, requestId)));
+  }
+
+  #newRequestId(): string {
+    this.#requests += 1;
+    return `request-${this.#name}${this.#requests}`;
   }
 
   async #askLeader<T>(request: (leader: Leading) => Promise<T>): Promise<T> {

@@ -36,6 +36,7 @@ const workload: Readonly<Record<string, readonly [weight: number, draw: Draw]>> 
   rotate: [3, rotate],
   availability: [3, setAvailability],
   label: [2, setLabel],
+  "move volume": [3, moveVolume],
   join: [1, join],
   leave: [1, leave],
   "remove node": [1, removeNode],
@@ -156,6 +157,14 @@ function setLabel(cluster: SimCluster, model: Model, random: SeededRandom): Prom
   const host = idleHost(cluster, model, random);
   const zone = random.pick(zones) ?? "a";
   return host && model.busyWith(host.nodeId, cluster.user.setLabel(host.nodeId, zoneLabel, zone));
+}
+
+function moveVolume(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
+  const volume = random.pick([...cluster.store.table("volume").all()]);
+  const host = idleHost(cluster, model, random);
+  if (!volume || !host) return undefined;
+  const moved = cluster.user.moveVolume(volume.id, host.nodeId).then(() => undefined);
+  return model.busyWith(host.nodeId, moved.catch(unlessRefused("FailedPrecondition")));
 }
 
 function join(cluster: SimCluster, _model: Model, random: SeededRandom): Promise<void> | undefined {

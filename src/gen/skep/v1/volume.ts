@@ -92,6 +92,8 @@ export interface MoveFailure {
     | undefined;
   /** The moves that failed in a row. */
   readonly count: number;
+  /** False: a drain or a constraint caused the move. */
+  readonly isRequested: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -446,7 +448,7 @@ export const VolumeMove = {
 };
 
 function createBaseMoveFailure(): MoveFailure {
-  return { id: "", to: "", message: "", at: undefined, count: 0 };
+  return { id: "", to: "", message: "", at: undefined, count: 0, isRequested: false };
 }
 
 export const MoveFailure = {
@@ -465,6 +467,9 @@ export const MoveFailure = {
     }
     if (message.count !== 0) {
       writer.uint32(40).uint32(message.count);
+    }
+    if (message.isRequested !== false) {
+      writer.uint32(48).bool(message.isRequested);
     }
     writeUnknown(message, writer);
     return writer;
@@ -512,6 +517,13 @@ export const MoveFailure = {
 
           message.count = reader.uint32();
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.isRequested = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -532,6 +544,7 @@ export const MoveFailure = {
     message.message = object.message ?? "";
     message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
     message.count = object.count ?? 0;
+    message.isRequested = object.isRequested ?? false;
     return message;
   },
 };

@@ -12,6 +12,7 @@ import {
   specOf,
   type Transaction,
   taskSpecOf,
+  volumesToMove,
   type Writer,
 } from "../../../store/index.js";
 import { hasUpdate } from "../service-context.js";
@@ -87,7 +88,9 @@ function enforce(tx: Transaction, nodeId: string, now: WallTime): number {
   const placed = [...tx.table("task").by("node", nodeId)].flatMap((task) => {
     if (task.serviceId === "") return [];
     const isInOverlay = [...tx.table("address").by("owner", task.id)].length > 0;
-    return [{ task, made: taskSpecOf(tx, task), current: askedNow(tx, task), isInOverlay }];
+    const [made, current] = [taskSpecOf(tx, task), askedNow(tx, task)];
+    const waitsForMove = volumesToMove(tx, current ?? made, task)[0]?.home === nodeId;
+    return [{ task, made, current, isInOverlay, waitsForMove }];
   });
   for (const each of rejections(node, placed).slice(0, rejectionsMax)) tx.setStatus(each.task.id, rejected(each, now));
   return 1 + placed.length;

@@ -22,6 +22,8 @@ export interface Placed {
    */
   readonly current: ServiceSpec | undefined;
   readonly isInOverlay?: boolean;
+  /** The task breaks a constraint only until its data has moved. */
+  readonly waitsForMove?: boolean;
 }
 
 export interface Rejection {
@@ -63,8 +65,8 @@ export function violations(node: Node, placed: readonly Placed[]): readonly Task
   let memoryLeft = offered?.memoryBytes ?? 0;
   let genericLeft = offered?.generic ?? [];
   return judged
-    .filter(({ task, made, current }) => {
-      if (!satisfiesAll(node, placementConstraints(current ?? made))) return true;
+    .filter(({ task, made, current, waitsForMove }) => {
+      if (!waitsForMove && !satisfiesAll(node, placementConstraints(current ?? made))) return true;
       const reserved = made.task?.resources?.reservations;
       const cpus = reserved?.nanoCpus ?? 0;
       const memory = reserved?.memoryBytes ?? 0;

@@ -22,9 +22,10 @@ export function orderIn(context: ServiceContext, slot: readonly Task[]): UpdateO
   return updateOf(context.spec, isRollingBack(context.service) && !isDrained).order;
 }
 
-/** False on a drained node. */
+/** False on a drained node, unless the task's data is there and has yet to move. */
 export function mayStay(context: ServiceContext, task: Task): boolean {
-  return task.nodeId === "" || !isDraining(context.node(task.nodeId));
+  if (task.nodeId === "" || !isDraining(context.node(task.nodeId))) return true;
+  return context.volumesToMove(task.slot)[0]?.home === task.nodeId;
 }
 
 /** Whether the task has neither ended nor lost its node. The restart supervisor handles those cases. */

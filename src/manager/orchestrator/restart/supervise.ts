@@ -23,7 +23,6 @@ import { type Action, after, removal, type Step, stopping, stoppingBecause } fro
 import { mayFollowOn } from "../global/place.js";
 import {
   goalOf,
-  isDraining,
   isLost,
   isOfOlderRun,
   isOfUpdate,
@@ -39,7 +38,7 @@ import { type SlotId, slotOf } from "../slot-ref.js";
 import { countOverdue, isOverdue, overdueInMs } from "../update/deadline.js";
 import { drainOf } from "./drain.js";
 import { endOutage, holdsUnplaced, isCutOff, outageOf } from "./outage.js";
-import { endOverlap } from "./overlap.js";
+import { endOverlap, mayStay } from "./overlap.js";
 import { freshRecord, recordAfterMove, recordOfNewRevision } from "./policy.js";
 
 export interface Supervised {
@@ -108,8 +107,8 @@ function decide(context: ServiceContext, task: Task, slot: readonly Task[]): Dec
   if (isTerminal(stateOf(task)))
     return endedInOutage(task) ? { step: moved(context, task, slot) } : ended(context, task, slot);
   if (isCutOff(context, task)) return { step: cutOff(context, task, slot) };
-  const node = context.node(task.nodeId);
-  if (task.nodeId !== "" && isDraining(node)) return drained(context, task, slot);
+  if (context.switchingVolume(task) !== undefined) return { step: moved(context, task, slot) };
+  if (!mayStay(context, task)) return drained(context, task, slot);
   if (task.desiredState === TaskState.READY) return held(context, task, slot);
   return watched(context, task);
 }
@@ -143,7 +142,7 @@ function ended(context: ServiceContext, task: Task, slot: readonly Task[]): Deci
 }
 
 /**
- * The task's host is lost or drained. It is replaced at once, whatever the policy says, since it did not end by itself.
+ * The task's host is lost or drained, or its data moves. It is replaced at once, whatever the policy says, since it did not end by itself.
  * In a global service nothing follows until the node is back.
  */
 function moved(context: ServiceContext, task: Task, slot: readonly Task[], stop = stopping(task)): Step {

@@ -7,16 +7,19 @@ import { isTerminal, stateOf, statusAtMs, updateOf } from "../../../model/index.
 import type { Step } from "../action.js";
 import { isOfUpdate, isRollingBack, type ServiceContext } from "../service-context.js";
 import { isOverdue, overdueText } from "./deadline.js";
+import { failedMove } from "./moves.js";
 import type { SlotProgress } from "./progress.js";
 
-/** The step that pauses or rolls back an update with too many failed tasks; empty while it goes well. */
+/** The step that pauses or rolls back an update with too many failed tasks, or a failed move; empty while it goes well. */
 export function failureOf(context: ServiceContext, slots: readonly SlotProgress[]): Step | undefined {
   const status = context.service.updateStatus;
   const rollingBack = isRollingBack(context.service);
   const { failureAction, maxFailureRatio } = updateOf(context.spec, rollingBack);
-  if (status === undefined || failureAction === UpdateFailureAction.CONTINUE || status.failed === 0) return undefined;
-  if (status.failed / Math.max(1, status.total) <= maxFailureRatio) return undefined;
-  const why = cause(context, slots);
+  if (status === undefined) return undefined;
+  const tooMany = status.failed / Math.max(1, status.total) > maxFailureRatio;
+  const move = failedMove(context, slots);
+  if (move === undefined && (failureAction === UpdateFailureAction.CONTINUE || !tooMany)) return undefined;
+  const why = move === undefined ? cause(context, slots) : `: ${move}`;
   const goesBack = failureAction === UpdateFailureAction.ROLLBACK;
   if (rollingBack) {
     // Docker's texts: "rollback paused" appears only if a failed rollback was told to roll back.

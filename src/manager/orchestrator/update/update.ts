@@ -8,6 +8,7 @@ import type { Step } from "../action.js";
 import type { Slot } from "../replicated/slots.js";
 import { isRollingBack, isUpdating, type ServiceContext } from "../service-context.js";
 import { failureOf } from "./failure.js";
+import { waitsForMove } from "./moves.js";
 import { progressOf, type SlotProgress, type UpdateProgress } from "./progress.js";
 import { replaceSlot } from "./slot.js";
 
@@ -77,7 +78,10 @@ function go(context: ServiceContext, progress: UpdateProgress): Updated {
  * R-413). If failures can end the update, one down slot per failure is ignored. Only `max_failure_ratio` limits these
  * slots.
  */
-function next(context: ServiceContext, { todoDown, todoUp, busy, down: allDown }: UpdateProgress): readonly Slot[] {
+function next(context: ServiceContext, progress: UpdateProgress): readonly Slot[] {
+  const { busy, down: allDown } = progress;
+  const todoDown = progress.todoDown.filter((slot) => !waitsForMove(context, slot));
+  const todoUp = progress.todoUp.filter((slot) => !waitsForMove(context, slot));
   const { parallelism, failureAction } = updateOf(context.spec, isRollingBack(context.service));
   if (parallelism === 0) return [...todoDown, ...todoUp];
   const judged = failureAction === UpdateFailureAction.CONTINUE ? 0 : currentStatus(context).failed;

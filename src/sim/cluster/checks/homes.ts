@@ -3,13 +3,15 @@
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import type { Volume } from "../../../gen/skep/v1/volume.js";
+import { MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
+import { isOnNode } from "../../../model/index.js";
 import { mayWrite, type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
 
 const slotTemplate = "{{.Task.Slot}}";
 
 /** `part` wrote `changes`; `view` includes them. */
 export function departures(part: string, changes: readonly RowChange[], view: View): readonly string[] {
+  if (part === "mover") return changes.flatMap((change) => earlyMove(change, view) ?? []);
   if (part !== "scheduler") return [];
   const wrong: string[] = [];
   for (const change of changes) {
@@ -30,6 +32,23 @@ export function homeOf(task: Task, view: View): string | undefined {
   if (use === undefined || row === undefined || row.home === "") return undefined;
   const isScaledUp = use.isReplicated && use.isWritten && !use.isOnlyCopy && row.service === use.spec.annotations?.name;
   return isScaledUp && task.slot !== Math.max(1, row.slot) ? undefined : row.home;
+}
+
+/** Whether the task is on its home and follows its data, so that neither a drain nor a constraint takes it away. */
+export function staysUntilMoved(task: Task, view: View): boolean {
+  return homeOf(task, view) === task.nodeId && policyOf(task, view) === "follow";
+}
+
+/** A home changes only in the last phase of a move, when no task can write to the old copy any more. */
+function earlyMove(change: RowChange, view: View): string | undefined {
+  if (change.table !== "volume" || !change.previous || change.row?.home === change.previous.home) return undefined;
+  const { id, home, move } = change.previous;
+  if (move?.phase !== MovePhase.SWITCHING || move.to !== change.row?.home)
+    return `volume ${id} moved without a last pass`;
+  const left = [...view.table("task").by("node", home)].find(
+    (task) => isOnNode(task) && useOf(task, view)?.name === id,
+  );
+  return left && `volume ${id} left ${home}, where task ${left.id} may still run`;
 }
 
 export function policyOf(task: Task, view: View): string | undefined {

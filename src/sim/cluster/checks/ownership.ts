@@ -212,7 +212,10 @@ function mayMove(part: string, { from, to, isOnNode }: Move): boolean {
 function serviceMoves(part: string, row: Service, previous: Service): readonly string[] {
   const isSpecChanged = row.specVersion !== previous.specVersion;
   const isRollback = row.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
-  if (part === "orchestrator" && isSpecChanged && !isRollback) {
+  // A rollback that has no task to replace ends in the transaction that starts it.
+  const isRolledBack =
+    previous.updateStatus?.state === UpdateState.UPDATING && row.updateStatus?.state === UpdateState.ROLLBACK_COMPLETED;
+  if (part === "orchestrator" && isSpecChanged && !isRollback && !isRolledBack) {
     return ["orchestrator changed a service's spec outside an automatic rollback"];
   }
   const isStatusChanged = !deepEqual(row.updateStatus, previous.updateStatus);

@@ -3,7 +3,7 @@
 import { type Node, NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { type RowChange, type TableName, taskSpecOf, type View } from "../../../store/index.js";
-import { homeOf } from "./homes.js";
+import { homeOf, staysUntilMoved } from "./homes.js";
 
 /** The wrong placements among `changes`; `view` includes the changes. */
 export function misplacements(changes: readonly RowChange[], view: View): readonly string[] {
@@ -42,14 +42,15 @@ function problems(task: Task, view: View): readonly string[] {
   if (node.status?.state !== NodeState.READY) wrong.push("it is not READY");
   if (node.status?.suspended) wrong.push("it takes nothing new");
   const isPausedHome = node.spec?.availability === NodeAvailability.PAUSE && homeOf(task, view) === node.id;
-  if (node.spec?.availability !== NodeAvailability.ACTIVE && !isPausedHome) wrong.push("it is not active");
+  const isKept = staysUntilMoved(task, view);
+  if (node.spec?.availability !== NodeAvailability.ACTIVE && !isPausedHome && !isKept) wrong.push("it is not active");
   for (const kind of ["nanoCpus", "memoryBytes"] as const) {
     const used = there.reduce((sum, each) => sum + reserved(taskSpecOf(view, each), kind), 0);
     const isAsked = reserved(spec, kind) > 0;
     if (isAsked && used > (node.description?.resources?.[kind] ?? 0)) wrong.push(`${kind} ${used} are too many`);
   }
   for (const constraint of spec.task?.placement?.constraints ?? []) {
-    if (!satisfies(constraint, node)) wrong.push(`it does not satisfy ${constraint}`);
+    if (!satisfies(constraint, node) && !isKept) wrong.push(`it does not satisfy ${constraint}`);
   }
   const max = spec.task?.placement?.maxReplicas ?? 0;
   const same = there.filter((each) => each.serviceId === task.serviceId && each.desiredState <= TaskState.COMPLETE);

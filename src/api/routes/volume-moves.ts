@@ -1,0 +1,61 @@
+// /skep/v1/volumes/{name}/move: moves a volume to another node. Docker has no such calls.
+
+import { SwarmError } from "../../base/index.js";
+import { type MoveBegun, type MoveStatus, toJson } from "../../docker/index.js";
+import { MovePhase } from "../../gen/skep/v1/volume.js";
+import { findNode } from "../../manager/control/index.js";
+import { nodeName, type VolumeMoves } from "../../model/index.js";
+import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { askerOf } from "../changes.js";
+import { type ApiResponse, jsonText } from "../http.js";
+
+export const volumeMoveRoutes: readonly RouteSpec[] = [
+  atLeader("POST", "/skep/v1/volumes/{id}/move", begin),
+  atLeader("GET", "/skep/v1/volumes/{id}/move", status),
+  atLeader("POST", "/skep/v1/volumes/{id}/move/cancel", cancel),
+];
+
+async function begin(call: LeaderCall): Promise<ApiResponse> {
+  const { control, id, query, request, shared } = call;
+  if (query.get("node") === "")
+    throw new SwarmError("InvalidArgument", "node is required: name the volume's next home");
+  const node = findNode(control.view, query.get("node"));
+  const moveId = await movesOf(call).begin(request.id, id, node.id);
+  const together = moveId === "" ? [] : [...control.view.table("volume").by("move", moveId)].map((row) => row.id);
+  const begun: MoveBegun = {
+    ID: moveId,
+    NodeID: node.id,
+    Hostname: nodeName(node),
+    Volumes: [...new Set([id, ...together])],
+  };
+  if (moveId !== "")
+    shared.modules.log.info("volume move requested", { name: id, to: begun.Hostname, ...askerOf(call) });
+  return jsonText(toJson(begun));
+}
+
+function status(call: LeaderCall): ApiResponse {
+  const moves = movesOf(call);
+  const { volume, services } = moves.describe(call.id);
+  const { home, move, failure } = volume;
+  const { doneBytes = 0, totalBytes = 0 } = (move && moves.progressOf(move.id)) ?? {};
+  const Phase = move?.phase === MovePhase.SWITCHING ? "switching" : "copying";
+  const answer: MoveStatus = {
+    NodeID: home,
+    ...(move && { Move: { ID: move.id, Phase, DoneBytes: doneBytes, TotalBytes: totalBytes } }),
+    ...(failure && { Failure: { ID: failure.id, Message: failure.message } }),
+    Services: services.map(({ id, name }) => ({ ID: id, Name: name })),
+  };
+  return jsonText(toJson(answer));
+}
+
+async function cancel(call: LeaderCall): Promise<ApiResponse> {
+  await movesOf(call).cancel(call.request.id, call.id);
+  call.shared.modules.log.info("volume move cancelled", { name: call.id, ...askerOf(call) });
+  return jsonText("{}");
+}
+
+function movesOf({ shared }: LeaderCall): VolumeMoves {
+  const moves = shared.modules.node.moves?.();
+  if (moves === undefined) throw new SwarmError("Unavailable", "this manager no longer leads");
+  return moves;
+}

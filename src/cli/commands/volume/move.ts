@@ -1,0 +1,80 @@
+// `volume move`: carries a volume to another node, and waits until its tasks run there.
+import type { MoveBegun, MoveStatus } from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { type Invocation, verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { quietProgress } from "../../flags/shared.js";
+import { waitOnService } from "../../progress/wait.js";
+import { despiteOutage, pollMs } from "../stack/polling.js";
+import { ByteProgress } from "./progress.js";
+
+const flags = {
+  cancel: toggle("Cancel the volume's move while its tasks still run"),
+  detach: toggle("Exit immediately instead of waiting for the move", { short: "d" }),
+  quiet: quietProgress,
+};
+
+type Parts = Invocation<typeof flags>;
+
+export const move = verb({
+  name: "move",
+  use: "[OPTIONS] VOLUME NODE",
+  about: "Move a volume and its tasks to another node",
+  args: { min: 1, max: 2 },
+  offers: { names: ["volume"] },
+  laterOffers: { names: ["node"] },
+  flags,
+  async run(invocation) {
+    const { args, client, world } = invocation;
+    const [name = "", node] = args;
+    const path = `/skep/v1/volumes/${segment(name)}/move`;
+    if (invocation.flags.cancel) {
+      await client.postOwn(`${path}/cancel`);
+      world.stdout.write(`${name}\n`);
+      return undefined;
+    }
+    if (node === undefined) throw new CliError(`name the node that gets the volume: skep volume move ${name} NODE`);
+    const begun = await client.postOwn<MoveBegun>(path, { query: { node } }).catch(needsNewerManagers("volume move"));
+    world.stdout.write(`${begun.Volumes.join("\n")}\n`);
+    if (begun.ID === "") world.stderr.write(`volume ${name} is on ${begun.Hostname} already\n`);
+    else if (!invocation.flags.detach) await follow(path, begun, invocation);
+    return undefined;
+  },
+});
+
+async function follow(path: string, begun: MoveBegun, parts: Parts): Promise<void> {
+  const {
+    args,
+    flags: { quiet = false },
+    world,
+  } = parts;
+  const stop = new AbortController();
+  const forget = world.onInterrupt(() => stop.abort());
+  const ended = await untilEnded(path, begun, parts, stop.signal)
+    .catch((error: unknown) => (stop.signal.aborted ? undefined : Promise.reject(error)))
+    .finally(forget);
+  if (ended === undefined) {
+    world.stderr.write(`Operation continuing in background.\nUse \`skep volume ls\` to check progress.\n`);
+    return;
+  }
+  if (ended.NodeID !== begun.NodeID) {
+    const why = ended.Failure?.ID === begun.ID ? ended.Failure.Message : "the move was cancelled";
+    throw new CliError(`volume ${args[0]} was not moved: ${why}\nIts data is unchanged on its old node.`);
+  }
+  if (!quiet) world.stdout.write(`moved to ${begun.Hostname}\n`);
+  for (const { ID, Name } of ended.Services) await waitOnService({ id: ID, name: Name, quiet }, parts);
+}
+
+async function untilEnded(path: string, begun: MoveBegun, parts: Parts, signal: AbortSignal): Promise<MoveStatus> {
+  const { client, world } = parts;
+  const bar = parts.flags.quiet ? undefined : new ByteProgress(world.stdout);
+  for (;;) {
+    const status = await despiteOutage(() => client.getOwn<MoveStatus>(path, { signal }), world, signal);
+    const { Move } = status;
+    if (Move?.ID !== begun.ID) return status;
+    const step = Move.Phase === "copying" ? `copying to ${begun.Hostname}` : "stopping the tasks and copying the rest";
+    bar?.show(step, Move.DoneBytes, Move.TotalBytes);
+    await world.sleep(pollMs, signal);
+  }
+}

@@ -1,0 +1,26 @@
+// Skep's JSON for a volume's move. Docker has no such object.
+
+/** The answer of `POST /skep/v1/volumes/{name}/move`. */
+export interface MoveBegun {
+  /** Empty: the volume is on that node already. */
+  readonly ID: string;
+  readonly NodeID: string;
+  readonly Hostname: string;
+  /** The volumes that move together. */
+  readonly Volumes: readonly string[];
+}
+
+/** The answer of `GET /skep/v1/volumes/{name}/move`. */
+export interface MoveStatus {
+  /** The volume's home. */
+  readonly NodeID: string;
+  readonly Move?: {
+    readonly ID: string;
+    readonly Phase: "copying" | "switching";
+    readonly DoneBytes: number;
+    readonly TotalBytes: number;
+  };
+  readonly Failure?: { readonly ID: string; readonly Message: string };
+  /** The services whose tasks should run on the volume, without jobs. */
+  readonly Services: readonly { readonly ID: string; readonly Name: string }[];
+}

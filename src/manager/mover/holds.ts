@@ -1,0 +1,52 @@
+// Keeps the tasks of a volume stopped for a while, for a backup or a restore. A hold is a move to the volume's own home.
+
+import { type Clock, newId, type Random, SwarmError, wallTime } from "../../base/index.js";
+import { MovePhase } from "../../gen/skep/v1/volume.js";
+import type { Store, Writer } from "../../store/index.js";
+import { homedVolume } from "./requests.js";
+import { beginMove } from "./rows.js";
+import { tasksStopped } from "./stopped.js";
+
+interface HoldsModules {
+  readonly store: Store;
+  readonly writer: Writer;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export class Holds {
+  readonly #modules: HoldsModules;
+  readonly #onEnd: () => void;
+  readonly #ids = new Set<string>();
+
+  /** `onEnd` tells the mover, which removes each hold from the rows that this leader does not have. */
+  constructor(modules: HoldsModules, onEnd: () => void) {
+    this.#modules = modules;
+    this.#onEnd = onEnd;
+  }
+
+  has(id: string): boolean {
+    return this.#ids.has(id);
+  }
+
+  async hold<T>(name: string, work: (home: string) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { store, writer, clock, random } = this.#modules;
+    const id = newId(random);
+    this.#ids.add(id);
+    try {
+      const home = await writer.update((tx) => {
+        const volume = homedVolume(tx, name);
+        if (volume.move)
+          throw new SwarmError("FailedPrecondition", `volume ${name} is being moved, backed up or restored`);
+        const startedAt = wallTime(clock.now());
+        beginMove(tx, [volume], { id, to: volume.home, phase: MovePhase.SWITCHING, isRequested: true, startedAt });
+        return volume.home;
+      });
+      await tasksStopped(store, clock, { moveId: id, home }, signal);
+      return await work(home);
+    } finally {
+      this.#ids.delete(id);
+      this.#onEnd();
+    }
+  }
+}

@@ -1,0 +1,15 @@
+/**
+ * The mover: it carries volumes to another node, when a user asks for it or when their tasks must leave their home.
+ *
+ * What must stay true:
+ * M1  a home changes only after the last pass was verified and flushed, and no task of the volume ran since it began.
+ * M2  volumes that tasks use together change their home in one transaction.
+ * M3  a move never changes the source. After a failure the home is the same, and the tasks run there.
+ * M4  a move's phase is in the rows, so a new leader repeats the step at which the old leader stopped.
+ *
+ * Start at move.ts (the steps of one move). mover.ts is the loop that begins moves. group.ts finds the volumes that
+ * move together and target.ts chooses their node; both are pure. The orchestrator stops the tasks, and the scheduler
+ * holds their replacements back, by the rules in store/moves.ts.
+ */
+export { Mover } from "./mover.js";
+export { type PlannedMove, plannedMove } from "./target.js";

@@ -1,0 +1,194 @@
+// The steps of one move: copy while the tasks run, stop them, copy the rest, and change the home.
+
+import {
+  type Clock,
+  childController,
+  isKind,
+  type Log,
+  messageOf,
+  SwarmError,
+  sleep,
+  wallTime,
+} from "../../base/index.js";
+import { NodeState } from "../../gen/skep/v1/objects.js";
+import { MovePhase, type VolumeMove } from "../../gen/skep/v1/volume.js";
+import { type CopyProgress, nodeName, type VolumeCopier } from "../../model/index.js";
+import type { Store, Transaction, View, Writer } from "../../store/index.js";
+import { groupOf, mustLeave } from "./group.js";
+import { beginSwitch, dropMove, failMove, finishMove, volumesOfMove } from "./rows.js";
+import { tasksStopped } from "./stopped.js";
+import { obstacleTo } from "./target.js";
+
+/** How long a node may be away before the move fails. It covers an election, and the restart of a daemon. */
+const awayMaxMs = 10_000;
+const retryMs = 500;
+/** A pass that took longer is repeated before the tasks stop, because they wrote much meanwhile. */
+const shortPassMs = 5_000;
+const passesMax = 4;
+
+export interface MoveModules {
+  readonly store: Store;
+  readonly writer: Writer;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly copier: VolumeCopier;
+}
+
+export type MoveResult = "moved" | "failed" | "dropped";
+
+export class Move {
+  readonly from: string;
+  readonly #move: VolumeMove;
+  readonly #names: readonly string[];
+  readonly #modules: MoveModules;
+  readonly #signal: AbortSignal;
+  /** Ends the copying, but not the writes and the cleaning up that follow. */
+  readonly #copying: AbortController;
+  readonly #progress = new Map<string, CopyProgress>();
+  readonly #installed = new Set<string>();
+
+  /** `signal` ends with the leadership. */
+  constructor(move: VolumeMove, modules: MoveModules, signal: AbortSignal) {
+    const volumes = volumesOfMove(modules.store, move.id);
+    this.from = volumes[0]?.home ?? "";
+    this.#names = volumes.map(({ id }) => id);
+    this.#move = move;
+    this.#modules = modules;
+    this.#signal = signal;
+    this.#copying = childController(signal);
+  }
+
+  /** The bytes of the current pass, over all volumes. */
+  get progress(): CopyProgress {
+    const all = [...this.#progress.values()];
+    return {
+      doneBytes: all.reduce((sum, { doneBytes }) => sum + doneBytes, 0),
+      totalBytes: all.reduce((sum, { totalBytes }) => sum + totalBytes, 0),
+    };
+  }
+
+  /** Rejects only if the outcome could not be written. The move is then still in the rows. */
+  async run(): Promise<MoveResult> {
+    const { log, store } = this.#modules;
+    const { from, to } = { from: nameOf(store, this.from), to: nameOf(store, this.#move.to) };
+    const facts = { volumes: this.#names.join(", "), from, to };
+    log.info("volume move started", facts);
+    const error = await this.#copyAll().then(
+      () => undefined,
+      (cause: unknown) => ({ cause }),
+    );
+    this.#copying.abort(new Error("the move ended"));
+    this.#signal.throwIfAborted();
+    const result = await this.#modules.writer.update((tx) => this.#end(tx, error));
+    if (result === "moved") {
+      log.info("volume moved", facts);
+      return result;
+    }
+    if (result === "failed") log.warn("volume move failed", { ...facts, error: messageOf(error?.cause) });
+    else log.info("volume move dropped", facts);
+    for (const volume of this.#names) await this.#modules.copier.discard(this.#order(volume), this.#signal);
+    return result;
+  }
+
+  /** Ends the copying early if the rows say that it is useless. */
+  review(): void {
+    const { store } = this.#modules;
+    const reason = this.#isNeeded(store) ? this.#lostNode(store) : "the move is no longer needed";
+    if (reason !== undefined) this.#copying.abort(new SwarmError("Aborted", reason));
+  }
+
+  async #copyAll(): Promise<void> {
+    const { store, writer, clock } = this.#modules;
+    this.review();
+    if (this.#move.phase === MovePhase.COPYING) {
+      for (let pass = 1; pass <= passesMax; pass++) {
+        const startMs = clock.monotonic();
+        await this.#pass(false);
+        if (clock.monotonic() - startMs < shortPassMs) break;
+      }
+      await writer.update((tx) => this.#switch(tx));
+    }
+    await tasksStopped(store, clock, { moveId: this.#move.id, home: this.from }, this.#copying.signal);
+    await this.#pass(true);
+  }
+
+  /** Checks everything again, because the copy may have taken hours and stopping a task cannot be undone. */
+  #switch(tx: Transaction): void {
+    const [first] = volumesOfMove(tx, this.#move.id);
+    const target = tx.table("node").get(this.#move.to);
+    if (first === undefined || target === undefined || !this.#isNeeded(tx)) throw aborted("the target was removed");
+    const group = groupOf(tx, first);
+    const added = group.volumes.find(({ id }) => !this.#names.includes(id));
+    const obstacle = obstacleTo(tx, group, target) ?? (added && `a task now uses it together with ${added.id}`);
+    if (obstacle !== undefined) throw aborted(obstacle);
+    beginSwitch(tx, this.#move.id);
+  }
+
+  async #pass(isFinal: boolean): Promise<void> {
+    for (const volume of this.#names) {
+      await this.#copy(volume, isFinal);
+      if (isFinal) this.#installed.add(volume);
+    }
+  }
+
+  async #copy(volume: string, isFinal: boolean): Promise<void> {
+    const { copier, clock } = this.#modules;
+    const { signal } = this.#copying;
+    const note = (progress: CopyProgress): void => void this.#progress.set(volume, progress);
+    for (let untilMs: number | undefined; ; await sleep(clock, retryMs, signal)) {
+      try {
+        signal.throwIfAborted();
+        return await copier.copy({ ...this.#order(volume), isFinal }, note, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        untilMs ??= clock.monotonic() + awayMaxMs;
+        if (!isKind(error, "Unavailable") || clock.monotonic() >= untilMs) throw error;
+      }
+    }
+  }
+
+  #end(tx: Transaction, error: { readonly cause: unknown } | undefined): MoveResult {
+    const move = this.#move;
+    if (!this.#isNeeded(tx)) {
+      dropMove(tx, move.id);
+      return "dropped";
+    }
+    const message = error ? messageOf(error.cause) : this.#lostNode(tx, [move.to]);
+    if (message === undefined) {
+      finishMove(tx, move.id, move.to);
+      return "moved";
+    }
+    const at = wallTime(this.#modules.clock.now());
+    failMove(tx, volumesOfMove(tx, move.id), { move, message, at, installed: this.#installed });
+    return "failed";
+  }
+
+  /** False: a user cancelled the move, or took back the drain or the constraint before any task stopped. */
+  #isNeeded(view: View): boolean {
+    const volumes = volumesOfMove(view, this.#move.id);
+    const [first] = volumes;
+    if (first === undefined || volumes.length < this.#names.length) return false;
+    if (volumes.some(({ home }) => home !== this.from)) return false;
+    if (this.#move.isRequested || first.move?.phase === MovePhase.SWITCHING) return true;
+    if (this.#lostNode(view, [this.from]) !== undefined) return true;
+    return mustLeave(view, first);
+  }
+
+  #lostNode(view: View, ids = [this.from, this.#move.to]): string | undefined {
+    const lost = ids.find((id) => (view.table("node").get(id)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN);
+    return lost && `node ${nameOf(view, lost)} is down`;
+  }
+
+  #order(volume: string): { moveId: string; volume: string; from: string; to: string } {
+    return { moveId: this.#move.id, volume, from: this.from, to: this.#move.to };
+  }
+}
+
+function nameOf(view: View, nodeId: string): string {
+  const node = view.table("node").get(nodeId);
+  return node ? nodeName(node) : nodeId;
+}
+
+function aborted(message: string): SwarmError {
+  return new SwarmError("Aborted", message);
+}

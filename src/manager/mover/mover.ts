@@ -1,0 +1,253 @@
+// The loop that begins the moves which drains and constraints call for, and runs every move that is in the rows.
+
+import {
+  type Counter,
+  type Metrics,
+  messageOf,
+  millis,
+  newId,
+  type Random,
+  type Timer,
+  Wake,
+  wallTime,
+} from "../../base/index.js";
+import { NodeState, type Task } from "../../gen/skep/v1/objects.js";
+import { MovePhase, type Volume, type VolumeMove } from "../../gen/skep/v1/volume.js";
+import { type CopyProgress, isJob, type VolumeMoves } from "../../model/index.js";
+import {
+  type ControlLoop,
+  type RowChange,
+  runControlLoop,
+  specOf,
+  type Transaction,
+  type View,
+} from "../../store/index.js";
+import { Writes } from "../control/index.js";
+import { dueIn, isBeforeUpdate } from "./due.js";
+import { groupOf, hasLocalVolume, mustLeave } from "./group.js";
+import { Holds } from "./holds.js";
+import { Move, type MoveModules } from "./move.js";
+import { cancelMove, homedVolume, requestMove } from "./requests.js";
+import { beginMove, dropMove, failMove } from "./rows.js";
+import { plannedMove } from "./target.js";
+
+/** Time between two looks at volumes that wait for their turn, for a node or for the next try. */
+const recheckMs = 1_000;
+/** Time between two searches for a node while no node and no service changes. */
+const refusalMs = 10_000;
+const stepsPerService = 16;
+/** How long the failure of a move that a user asked for stays in sight. */
+const failureShownMs = 10 * 60_000;
+
+interface MoverModules extends MoveModules {
+  readonly random: Random;
+  readonly metrics: Metrics;
+}
+
+export class Mover implements ControlLoop, VolumeMoves {
+  readonly tables = ["cluster", "node", "service", "task", "volume"] as const;
+  readonly bell = new Wake();
+  readonly #modules: MoverModules;
+  readonly #writes: Writes;
+  readonly #holds: Holds;
+  readonly #ended: Counter;
+  /** The services that name a local volume. */
+  readonly #withVolumes = new Set<string>();
+  /** The services to look at. A service stays here while one of its volumes must leave. */
+  readonly #due = new Set<string>();
+  /** The volumes with a move or a failure. */
+  readonly #unsettled = new Set<string>();
+  readonly #moves = new Map<string, Move>();
+  /** When no node could take a volume. The search reads all tasks, so it is not repeated at each look. */
+  readonly #refusedAtMs = new Map<string, number>();
+  #isScanDue = false;
+  #nextScanMs = Number.NEGATIVE_INFINITY;
+  #recheck: Timer | undefined;
+
+  constructor(modules: MoverModules) {
+    this.#modules = modules;
+    this.#writes = new Writes({}, modules);
+    this.#holds = new Holds(modules, () => this.bell.ring());
+    this.#ended = modules.metrics.counter("skep_volume_moves_total", "Moves of volumes that ended.", ["result"]);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    try {
+      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+    } finally {
+      this.#recheck?.cancel();
+    }
+  }
+
+  begin(requestId: string, volume: string, node: string): Promise<string> {
+    const { random, clock } = this.#modules;
+    const request = { id: newId(random), volume, node, now: wallTime(clock.now()) };
+    return this.#writes.once(requestId, (tx) => requestMove(tx, request));
+  }
+
+  async cancel(requestId: string, volume: string): Promise<void> {
+    await this.#writes.once(requestId, (tx) => {
+      cancelMove(tx, volume);
+      return "";
+    });
+  }
+
+  hold<T>(volume: string, work: (home: string) => Promise<T>, signal: AbortSignal): Promise<T> {
+    return this.#holds.hold(volume, work, signal);
+  }
+
+  describe(name: string): ReturnType<VolumeMoves["describe"]> {
+    const { store } = this.#modules;
+    const volume = homedVolume(store, name);
+    const users = groupOf(store, volume).users.filter(({ spec, task }) => task !== undefined && !isJob(spec));
+    return { volume, services: [...new Set(users.map(({ service }) => service))] };
+  }
+
+  progressOf(moveId: string): CopyProgress | undefined {
+    return this.#moves.get(moveId)?.progress;
+  }
+
+  *rebuild(): Iterable<void> {
+    for (const { id } of this.#modules.store.table("service").all()) yield this.#noteService(id);
+    for (const volume of this.#modules.store.table("volume").all()) yield this.#noteVolume(volume);
+  }
+
+  onChanges(changes: readonly RowChange[]): void {
+    let concernsAll = false;
+    for (const change of changes) {
+      if (change.table === "task") {
+        if (change.row && !change.previous) this.#noteTask(change.row);
+      } else if (change.table === "service") {
+        this.#noteService(change.id);
+      } else if (change.table === "volume") {
+        if (change.row) this.#noteVolume(change.row);
+        // A task may have waited for this home, or run there before the volume had a row.
+        concernsAll ||= change.row?.home !== change.previous?.home;
+      } else {
+        concernsAll = true;
+      }
+    }
+    this.#isScanDue ||= concernsAll;
+    if (this.#hasWork && changes.some(({ table, previous }) => table !== "task" || !previous)) this.bell.ring();
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#modules;
+    for (const move of this.#moves.values()) move.review();
+    if (this.#isScanDue && clock.monotonic() >= this.#nextScanMs) this.#scan();
+    let turn = await store.turns.next(signal);
+    for (const id of [...this.#due]) {
+      await this.#beginIn(id);
+      if (turn.isOver(stepsPerService)) turn = await store.turns.next(signal);
+    }
+    for (const id of [...this.#unsettled]) await this.#settle(id, signal);
+    if (!this.#hasWork) return;
+    this.#recheck ??= clock.after(recheckMs, () => {
+      this.#recheck = undefined;
+      this.bell.ring();
+    });
+  }
+
+  get #hasWork(): boolean {
+    if (this.#moves.size > 0) return true;
+    return (this.#isScanDue && this.#withVolumes.size > 0) || this.#due.size > 0 || this.#unsettled.size > 0;
+  }
+
+  /** Looks at every service with a volume, at most once in `recheckMs`. */
+  #scan(): void {
+    this.#isScanDue = false;
+    this.#nextScanMs = this.#modules.clock.monotonic() + recheckMs;
+    this.#refusedAtMs.clear();
+    for (const id of this.#withVolumes) this.#due.add(id);
+  }
+
+  #noteService(id: string): void {
+    const { store } = this.#modules;
+    const service = store.table("service").get(id);
+    if (service === undefined || !hasLocalVolume(specOf(store, service))) return void this.#withVolumes.delete(id);
+    this.#withVolumes.add(id);
+    this.#due.add(id);
+    this.#refusedAtMs.clear();
+  }
+
+  #noteTask({ serviceId }: Task): void {
+    if (this.#withVolumes.has(serviceId)) this.#due.add(serviceId);
+  }
+
+  #noteVolume({ id, move, failure }: Volume): void {
+    if (move || failure) this.#unsettled.add(id);
+  }
+
+  async #beginIn(serviceId: string): Promise<void> {
+    const { store, writer, clock } = this.#modules;
+    const service = store.table("service").get(serviceId);
+    const due = service && dueIn(store, service, clock.now());
+    if (!due?.isWaiting) this.#due.delete(serviceId);
+    if (due?.ready.some(({ id }) => this.#mayAsk(id))) await writer.update((tx) => this.#begin(tx, serviceId));
+  }
+
+  /** Begins the first move that is possible, and records why the moves before it are not. */
+  #begin(tx: Transaction, serviceId: string): void {
+    const { clock, random, log } = this.#modules;
+    const service = tx.table("service").get(serviceId);
+    if (service === undefined) return;
+    const now = wallTime(clock.now());
+    for (const volume of dueIn(tx, service, clock.now()).ready.filter(({ id }) => this.#mayAsk(id))) {
+      const { group, to, obstacle } = plannedMove(tx, volume);
+      if (group.volumes.some(({ move }) => move !== undefined)) continue;
+      const move = { id: newId(random), to: to?.id ?? "", isRequested: false };
+      if (to) return beginMove(tx, group.volumes, { ...move, phase: MovePhase.COPYING, startedAt: now });
+      this.#refusedAtMs.set(volume.id, clock.monotonic());
+      if (volume.failure?.message === obstacle && !isBeforeUpdate(volume, service)) continue;
+      failMove(tx, group.volumes, { move, message: obstacle, at: now });
+      log.warn("volume cannot move", { volume: volume.id, reason: obstacle });
+    }
+  }
+
+  #mayAsk(volumeId: string): boolean {
+    const atMs = this.#refusedAtMs.get(volumeId);
+    return atMs === undefined || this.#modules.clock.monotonic() - atMs >= refusalMs;
+  }
+
+  async #settle(id: string, signal: AbortSignal): Promise<void> {
+    const { store, writer } = this.#modules;
+    const volume = store.table("volume").get(id);
+    const move = volume?.move;
+    if (volume === undefined || (!move && !volume.failure)) this.#unsettled.delete(id);
+    else if (move === undefined) await this.#forgetFailure(volume);
+    else if (move.to !== volume.home) this.#run(move, signal);
+    // The request that held the volume has ended, or went to an earlier leader.
+    else if (!this.#holds.has(move.id)) await writer.update((tx) => dropMove(tx, move.id));
+  }
+
+  #run(stored: VolumeMove, signal: AbortSignal): void {
+    if (this.#moves.has(stored.id)) return;
+    const move = new Move(stored, this.#modules, signal);
+    this.#moves.set(stored.id, move);
+    void move
+      .run()
+      .then(
+        (result) => this.#ended.add(1, { result }),
+        // The move is still in the rows, so this leader or the next repeats its step.
+        (error: unknown) => this.#modules.log.info("volume move interrupted", { reason: messageOf(error) }),
+      )
+      .finally(() => this.#moves.delete(stored.id));
+  }
+
+  /** A failure stays as long as the volume must leave, because it lets the tasks run at home. */
+  async #forgetFailure({ id, home, failure }: Volume): Promise<void> {
+    const { store, writer, clock } = this.#modules;
+    const ageMs = Math.abs(clock.now() - millis(failure?.at));
+    if (ageMs < (failure?.isRequested ? failureShownMs : recheckMs)) return;
+    if (store.table("node").get(home)?.status?.state === NodeState.DOWN) return;
+    const isOver = (view: View): boolean => {
+      const volume = view.table("volume").get(id);
+      return volume?.failure?.id === failure?.id && volume !== undefined && !mustLeave(view, volume);
+    };
+    if (!isOver(store)) return;
+    await writer.update((tx) => {
+      const volume = tx.table("volume").get(id);
+      if (volume && isOver(tx)) tx.put("volume", { ...volume, failure: undefined });
+    });
+  }
+}

@@ -1,0 +1,93 @@
+// Decides whether volumes can move, and to which node. Pure.
+
+import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../gen/skep/v1/specs.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import { dataLabel, dataPolicyOf, isBindFolder, nodeName } from "../../model/index.js";
+import { askedBy, nodeInfoOf, refusalOf } from "../../scheduler/index.js";
+import { levelIn, networkIdsOf, type View } from "../../store/index.js";
+import { type Group, groupOf, isLive } from "./group.js";
+
+/** An agent of a lower level cannot copy volumes. */
+const copyLevel = 3;
+/** The most nodes whose reasons a refusal lists. */
+const reasonsMax = 3;
+
+export type PlannedMove =
+  | { readonly group: Group; readonly to: Node; readonly obstacle?: undefined }
+  | { readonly group: Group; readonly to?: undefined; readonly obstacle: string };
+
+/** The move that a drain or a constraint would cause for the volume. */
+export function plannedMove(view: View, volume: Volume): PlannedMove {
+  const group = groupOf(view, volume);
+  const obstacle = groupObstacle(view, group) ?? pinObstacle(view, group);
+  if (obstacle !== undefined) return { group, obstacle };
+  const reasons: string[] = [];
+  for (const node of ranked(view, group)) {
+    const reason = nodeObstacle(view, group, node);
+    if (reason === undefined) return { group, to: node };
+    reasons.push(`${nodeName(node)}: ${reason}`);
+  }
+  if (reasons.length === 0) return { group, obstacle: "the swarm has no other node" };
+  const more = reasons.length > reasonsMax ? [`${reasons.length - reasonsMax} more`] : [];
+  return { group, obstacle: `no other node can take it (${[...reasons.slice(0, reasonsMax), ...more].join("; ")})` };
+}
+
+/** Why the group cannot move to this node; undefined: it can. */
+export function obstacleTo(view: View, group: Group, node: Node): string | undefined {
+  const reason = nodeObstacle(view, group, node);
+  return groupObstacle(view, group) ?? (reason && `node ${nodeName(node)} cannot take it: ${reason}`);
+}
+
+function groupObstacle(view: View, { home, volumes, users }: Group): string | undefined {
+  const node = view.table("node").get(home);
+  if (node === undefined) return `its node ${home} was removed`;
+  if (node.status?.state === NodeState.DOWN) return `its node ${nodeName(node)} is down`;
+  if (levelIn(node) < copyLevel) return `Skep on its node ${nodeName(node)} is too old: upgrade that node`;
+  if (volumes.some(({ isUnverified }) => isUnverified)) return "the nodes have not yet said which copy is the newest";
+  const folder = volumes.find(({ id }) => isBindFolder(id));
+  if (folder) return `a task uses it together with the bind folder ${folder.id}, and bind folders are never copied`;
+  const everywhere = users.find(({ slot, task }) => slot === 0 && task !== undefined);
+  return everywhere && `the global service ${everywhere.service.name} uses a volume of that name on each node`;
+}
+
+function pinObstacle(view: View, { users }: Group): string | undefined {
+  const pinning = users.find(({ spec }) => dataPolicyOf(spec, view.cluster) === "pin");
+  return pinning && `the service ${pinning.service.name} uses it with ${dataLabel}=pin`;
+}
+
+/** Tries all the group's tasks on the node together, because each could fit alone. */
+function nodeObstacle(view: View, { users }: Group, node: Node): string | undefined {
+  if (node.status?.state === NodeState.DOWN) return "it is down";
+  if (node.spec?.availability === NodeAvailability.DRAIN) return "it is drained";
+  if (levelIn(node) < copyLevel) return "its Skep is too old";
+  const info = nodeInfoOf(view, node);
+  for (const { service, spec, slot, task } of users) {
+    if (task === undefined || slot === 0) continue;
+    const asked = askedBy(view, service.id, spec, networkIdsOf(view, spec));
+    const refusal = refusalOf(asked, info);
+    if (refusal !== undefined) return `${refusal.detail}, for ${service.name}`;
+    info.add({ ...asked, taskId: `moved-${task.id}`, generic: [], isActive: true });
+  }
+  return undefined;
+}
+
+/** The other nodes, best first. Members of one service stay apart, and the node of the last failure comes last. */
+function ranked(view: View, { home, volumes, users }: Group): readonly Node[] {
+  const services = new Set(users.map(({ service }) => service.id));
+  const arriving = new Map<string, number>();
+  for (const { move } of view.table("volume").all()) if (move) arriving.set(move.to, (arriving.get(move.to) ?? 0) + 1);
+  const scoreOf = ({ id }: Node): readonly number[] => {
+    const tasks = [...view.table("task").by("node", id)].filter(isLive);
+    return [
+      Number(volumes[0]?.failure?.to === id),
+      tasks.filter(({ serviceId }) => services.has(serviceId)).length,
+      tasks.length + (arriving.get(id) ?? 0),
+    ];
+  };
+  return [...view.table("node").all()]
+    .filter(({ id }) => id !== home)
+    .map((node) => ({ node, score: scoreOf(node) }))
+    .sort((a, b) => a.score.reduce((order, value, at) => order || value - (b.score[at] ?? 0), 0))
+    .map(({ node }) => node);
+}

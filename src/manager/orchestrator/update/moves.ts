@@ -1,0 +1,31 @@
+// An update whose constraints exclude a volume's home waits for the volume's move. The move then replaces the task.
+
+import { millis } from "../../../base/index.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import { isOnNode } from "../../../model/index.js";
+import type { Slot } from "../replicated/slots.js";
+import type { ServiceContext } from "../service-context.js";
+import type { SlotProgress } from "./progress.js";
+
+/** Whether the slot's old task keeps running while its data is copied. */
+export function waitsForMove(context: ServiceContext, slot: Slot): boolean {
+  const volume = excludedVolume(context, slot);
+  return volume !== undefined && slot.replica.some((task) => task.nodeId === volume.home && isOnNode(task));
+}
+
+/** Why a move that the update needs has failed; undefined if none has. */
+export function failedMove(context: ServiceContext, slots: readonly SlotProgress[]): string | undefined {
+  const startedMs = millis(context.service.updateStatus?.startedAt);
+  for (const { slot } of slots) {
+    const volume = excludedVolume(context, slot);
+    if (volume?.failure === undefined || volume.move !== undefined || millis(volume.failure.at) < startedMs) continue;
+    return `volume ${volume.id} cannot move: ${volume.failure.message}`;
+  }
+  return undefined;
+}
+
+function excludedVolume(context: ServiceContext, { slot }: Slot): Volume | undefined {
+  const [volume] = context.volumesToMove(slot);
+  const home = volume && context.node(volume.home);
+  return home && !context.fits(home) ? volume : undefined;
+}
