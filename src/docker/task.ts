@@ -35,7 +35,7 @@ export interface ContainerStatus {
   readonly ExitCode: number;
 }
 
-const strandedText = "node is down: the task is kept if the node returns before a replacement runs";
+export const strandedText = "node is down: the task is kept if the node returns before a replacement runs";
 
 /**
  * A stranded task is shown as Docker shows the tasks of a node that is down. Proxies such as Traefik send requests to

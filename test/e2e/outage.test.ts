@@ -31,8 +31,8 @@ onRealHosts("a short outage", { timeout: 4 * withinMs }, () => {
   test.each([
     {
       what: "frozen daemon",
-      begin: (host: Host) => signal(host, "SIGSTOP"),
-      end: (host: Host) => signal(host, "SIGCONT"),
+      begin: async (host: Host) => signal(host, "SIGSTOP"),
+      end: async (host: Host) => signal(host, "SIGCONT"),
     },
     { what: "cut link", begin: (host: Host) => host.linkDown(), end: (host: Host) => host.linkUp() },
   ])("a worker with a $what keeps the task whose data it has, and its global task", async ({ begin, end }) => {

@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { countTasks, findService } from "../../src/manager/control/index.js";
+import { taskOverview } from "../../src/manager/insight/overview-rows.js";
 import { isWanted, stateOf } from "../../src/model/index.js";
 import { type ServiceWish, SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
 
@@ -66,6 +67,7 @@ describe("R-207 a node that returns keeps each task whose replacement does not r
     host.cutLine();
     await untilDown();
     expect(backends()).toEqual([]);
+    expect(cluster.tasks("app").map(taskOverview)[0]?.Error).toMatch(/^node is down: the task is kept/);
     host.healLine();
     await cluster.advance(10_000);
     expect(backends()).toEqual(before);

@@ -12,10 +12,11 @@ import {
   type Service as ServiceJson,
   type ServiceOverview,
   stackLabel,
+  strandedText,
   type TaskOverview,
 } from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
-import { isOnNode, nodeName, shownSlot, stateOf, stateText, statusAtMs } from "../../model/index.js";
+import { isOnNode, isStranded, nodeName, shownSlot, stateOf, stateText, statusAtMs } from "../../model/index.js";
 import { networkIdsOf, revisionOf, taskSpecOf, type View } from "../../store/index.js";
 import type { ManagerStatus } from "../control/index.js";
 import { explain } from "./explain.js";
@@ -103,7 +104,7 @@ export function taskOverview(task: Task): TaskOverview {
     State: stateText(stateOf(task)),
     DesiredState: stateText(task.desiredState),
     Since: Math.round(statusAtMs(task)),
-    Error: task.status?.err || task.stopReason || task.wait?.reason || undefined,
+    Error: task.status?.err || (isStranded(task) ? strandedText : task.stopReason) || task.wait?.reason || undefined,
   };
 }
 
