@@ -90,3 +90,16 @@ export function atLeader(
 ): RouteSpec {
   return { method, path, handler: { where: "leader", handle } };
 }
+
+/** For a request that has an effect and a streamed answer. */
+export function streamAtLeader(
+  method: string,
+  path: string,
+  handle: (call: LeaderCall) => Answer | Promise<Answer>,
+): RouteSpec {
+  const prepare = async (call: Call): Promise<Call> => ({
+    ...call,
+    request: { ...call.request, needsOwnStream: true },
+  });
+  return { method, path, handler: { where: "leader", handle, prepare } };
+}

@@ -72,3 +72,11 @@ export function errorResponse(status: number, message: string): ApiResponse {
   const text = message.length > messageLengthMax ? `${message.slice(0, messageLengthMax - 1)}…` : message;
   return jsonText(JSON.stringify({ message: text }), status);
 }
+
+/** A frame of Docker's streams: its kind, three zeros, its length, and its bytes. */
+export function frameOf(kind: number, payload: Uint8Array): Uint8Array {
+  const header = Buffer.alloc(8);
+  header[0] = kind;
+  header.writeUInt32BE(payload.length, 4);
+  return Buffer.concat([header, payload]);
+}

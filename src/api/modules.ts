@@ -14,7 +14,16 @@ import type {
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
 import type { Control, ServiceWish, View } from "../manager/control/index.js";
-import type { Execs, LogPart, LogSelector, NetworkAttacher, NodeVolumes, Quorum, VolumeMoves } from "../model/index.js";
+import type {
+  Execs,
+  LogPart,
+  LogSelector,
+  NetworkAttacher,
+  NodeVolumes,
+  Quorum,
+  VolumeArchives,
+  VolumeMoves,
+} from "../model/index.js";
 import type { ApiRequest, ApiResponse } from "./http.js";
 
 export interface ApiOptions {
@@ -100,6 +109,8 @@ export interface SwarmNode {
   volumes?(): NodeVolumes | undefined;
   /** Moves of volumes, while this node leads. */
   moves?(): VolumeMoves | undefined;
+  /** Backups and restores of volumes, while this node leads. */
+  archives?(): VolumeArchives | undefined;
   /** Logs of services and tasks, while this node leads. */
   logs?(): Logs | undefined;
   /** Commands in the containers of tasks, while this node leads. */

@@ -82,7 +82,7 @@ export interface World {
   /** Calls `callback` on Ctrl-C, or on the given signals, until the returned function is called. */
   onInterrupt(callback: () => void, signals?: readonly string[]): () => void;
   /** A file of any size, in pieces; `readTextFile` turns it into text. Rejects with the operating system's error. */
-  openFile(path: string): Promise<AsyncIterable<Uint8Array>>;
+  openFile(path: string): Promise<AsyncIterable<Uint8Array> & { readonly size?: number }>;
   /**
    * Writes a new file that only its owner may read. It is complete or missing, and replaces an existing one. Resolves
    * with its length in bytes.

@@ -15,7 +15,7 @@ import {
 import { type Clock, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
-import type { Execs, NetworkAttacher, NodeVolumes, Quorum, VolumeMoves } from "../model/index.js";
+import type { Execs, NetworkAttacher, NodeVolumes, Quorum, VolumeArchives, VolumeMoves } from "../model/index.js";
 import { hostOf } from "./address.js";
 import { NodeLockedError } from "./keys/index.js";
 import { LeaderPath } from "./leader-path.js";
@@ -110,6 +110,10 @@ export class LocalNode implements SwarmNode {
 
   moves(): VolumeMoves | undefined {
     return this.member?.manager?.leading?.mover;
+  }
+
+  archives(): VolumeArchives | undefined {
+    return this.member?.manager?.leading?.archives;
   }
 
   execs(): Execs | undefined {

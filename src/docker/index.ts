@@ -51,6 +51,7 @@ export * from "./task.js";
 export * from "./task-spec.js";
 export type * from "./usage.js";
 export * from "./volume.js";
+export * from "./volume-archive.js";
 export * from "./volume-move.js";
 export * from "./volume-record.js";
 export * from "./words.js";

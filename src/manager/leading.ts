@@ -20,7 +20,7 @@ import {
 import { Mover } from "./mover/index.js";
 import { Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
-import { Copier, TransferJobs } from "./transfer/index.js";
+import { Archives, Copier, TransferJobs } from "./transfer/index.js";
 import { UsageCollector } from "./usage/index.js";
 
 export interface LeadingOptions {
@@ -57,6 +57,7 @@ export class Leading {
   readonly transfers: TransferJobs;
   readonly copier: Copier;
   readonly mover: Mover;
+  readonly archives: Archives;
   readonly usage: UsageCollector;
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
@@ -84,6 +85,13 @@ export class Leading {
     this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });
     this.members = new Members({}, { ...modulesOf("members"), signal: this.#scope.signal });
     this.mover = new Mover({ ...modulesOf("mover"), copier: this.copier });
+    const archiving = {
+      jobs: this.transfers,
+      copier: this.copier,
+      moves: this.mover,
+      volumes: this.dispatcher.volumes,
+    };
+    this.archives = new Archives({ ...modulesOf("mover"), ...archiving, signal: this.#scope.signal });
     this.#parts = {
       orchestrator: new Orchestrator({}, modulesOf("orchestrator")),
       allocator: new Allocator({}, modulesOf("allocator")),

@@ -87,6 +87,7 @@ export { ipv6MtuMin } from "./validation/network-ipv6.js";
 export { validatePayload } from "./validation/payload.js";
 export { validateService } from "./validation/service.js";
 export { TemplateTrial } from "./validation/start.js";
+export * from "./volume-archives.js";
 export type { CopyOrder, CopyProgress, VolumeCopier } from "./volume-copier.js";
 export * from "./volume-copies.js";
 export type { VolumeMoves } from "./volume-moves.js";

@@ -4,20 +4,16 @@
 import { messageOf } from "../../base/index.js";
 import { findService } from "../../manager/control/index.js";
 import type { ExecOutput, Execs } from "../../model/index.js";
-import { atLeader, type Call, type LeaderCall, type RouteSpec } from "../call.js";
+import { atLeader, type LeaderCall, type RouteSpec, streamAtLeader } from "../call.js";
 import { askerOf } from "../changes.js";
 import { printable } from "../decode/body.js";
 import { decodeExec, decodeOffset, decodeSize } from "../decode/exec.js";
-import { type ApiResponse, bytesOf, done, jsonText } from "../http.js";
+import { type ApiResponse, bytesOf, done, frameOf, jsonText } from "../http.js";
 import { unavailable } from "../texts.js";
 
 export const execRoutes: readonly RouteSpec[] = [
   atLeader("POST", "/skep/v1/services/{id}/exec", create),
-  {
-    method: "POST",
-    path: "/skep/v1/exec/{id}/start",
-    handler: { where: "leader", handle: start, prepare: onOwnStream },
-  },
+  streamAtLeader("POST", "/skep/v1/exec/{id}/start", start),
   atLeader("POST", "/skep/v1/exec/{id}/input", input),
   atLeader("POST", "/skep/v1/exec/{id}/close", close),
   atLeader("POST", "/skep/v1/exec/{id}/resize", resize),
@@ -36,10 +32,6 @@ function create(call: LeaderCall): ApiResponse {
   const asker = { ...askerOf(call), ...(claimedName && { claimedName }) };
   const { id, taskId } = execsOf(call).create({ serviceId, slot: slot.join("."), command, asker });
   return jsonText(JSON.stringify({ ID: id, TaskID: taskId }), 201);
-}
-
-async function onOwnStream(call: Call): Promise<Call> {
-  return { ...call, request: { ...call.request, needsOwnStream: true } };
 }
 
 async function start(call: LeaderCall): Promise<ApiResponse> {
@@ -79,15 +71,8 @@ function execsOf({ shared }: LeaderCall): Execs {
 async function* framed(output: AsyncIterable<ExecOutput>): AsyncGenerator<Uint8Array, void, void> {
   try {
     for await (const { $case, value } of output)
-      yield frame($case, $case === "exitCode" ? bytesOf(String(value)) : value);
+      yield frameOf(frameKinds[$case], $case === "exitCode" ? bytesOf(String(value)) : value);
   } catch (error) {
-    yield frame("failure", bytesOf(messageOf(error)));
+    yield frameOf(frameKinds.failure, bytesOf(messageOf(error)));
   }
-}
-
-function frame(kind: keyof typeof frameKinds, payload: Uint8Array): Uint8Array {
-  const header = Buffer.alloc(8);
-  header[0] = frameKinds[kind];
-  header.writeUInt32BE(payload.length, 4);
-  return Buffer.concat([header, payload]);
 }

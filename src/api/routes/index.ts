@@ -22,6 +22,7 @@ import { swarmVolumeRoutes } from "./swarm-volumes.js";
 import { systemRoutes } from "./system.js";
 import { taskRoutes } from "./tasks.js";
 import { usageRoutes } from "./usage.js";
+import { volumeArchiveRoutes } from "./volume-archives.js";
 import { volumeMoveRoutes } from "./volume-moves.js";
 import { volumeRoutes } from "./volumes.js";
 
@@ -42,6 +43,7 @@ export const routes: readonly RouteSpec[] = [
   ...volumeRoutes,
   ...swarmVolumeRoutes,
   ...volumeMoveRoutes,
+  ...volumeArchiveRoutes,
   ...stackRoutes,
   ...insightRoutes,
   ...overviewRoutes,

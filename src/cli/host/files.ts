@@ -6,18 +6,22 @@ import { basename, dirname, join } from "node:path";
 
 const ownerOnly = 0o600;
 
-export async function openFile(path: string): Promise<AsyncIterable<Uint8Array>> {
+export async function openFile(path: string): Promise<AsyncIterable<Uint8Array> & { readonly size: number }> {
   const file = await fs.open(path, "r");
+  const stats = await file.stat();
   // A folder can be opened, too, but reading it would fail later with an unclear error.
-  if ((await file.stat()).isDirectory()) {
+  if (stats.isDirectory()) {
     await file.close();
     throw Object.assign(new Error("is a directory"), { code: "EISDIR" });
   }
-  return file.createReadStream() as AsyncIterable<Uint8Array>;
+  return Object.assign(file.createReadStream() as AsyncIterable<Uint8Array>, { size: stats.size });
 }
 
 /** Writes a temporary file next to the target, syncs it, then renames it. */
 export async function writeSecretFile(path: string, chunks: AsyncIterable<Uint8Array>): Promise<number> {
+  // The rename would replace a device such as /dev/null, and would fail for a folder only after all the work.
+  const present = await fs.stat(path).catch(() => undefined);
+  if (present?.isFile() === false) throw new Error(present.isDirectory() ? "is a directory" : "is not a regular file");
   const beside = join(dirname(path), `.${basename(path)}.${process.pid}.part`);
   try {
     const bytesTotal = await writeDurably(beside, chunks);

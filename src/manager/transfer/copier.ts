@@ -10,8 +10,6 @@ import { type PipeEnd, Pipes } from "./pipes.js";
 const triesMax = 3;
 /** The space that must stay free on the target. */
 const reserveBytes = 32 * 1024 * 1024;
-/** After one end of a pipe has failed, the other end has this long to give its own reason. */
-const lastWordMs = 1_000;
 
 export interface CopierModules {
   readonly jobs: TransferJobs;
@@ -101,7 +99,7 @@ export class Copier implements VolumeCopier {
     if (target.isInstalled) {
       return scan.runs.length === 0 ? { kind: "installed" } : this.#pass(order, { isFresh: true, onProgress }, signal);
     }
-    this.#refuseFull(order, scan.size, target);
+    this.refuseFull(order, scan.size, target);
 
     const totalBytes = scan.changedBytes;
     let sentBytes = 0;
@@ -140,7 +138,8 @@ export class Copier implements VolumeCopier {
     const receiver: PipeEnd = pipes.open(() => sender.fromNode);
     const failures: unknown[] = [];
     const failed = (error: unknown): undefined => {
-      if (failures.push(error) === 1) clock.after(lastWordMs, () => pipes.close(error));
+      failures.push(error);
+      pipes.fail(error);
     };
     const [sent] = await Promise.all([
       jobs.run(from, { ...order, step: TransferStep.SEND }, pipes.signal, sender).catch(failed),
@@ -159,7 +158,12 @@ export class Copier implements VolumeCopier {
     throw new SwarmError("FailedPrecondition", text);
   }
 
-  #refuseFull({ volume, to }: PassOrder, size: TreeSize | undefined, { size: staged, free }: TransferResult): void {
+  /** Throws unless a staging copy has room to grow to `size`. The last argument is the result of PREPARE. */
+  refuseFull(
+    { volume, to }: Pick<CopyOrder, "volume" | "to">,
+    size: TreeSize | undefined,
+    { size: staged, free }: TransferResult,
+  ): void {
     if (!size || !free) return;
     const neededBytes = size.bytes - (staged?.bytes ?? 0);
     const neededFiles = size.files - (staged?.files ?? 0);

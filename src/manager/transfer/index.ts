@@ -1,6 +1,6 @@
 /**
  * Moves the bytes of volumes: from node to node, into an archive, and back. The leader gives the nodes one step after
- * the other, and passes their bytes on. It stores nothing.
+ * the other, and passes their bytes on. Only a restore writes the store: it sets the home.
  *
  * What must stay true:
  * T1  no step changes the source, and no step deletes a copy other than a staging copy.
@@ -9,8 +9,10 @@
  * T4  the leader reads from one side only as fast as the other side takes the bytes.
  * T5  every step ends: a silent node, a pipe without bytes and a step without an end each have a bound.
  *
- * Start at copier.ts. jobs.ts runs one step on one node, and pipes.ts connects the bytes.
+ * Start at copier.ts. jobs.ts runs one step on one node, and pipes.ts connects the bytes. archives.ts begins
+ * backups and restores.
  */
 
+export { Archives } from "./archives.js";
 export { Copier } from "./copier.js";
 export { TransferJobs } from "./jobs.js";

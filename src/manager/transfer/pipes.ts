@@ -7,6 +7,8 @@ export type Bytes = AsyncIterable<Uint8Array>;
 /** Pipes that carry no byte for this long have stalled. */
 const stallMs = 5 * 60_000;
 const lookMs = 10_000;
+/** After one end has failed, the nodes have this long to give their own reasons. */
+const lastWordMs = 1_000;
 
 /** The pipes end together. Call `close` after use. */
 export class Pipes {
@@ -43,6 +45,13 @@ export class Pipes {
         return this.#guarded(toNode(), () => {});
       },
     };
+  }
+
+  fail(error: unknown): void {
+    sleep(this.#clock, lastWordMs, this.signal).then(
+      () => this.close(error),
+      () => undefined,
+    );
   }
 
   close(reason: unknown = new SwarmError("Aborted", "the transfer is over")): void {

@@ -1,15 +1,17 @@
 // `skep volume …`
 import type { Noun } from "../../command.js";
+import { backup } from "./backup.js";
 import { dismiss } from "./dismiss.js";
 import { forget } from "./forget.js";
 import { inspect } from "./inspect.js";
 import { ls } from "./ls.js";
 import { move } from "./move.js";
 import { prune } from "./prune.js";
+import { restore } from "./restore.js";
 import { rm } from "./rm.js";
 
 export const volume: Noun = {
   name: "volume",
   about: "Manage the volumes of all nodes",
-  verbs: [dismiss, forget, inspect, ls, move, prune, rm],
+  verbs: [backup, dismiss, forget, inspect, ls, move, prune, restore, rm],
 };

@@ -1,0 +1,91 @@
+// /skep/v1/volumes/{name}/backup and …/restore: a volume as a tar archive. All are plain requests, so every manager can
+// forward them (docs/internals/volumes.md). Docker has no such calls.
+
+import { messageOf, SwarmError } from "../../base/index.js";
+import { type ArchiveOutcome, type ArchiveStatus, archiveFrames } from "../../docker/index.js";
+import { findNode } from "../../manager/control/index.js";
+import {
+  type ArchiveEvent,
+  type ArchiveRequest,
+  backupModes,
+  nodeName,
+  type VolumeArchives,
+} from "../../model/index.js";
+import { atLeader, type LeaderCall, type RouteSpec, streamAtLeader } from "../call.js";
+import { askerOf } from "../changes.js";
+import { printable } from "../decode/body.js";
+import { decodeOffset } from "../decode/exec.js";
+import { type ApiResponse, bytesOf, done, frameOf, jsonText } from "../http.js";
+import { unavailable } from "../texts.js";
+
+export const volumeArchiveRoutes: readonly RouteSpec[] = [
+  streamAtLeader("POST", "/skep/v1/volumes/{id}/backup", backup),
+  streamAtLeader("POST", "/skep/v1/volumes/{id}/restore", restore),
+  atLeader("POST", "/skep/v1/restores/{id}/input", input),
+  atLeader("POST", "/skep/v1/restores/{id}/close", close),
+];
+
+async function backup(call: LeaderCall): Promise<ApiResponse> {
+  const asked = call.query.get("mode") || "snapshot";
+  const mode = backupModes.find((each) => each === asked);
+  if (!mode) throw new SwarmError("InvalidArgument", `invalid mode ${printable(asked)}: use ${backupModes.join(", ")}`);
+  return answer(call, "backup", await archivesOf(call).backup(requestOf(call), mode, call.request.closed()));
+}
+
+function restore(call: LeaderCall): ApiResponse {
+  const size = call.query.get("size") || "0";
+  if (!/^\d{1,15}$/.test(size)) throw new SwarmError("InvalidArgument", `invalid size ${printable(size)}: use bytes`);
+  const { id, events } = archivesOf(call).restore(requestOf(call), Number(size), call.request.closed());
+  return answer(call, "restore", events, id);
+}
+
+async function input(call: LeaderCall): Promise<ApiResponse> {
+  const { id, query, request } = call;
+  const Offset = await archivesOf(call).write(id, decodeOffset(query), request.body, request.closed());
+  return jsonText(JSON.stringify({ Offset }));
+}
+
+function close(call: LeaderCall): ApiResponse {
+  archivesOf(call).end(call.id, decodeOffset(call.query));
+  return done();
+}
+
+function requestOf({ id, query, control }: LeaderCall): ArchiveRequest {
+  if (!/^(\/|[a-zA-Z0-9][\w.-]{0,199}$)/.test(id)) {
+    const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-]";
+    throw new SwarmError("InvalidArgument", `invalid volume name ${JSON.stringify(printable(id))}: use ${rule}`);
+  }
+  return { volume: id, nodeId: query.get("node") === "" ? undefined : findNode(control.view, query.get("node")).id };
+}
+
+function archivesOf({ shared }: LeaderCall): VolumeArchives {
+  const archives = shared.modules.node.archives?.();
+  if (archives === undefined) throw unavailable("this manager no longer leads");
+  return archives;
+}
+
+function answer(call: LeaderCall, what: string, events: AsyncIterable<ArchiveEvent>, id?: string): ApiResponse {
+  call.shared.modules.log.info(`volume ${what} requested`, { volume: call.id, ...askerOf(call) });
+  async function* framed(): AsyncGenerator<Uint8Array, void, void> {
+    try {
+      for await (const event of events) yield frameOf(archiveFrames[event.$case], payloadOf(event, call, id));
+    } catch (error) {
+      yield frameOf(archiveFrames.failure, bytesOf(messageOf(error)));
+    }
+  }
+  const headers = { "Content-Type": "application/octet-stream" };
+  return { status: 200, headers, body: { kind: "stream", stream: framed() } };
+}
+
+function payloadOf(event: ArchiveEvent, { control }: LeaderCall, id: string | undefined): Uint8Array {
+  if (event.$case === "bytes") return event.value;
+  if (event.$case === "progress") {
+    const { step: Step, doneBytes: DoneBytes, totalBytes: TotalBytes } = event.value;
+    return bytesOf(JSON.stringify({ ...(id && { ID: id }), Step, DoneBytes, TotalBytes } satisfies ArchiveStatus));
+  }
+  const { nodeId: NodeID, aside, warnings: Warnings } = event.value;
+  const node = control.view.table("node").get(NodeID);
+  const Hostname = node ? nodeName(node) : NodeID;
+  const outcome: ArchiveOutcome = { NodeID, Hostname, ...(aside && { Previous: aside }), Warnings };
+  return bytesOf(JSON.stringify(outcome));
+}

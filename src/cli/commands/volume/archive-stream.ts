@@ -1,0 +1,51 @@
+// Reads the answer of a backup or a restore, and shows its progress on stderr.
+import { messageOf } from "../../../base/index.js";
+import { type ArchiveOutcome, type ArchiveStatus, archiveFrames } from "../../../docker/index.js";
+import { CliError } from "../../errors.js";
+import type { World } from "../../world.js";
+import { rawFrames } from "../service/log-frames.js";
+import { ByteProgress } from "./progress.js";
+
+const stepTexts: Readonly<Record<ArchiveStatus["Step"], string | undefined>> = {
+  preparing: undefined,
+  copying: "copying while the tasks run",
+  stopping: "stopping the tasks for a moment",
+  sending: "writing the archive",
+  receiving: "reading the archive",
+  flushing: "flushing the data to the disk",
+};
+
+/** The connection ended before the daemon said how the work ended. */
+export class ConnectionLost extends CliError {}
+
+export interface Following {
+  readonly world: World;
+  readonly quiet: boolean;
+  readonly onStatus?: (status: ArchiveStatus) => void;
+}
+
+/** Yields the bytes of a backup, and returns the outcome. */
+export async function* follow(
+  body: AsyncIterable<Uint8Array>,
+  { world, quiet, onStatus }: Following,
+): AsyncGenerator<Uint8Array, ArchiveOutcome, void> {
+  const bar = quiet ? undefined : new ByteProgress(world.stderr);
+  try {
+    for await (const { kind, payload } of rawFrames(body)) {
+      if (kind === archiveFrames.bytes) {
+        yield payload;
+        continue;
+      }
+      const text = Buffer.from(payload).toString();
+      if (kind === archiveFrames.failure) throw new CliError(text);
+      if (kind === archiveFrames.result) return JSON.parse(text) as ArchiveOutcome;
+      const status = JSON.parse(text) as ArchiveStatus;
+      onStatus?.(status);
+      const step = stepTexts[status.Step];
+      if (step !== undefined) bar?.show(step, status.DoneBytes, status.TotalBytes);
+    }
+  } catch (error) {
+    throw error instanceof CliError ? error : new ConnectionLost(`the connection was lost (${messageOf(error)})`);
+  }
+  throw new ConnectionLost("the connection was lost");
+}

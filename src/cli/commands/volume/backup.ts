@@ -1,0 +1,68 @@
+// `skep volume backup`
+import type { ArchiveOutcome } from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { oneArgument, verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { oneOf, text } from "../../flags/basic.js";
+import { quietProgress } from "../../flags/shared.js";
+import { fileFault } from "../../text-file.js";
+import type { World } from "../../world.js";
+import { follow } from "./archive-stream.js";
+import { nodeFlag } from "./flags.js";
+import { warn } from "./words.js";
+
+export const backup = verb({
+  name: "backup",
+  use: "[OPTIONS] VOLUME",
+  about: "Write a volume to a tar archive (streamed to STDOUT by default)",
+  args: oneArgument,
+  offers: { names: ["volume"] },
+  flags: {
+    mode: oneOf(
+      ["snapshot", "stop", "live"],
+      'Stop the tasks for a moment ("snapshot", the default), until the end ("stop"), or never ("live")',
+    ),
+    node: nodeFlag("Read the copy on this node instead of the volume's home"),
+    output: text("Write to a file, instead of STDOUT", { short: "o", offers: "files" }),
+    quiet: quietProgress,
+  },
+  async run({ flags: { mode, node, output: path = "-", quiet = false }, args: [name = ""], client, world }) {
+    const output = path === "/dev/stdout" ? "-" : path;
+    if (output === "-" && world.stdout.isTerminal) {
+      throw new CliError("cowardly refusing to save to a terminal. Use the -o flag or redirect");
+    }
+    const stop = new AbortController();
+    let outcome: ArchiveOutcome | undefined;
+    // The request is sent at the first read, so no task stops for a file that cannot be written.
+    async function* archive(): AsyncGenerator<Uint8Array, void, void> {
+      const { body } = await client
+        .streamOwn(
+          `/skep/v1/volumes/${segment(name)}/backup`,
+          { query: { mode, node }, signal: stop.signal, isEndless: true },
+          "POST",
+        )
+        .catch(needsNewerManagers("volume backup"));
+      outcome = yield* follow(body, { world, quiet });
+    }
+    const forget = world.onInterrupt(() => stop.abort(new CliError("the backup was interrupted")));
+    try {
+      await (output === "-" ? print(archive(), world) : world.writeSecretFile(output, archive()));
+    } catch (error) {
+      if (stop.signal.aborted) throw stop.signal.reason;
+      throw error instanceof CliError ? error : new CliError(fileFault(output, error));
+    } finally {
+      forget();
+      stop.abort();
+    }
+    warn(outcome?.Warnings ?? [], world);
+    if (!quiet) world.stderr.write(`backed up ${name} from ${outcome?.Hostname}\n`);
+    return undefined;
+  },
+});
+
+async function print(archive: AsyncIterable<Uint8Array>, { stdout }: World): Promise<void> {
+  for await (const bytes of archive) {
+    stdout.write(bytes);
+    await stdout.drained?.();
+  }
+}

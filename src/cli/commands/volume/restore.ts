@@ -1,0 +1,100 @@
+// `skep volume restore`
+import type { ArchiveOutcome, ArchiveStatus } from "../../../docker/index.js";
+import { type Client, segment } from "../../client.js";
+import { oneArgument, verb } from "../../command.js";
+import { CliError, isNotFound, needsNewerManagers } from "../../errors.js";
+import { text } from "../../flags/basic.js";
+import { quietProgress } from "../../flags/shared.js";
+import { fileFault } from "../../text-file.js";
+import { ConnectionLost, follow } from "./archive-stream.js";
+import { nodeFlag } from "./flags.js";
+import { warn } from "./words.js";
+
+/** The size of one request. The daemon takes at most 4 MiB. */
+const pieceBytes = 1024 * 1024;
+
+export const restore = verb({
+  name: "restore",
+  use: "[OPTIONS] VOLUME",
+  about: "Replace a volume's data with a tar archive (read from STDIN by default)",
+  args: oneArgument,
+  offers: { names: ["volume"] },
+  flags: {
+    input: text("Read from a file, instead of STDIN", { short: "i", offers: "files" }),
+    node: nodeFlag("Restore on this node, if the volume has no home or its home is down"),
+    quiet: quietProgress,
+  },
+  async run({ flags: { input = "-", node, quiet = false }, args: [name = ""], client, world }) {
+    if (input === "-" && world.stdin.isTerminal) throw new CliError("name the archive with -i, or redirect STDIN");
+    const over = new AbortController();
+    const { signal } = over;
+    const fault = (error: unknown): CliError =>
+      error instanceof CliError ? error : new CliError(fileFault(input, error));
+    const file =
+      input === "-" ? undefined : await world.openFile(input).catch((error: unknown) => Promise.reject(fault(error)));
+    const { body } = await client
+      .streamOwn(`/skep/v1/volumes/${segment(name)}/restore`, { query: { node, size: file?.size }, signal }, "POST")
+      .catch(needsNewerManagers("volume restore"));
+    let sending: Promise<void> | undefined;
+    let isSent = false;
+    const onStatus = ({ ID = "" }: ArchiveStatus): void => {
+      sending ??= send(`/skep/v1/restores/${ID}`, file ?? world.stdin.bytes(signal), client, signal).then(
+        () => void (isSent = true),
+        // An unknown restore has ended, and its answer says why.
+        (error: unknown) => (isNotFound(error) ? undefined : over.abort(fault(error))),
+      );
+    };
+    let outcome: ArchiveOutcome;
+    try {
+      const last = await follow(body, { world, quiet, onStatus }).next();
+      if (!last.done) throw new CliError("the daemon's answer is not that of a restore");
+      outcome = last.value;
+    } catch (error) {
+      if (signal.aborted) throw signal.reason;
+      if (!(error instanceof ConnectionLost) || !isSent) throw error;
+      throw new CliError(`${error.message}: the restore may or may not have happened`);
+    } finally {
+      over.abort();
+    }
+    warn(outcome.Warnings, world);
+    world.stdout.write(`${name}\n`);
+    if (!quiet) world.stderr.write(`restored on ${outcome.Hostname}\n`);
+    if (outcome.Previous) world.stderr.write(`The previous data is in volume ${outcome.Previous}.\n`);
+    return undefined;
+  },
+});
+
+/** The daemon takes a piece only when the node has room. Otherwise the piece is offered again. */
+async function send(
+  path: string,
+  archive: AsyncIterable<Uint8Array>,
+  client: Client,
+  signal: AbortSignal,
+): Promise<void> {
+  let offset = 0;
+  for await (const piece of piecesOf(archive)) {
+    for (const first = offset; offset < first + piece.length; ) {
+      const rest = only(piece.subarray(offset - first));
+      offset = (await client.uploadOwn<{ Offset: number }>(`${path}/input`, rest, { query: { offset }, signal }))
+        .Offset;
+    }
+  }
+  await client.postOwn(`${path}/close`, { query: { offset }, signal });
+}
+
+async function* piecesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const held: Uint8Array[] = [];
+  let heldBytes = 0;
+  for await (const chunk of chunks) {
+    held.push(chunk);
+    heldBytes += chunk.length;
+    if (heldBytes < pieceBytes) continue;
+    yield Buffer.concat(held.splice(0));
+    heldBytes = 0;
+  }
+  yield Buffer.concat(held);
+}
+
+async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield bytes;
+}

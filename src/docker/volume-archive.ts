@@ -1,0 +1,21 @@
+// The answers of /skep/v1/volumes/{name}/backup and …/restore. They are frames with the header of Docker's streams.
+
+/** `bytes`: a piece of the archive. `failure`: a text. The others have JSON. `failure` or `result` is the last frame. */
+export const archiveFrames = { bytes: 1, progress: 2, failure: 3, result: 4 } as const;
+
+export interface ArchiveStatus {
+  /** The id under which a restore takes its archive. */
+  readonly ID?: string;
+  readonly Step: "preparing" | "copying" | "stopping" | "sending" | "receiving" | "flushing";
+  readonly DoneBytes: number;
+  /** 0: unknown. */
+  readonly TotalBytes: number;
+}
+
+export interface ArchiveOutcome {
+  readonly NodeID: string;
+  readonly Hostname: string;
+  /** The volume that has the data from before a restore. */
+  readonly Previous?: string;
+  readonly Warnings: readonly string[];
+}

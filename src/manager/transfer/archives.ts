@@ -1,0 +1,128 @@
+// The backups and restores of this leader. They live in memory, so they end with the leadership.
+
+import { childController, newId, SwarmError } from "../../base/index.js";
+import { NodeState } from "../../gen/skep/v1/objects.js";
+import {
+  type ArchiveEvent,
+  type ArchiveRequest,
+  type ArchiveResult,
+  type BackupMode,
+  isBindFolder,
+  type NodeVolumes,
+  nodeName,
+  parseCopyName,
+  type VolumeArchives,
+} from "../../model/index.js";
+import { Backup } from "./backup.js";
+import { eventsOf, type Telling } from "./events.js";
+import { Restore, type RestoreModules } from "./restore.js";
+import { Upload } from "./upload.js";
+
+const archivesMax = 32;
+
+export interface ArchivesModules extends RestoreModules {
+  readonly volumes: Pick<NodeVolumes, "list">;
+}
+
+export class Archives implements VolumeArchives {
+  readonly #modules: ArchivesModules;
+  readonly #uploads = new Map<string, Upload>();
+  #count = 0;
+
+  constructor(modules: ArchivesModules) {
+    this.#modules = modules;
+  }
+
+  async backup(request: ArchiveRequest, mode: BackupMode, signal: AbortSignal): Promise<AsyncIterable<ArchiveEvent>> {
+    const { volume } = request;
+    const nodeId = this.#nodeOf(request) ?? (await this.#onlyCopyOf(volume));
+    if (this.#modules.store.table("volume").get(volume)?.move && mode !== "live") {
+      throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
+    }
+    return this.#events(async (telling) => {
+      const result = await new Backup(volume, nodeId, telling, this.#modules).run(mode);
+      this.#modules.log.info("volume backed up", { volume, node: this.#modules.jobs.nameOf(nodeId), mode });
+      return result;
+    }, signal);
+  }
+
+  restore(request: ArchiveRequest, totalBytes: number, signal: AbortSignal): ReturnType<VolumeArchives["restore"]> {
+    const { volume } = request;
+    const nodeId = this.#nodeOf(request);
+    if (nodeId === undefined) throw new SwarmError("InvalidArgument", `volume ${volume} has no home: name a --node`);
+    if (parseCopyName(volume)) throw new SwarmError("InvalidArgument", `${volume} is a name for Skep's own copies`);
+    const [id, upload] = [newId(this.#modules.random), new Upload(this.#modules.clock)];
+    const restore = new Restore({ volume, moveId: id, nodeId, upload, totalBytes }, this.#modules);
+    const work = (telling: Telling): Promise<ArchiveResult> => {
+      this.#uploads.set(id, upload);
+      return restore.run(telling).finally(() => {
+        this.#uploads.delete(id);
+        upload.close();
+      });
+    };
+    const events = this.#events(work, signal);
+    async function* explained(): AsyncIterable<ArchiveEvent> {
+      try {
+        yield* events;
+      } catch (error) {
+        throw restore.explain(error);
+      }
+    }
+    return { id, events: explained() };
+  }
+
+  write(id: string, offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number> {
+    return this.#uploadOf(id).write(offset, bytes, signal);
+  }
+
+  end(id: string, length: number): void {
+    this.#uploadOf(id).end(length);
+  }
+
+  async *#events(work: (telling: Telling) => Promise<ArchiveResult>, client: AbortSignal): AsyncIterable<ArchiveEvent> {
+    const { clock, signal: leadership } = this.#modules;
+    if (this.#count >= archivesMax) {
+      throw new SwarmError("ResourceExhausted", `${archivesMax} backups and restores are running: try again later`);
+    }
+    const life = childController(client);
+    const depose = (): void => life.abort(new SwarmError("Unavailable", "the swarm changed its leader"));
+    leadership.addEventListener("abort", depose, { once: true });
+    this.#count += 1;
+    try {
+      yield* eventsOf(work, clock, life.signal);
+    } finally {
+      this.#count -= 1;
+      leadership.removeEventListener("abort", depose);
+      life.abort();
+    }
+  }
+
+  /** Undefined: the request names no node, and the volume has no home in the swarm. */
+  #nodeOf({ volume, nodeId }: ArchiveRequest): string | undefined {
+    const { store } = this.#modules;
+    if (isBindFolder(volume)) throw new SwarmError("InvalidArgument", `${volume} is a bind folder, not a volume`);
+    const node = store.table("node").get(nodeId ?? store.table("volume").get(volume)?.home ?? "");
+    if (node?.status?.state !== NodeState.DOWN) return node?.id;
+    const text = `node ${nodeName(node)} is down${nodeId ? "" : `, and it is the home of ${volume}: --node names another`}`;
+    throw new SwarmError("FailedPrecondition", text);
+  }
+
+  /** A volume with a row must not fall back to another copy, because that copy is older. */
+  async #onlyCopyOf(volume: string): Promise<string> {
+    const { store, volumes } = this.#modules;
+    const answers = await volumes.list({ names: [volume] });
+    const holders = answers.filter(({ copies }) => copies?.length).map(({ node }) => node);
+    const [only, ...others] = holders;
+    if (only === undefined) throw new SwarmError("NotFound", `no node that answers has a volume ${volume}`);
+    const isSure = answers.every(({ copies }) => copies) && !store.table("volume").get(volume);
+    if (others.length === 0 && isSure) return only.id;
+    const names = holders.map(nodeName).toSorted().slice(0, 10).join(", ");
+    throw new SwarmError("InvalidArgument", `volume ${volume} has no home: name a --node that has it (${names})`);
+  }
+
+  #uploadOf(id: string): Upload {
+    const upload = this.#uploads.get(id);
+    if (upload) return upload;
+    throw new SwarmError("NotFound", "no such restore: it has ended, or the swarm has another leader");
+  }
+}

@@ -1,0 +1,58 @@
+// Turns a long piece of work into the events that its client reads.
+
+import { type Clock, childController, SwarmError, Wake } from "../../base/index.js";
+import type { ArchiveEvent, ArchiveProgress, ArchiveResult } from "../../model/index.js";
+
+const progressMs = 200;
+
+export interface Telling {
+  /** Aborted when the client has gone. */
+  readonly signal: AbortSignal;
+  progress(step: ArchiveProgress["step"], doneBytes?: number, totalBytes?: number): void;
+  /** Resolves when the client has taken the bytes. */
+  send(bytes: Uint8Array): Promise<void>;
+}
+
+export async function* eventsOf(
+  work: (telling: Telling) => Promise<ArchiveResult>,
+  clock: Clock,
+  parent: AbortSignal,
+): AsyncGenerator<ArchiveEvent, void, void> {
+  const life = childController(parent);
+  const [news, taken] = [new Wake(), new Wake()];
+  let progress: ArchiveProgress = { step: "preparing", doneBytes: 0, totalBytes: 0 };
+  let waiting: Uint8Array | undefined;
+  let isOver = false;
+  const result = work({
+    signal: life.signal,
+    progress: (step, doneBytes = 0, totalBytes = 0) => {
+      progress = { step, doneBytes, totalBytes };
+    },
+    send: (bytes) => {
+      waiting = bytes;
+      news.ring();
+      return taken.wait(life.signal);
+    },
+  });
+  const end = (): void => {
+    isOver = true;
+    news.ring();
+  };
+  result.then(end, end);
+  try {
+    for (let dueMs = 0; !isOver; await news.waitAtMost(clock, progressMs, life.signal)) {
+      if (clock.monotonic() >= dueMs) {
+        dueMs = clock.monotonic() + progressMs / 2;
+        yield { $case: "progress", value: progress };
+      }
+      if (waiting === undefined) continue;
+      yield { $case: "bytes", value: waiting };
+      waiting = undefined;
+      taken.ring();
+    }
+    yield { $case: "progress", value: progress };
+    yield { $case: "result", value: await result };
+  } finally {
+    life.abort(new SwarmError("Aborted", "the client has gone"));
+  }
+}

@@ -1,0 +1,123 @@
+// Fills a staging copy from an archive. Only a complete, flushed copy replaces the volume, while its tasks are stopped.
+
+import { isKind, type Log, SwarmError } from "../../base/index.js";
+import { NodeState } from "../../gen/skep/v1/objects.js";
+import { type TransferResult, TransferStep } from "../../gen/skep/v1/transfer.js";
+import { Volume } from "../../gen/skep/v1/volume.js";
+import type { ArchiveResult } from "../../model/index.js";
+import { requireWritable, type Transaction, type View, type Writer } from "../../store/index.js";
+import type { BackupModules } from "./backup.js";
+import type { Telling } from "./events.js";
+import type { Order } from "./jobs.js";
+import { Pipes } from "./pipes.js";
+import type { Upload } from "./upload.js";
+
+export interface RestoreModules extends BackupModules {
+  readonly writer: Writer;
+  readonly log: Log;
+}
+
+export interface RestoreOrder {
+  readonly volume: string;
+  readonly moveId: string;
+  readonly nodeId: string;
+  readonly upload: Upload;
+  readonly totalBytes: number;
+}
+
+export class Restore {
+  readonly #order: RestoreOrder;
+  readonly #modules: RestoreModules;
+  readonly #common: Omit<Order, "step">;
+  #isInstalling = false;
+
+  /** @throws SwarmError if the volume's data must not be replaced on that node */
+  constructor(order: RestoreOrder, modules: RestoreModules) {
+    this.#order = order;
+    this.#modules = modules;
+    this.#common = { volume: order.volume, moveId: order.moveId, isRestore: true };
+    requireWritable(modules.store, "volume", "restoring a volume");
+    this.#rowIn(modules.store);
+  }
+
+  async run(telling: Telling): Promise<ArchiveResult> {
+    const { jobs, copier, log, signal: leadership } = this.#modules;
+    const { volume, moveId, nodeId } = this.#order;
+    const { signal } = telling;
+    try {
+      const target = await jobs.run(nodeId, { ...this.#common, step: TransferStep.PREPARE }, signal);
+      copier.refuseFull({ volume, to: nodeId }, { bytes: this.#order.totalBytes, files: 0 }, target);
+      const archive = await this.#unpack(telling);
+      if (archive.isVerified && archive.idMapping !== target.idMapping) {
+        const ids = `${archive.idMapping || "none"} in the backup, ${target.idMapping || "none"} on ${jobs.nameOf(nodeId)}`;
+        throw new SwarmError("FailedPrecondition", `the engines map user ids differently (userns-remap): ${ids}`);
+      }
+      telling.progress("flushing");
+      await jobs.run(nodeId, { ...this.#common, step: TransferStep.COMMIT }, signal);
+      const aside = await this.#replace(archive.labels, telling);
+      log.info("volume restored", { volume, node: jobs.nameOf(nodeId), ...(aside && { previous: aside }) });
+      const warnings = [
+        ...(archive.isVerified ? [] : ["the archive is not from Skep and has no checksum, so damage may go unnoticed"]),
+        ...(archive.incomplete === "" ? [] : [archive.incomplete]),
+      ];
+      return { nodeId, ...(aside && { aside }), warnings };
+    } finally {
+      await copier.discard({ volume, moveId, from: nodeId, to: nodeId }, leadership);
+    }
+  }
+
+  /** A lost node or leadership leaves the outcome open once the node may have the order to install. */
+  explain(error: unknown): unknown {
+    if (!this.#isInstalling || !isKind(error, "Unavailable")) return error;
+    return new SwarmError("Unavailable", `${error.message}: the restore may or may not have happened`);
+  }
+
+  async #unpack({ signal, progress }: Telling): Promise<TransferResult> {
+    const { jobs, clock } = this.#modules;
+    const { nodeId, upload, totalBytes } = this.#order;
+    const pipes = new Pipes(clock, signal);
+    const pipe = pipes.open(() => upload.read((length) => progress("receiving", length, totalBytes), pipes.signal));
+    return jobs
+      .run(nodeId, { ...this.#common, step: TransferStep.UNPACK }, pipes.signal, pipe)
+      .finally(() => pipes.close());
+  }
+
+  /** Once the node has the order, a client that leaves changes nothing: the home must follow the data. */
+  async #replace(labels: TransferResult["labels"], { signal, progress }: Telling): Promise<string> {
+    const { store, writer, moves, copier, signal: leadership } = this.#modules;
+    const { volume, nodeId } = this.#order;
+    const install = async (): Promise<string> => {
+      signal.throwIfAborted();
+      this.#isInstalling = true;
+      const aside = await copier.install(nodeId, { ...this.#common, labels }, leadership);
+      await writer.update((tx) => this.#settle(tx));
+      return aside;
+    };
+    if (this.#rowIn(store)?.home !== nodeId) return install();
+    progress("stopping");
+    return moves.hold(volume, install, signal);
+  }
+
+  /** The restored copy is the data now, whatever other nodes have. */
+  #settle(tx: Transaction): void {
+    const { volume: id, nodeId: home } = this.#order;
+    const row = tx.table("volume").get(id) ?? Volume.fromPartial({ id });
+    if (row.home !== home) this.#rowIn(tx);
+    const stale = [...new Set([...row.stale, ...row.unasked, row.home])].filter((each) => each !== "" && each !== home);
+    const hostname = this.#modules.jobs.nameOf(home);
+    tx.put("volume", { ...row, ...undoubted, home, hostname, stale });
+  }
+
+  /** Another home may lose its data only if it is down or removed, because its tasks could not be stopped first. */
+  #rowIn(view: View): Volume | undefined {
+    const { volume, nodeId } = this.#order;
+    const row = view.table("volume").get(volume);
+    if (row?.move) throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
+    const home = view.table("node").get(row?.home ?? "");
+    if (home === undefined || home.id === nodeId || home.status?.state === NodeState.DOWN) return row;
+    const text = `volume ${volume} is on ${this.#modules.jobs.nameOf(home.id)}: restore it there, or move it first`;
+    throw new SwarmError("FailedPrecondition", text);
+  }
+}
+
+const undoubted = { isUnverified: false, unasked: [], warning: undefined, successor: "" } as const;

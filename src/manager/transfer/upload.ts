@@ -1,0 +1,65 @@
+// The archive that a client sends in pieces. It holds one piece, and takes the next when the node has that one.
+
+import { type Clock, SwarmError, Wake } from "../../base/index.js";
+import type { Bytes } from "./pipes.js";
+
+/** A request waits this long for room. It is shorter than the time in which a forwarded request must be answered. */
+const roomWaitMs = 10_000;
+
+export class Upload {
+  readonly #clock: Clock;
+  readonly #arrived = new Wake();
+  #room = new Wake();
+  #piece: Uint8Array | undefined;
+  #length = 0;
+  #isEnded = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** A repeated request adds nothing. */
+  async write(offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number> {
+    if (offset > this.#length) throw this.#misplaced(offset);
+    if (this.#piece !== undefined) {
+      this.#room = new Wake();
+      await this.#room.waitAtMost(this.#clock, roomWaitMs, signal);
+    }
+    const fresh = bytes.subarray(this.#length - offset);
+    if (this.#piece !== undefined || this.#isEnded || fresh.length === 0) return this.#length;
+    this.#piece = fresh;
+    this.#length += fresh.length;
+    this.#arrived.ring();
+    return this.#length;
+  }
+
+  end(length: number): void {
+    if (length !== this.#length) throw this.#misplaced(length);
+    this.#isEnded = true;
+    this.#arrived.ring();
+  }
+
+  /** Lets a waiting request return. */
+  close(): void {
+    this.#room.ring();
+  }
+
+  async *read(onRead: (length: number) => void, signal: AbortSignal): Bytes {
+    for (;;) {
+      const piece = this.#piece;
+      if (piece === undefined) {
+        if (this.#isEnded) return;
+        await this.#arrived.wait(signal);
+        continue;
+      }
+      this.#piece = undefined;
+      this.#room.ring();
+      onRead(this.#length);
+      yield piece;
+    }
+  }
+
+  #misplaced(offset: number): SwarmError {
+    return new SwarmError("InvalidArgument", `invalid offset ${offset}: the restore has ${this.#length} bytes`);
+  }
+}

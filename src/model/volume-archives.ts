@@ -1,0 +1,45 @@
+// The interface through which the API backs up and restores volumes.
+
+import type { CopyProgress } from "./volume-copier.js";
+
+/** `snapshot`: the tasks stop for the last pass of a copy. `stop`: they stop for the whole backup. `live`: they run. */
+export const backupModes = ["snapshot", "stop", "live"] as const;
+export type BackupMode = (typeof backupModes)[number];
+
+export interface ArchiveRequest {
+  readonly volume: string;
+  /** Undefined: the volume's home. */
+  readonly nodeId: string | undefined;
+}
+
+export interface ArchiveProgress extends CopyProgress {
+  readonly step: "preparing" | "copying" | "stopping" | "sending" | "receiving" | "flushing";
+}
+
+export interface ArchiveResult {
+  readonly nodeId: string;
+  /** A restore: the new name of the previous data. */
+  readonly aside?: string;
+  readonly warnings: readonly string[];
+}
+
+/** The result is the last event. A progress event comes at least once a second. */
+export type ArchiveEvent =
+  | { readonly $case: "bytes"; readonly value: Uint8Array }
+  | { readonly $case: "progress"; readonly value: ArchiveProgress }
+  | { readonly $case: "result"; readonly value: ArchiveResult };
+
+/** The work begins when the events are read, and ends with the signal. The events throw when it fails. */
+export interface VolumeArchives {
+  backup(request: ArchiveRequest, mode: BackupMode, signal: AbortSignal): Promise<AsyncIterable<ArchiveEvent>>;
+  /** `totalBytes`: the archive's length; 0 if unknown. `write` and `end` take the archive under the returned id. */
+  restore(
+    request: ArchiveRequest,
+    totalBytes: number,
+    signal: AbortSignal,
+  ): { readonly id: string; readonly events: AsyncIterable<ArchiveEvent> };
+  /** Offers the bytes from `offset` on. Resolves with the count of all bytes taken, which stays while the node is busy. */
+  write(id: string, offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number>;
+  /** Refuses unless exactly `length` bytes were taken. */
+  end(id: string, length: number): void;
+}
