@@ -76,7 +76,9 @@ export class ClusterState {
       if (change.table === "node") this.#noteNode(change.id);
       else if (change.table === "task") this.#noteTask(change.id, change.row, change.previous);
       else if (change.table === "revision" && change.row === undefined) this.#forget(change.id);
-      else if (change.table === "volume" || change.table === "service") this.homebound.wake(change.id);
+      else if (change.table === "volume") this.homebound.wake(change.id);
+      else if (change.table === "service" && change.row?.revision !== change.previous?.revision)
+        this.homebound.wake(change.id);
       else if (change.table === "cluster") this.homebound.wakeAll();
     }
   }

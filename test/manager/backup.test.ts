@@ -5,6 +5,7 @@ import { sealerFor } from "../../src/daemon/keys/index.js";
 import { BackupHeader } from "../../src/gen/skep/v1/backup.js";
 import { Cluster } from "../../src/gen/skep/v1/objects.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
+import { Volume } from "../../src/gen/skep/v1/volume.js";
 import { decodeBackupFile, encodeBackupFile, type Frame } from "../../src/manager/backup/file.js";
 import { makeBackup, type ReadBackup, readBackup, restoredSnapshot } from "../../src/manager/index.js";
 import { openSealer, RaftMember, type Sealer, seedMember } from "../../src/raft/index.js";
@@ -219,6 +220,13 @@ describe("what is restored", () => {
     for (const name of ["service", "revision", "task", "network"] as const) {
       expect([...store.table(name).all()]).toEqual([...memory.store.table(name).all()]);
     }
+  });
+
+  test("has the homes of volumes, in doubt and without a move that would overwrite newer data", async () => {
+    const row = Volume.fromPartial({ id: "data", home: "w1", stale: ["m2"], move: { id: "move", to: "m3" } });
+    await memory.writer.update((tx) => tx.put("volume", row));
+    const kept = (await restored(await backup())).table("volume").get("data");
+    expect([kept?.home, kept?.stale, kept?.isUnverified, kept?.move]).toEqual(["w1", ["m2"], true, undefined]);
   });
 
   test("goes on far above any version of after the backup", async () => {

@@ -23,7 +23,15 @@ import {
   satisfiesAll,
   statusAtMs,
 } from "../../model/index.js";
-import { mayWrite, specOf, switchingVolumeOf, taskSpecOf, type View, volumesToMove } from "../../store/index.js";
+import {
+  keptSlotOf,
+  mayWrite,
+  specOf,
+  switchingVolumeOf,
+  taskSpecOf,
+  type View,
+  volumesToMove,
+} from "../../store/index.js";
 
 export interface ServiceContext {
   readonly service: Service;
@@ -44,6 +52,8 @@ export interface ServiceContext {
   volumesToMove(slot: number): readonly Volume[];
   /** The volume for whose move or backup the task must stop now. */
   switchingVolume(task: Task): Volume | undefined;
+  /** The slot that is on the home of a volume which all slots name. */
+  keptSlot(): number | undefined;
   /** How much longer to wait for a task that stops, if the whole wait is `maxMs`. */
   stopWaitMs(task: Task, maxMs: number): number;
   newId(): string;
@@ -80,6 +90,7 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
     },
     volumesToMove: (slot) => volumesToMove(view, spec, { serviceId: service.id, slot }),
     switchingVolume: (task) => switchingVolumeOf(view, task),
+    keptSlot: () => keptSlotOf(view, service),
     stopWaitMs,
     newId,
   };

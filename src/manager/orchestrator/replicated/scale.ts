@@ -1,7 +1,7 @@
 // Scales a service to its number of replicas, with Docker's rules for which slots come and go (R-201 to R-205).
 
 import { TaskState } from "../../../gen/skep/v1/objects.js";
-import { spreadOf, spreadPath, stateOf } from "../../../model/index.js";
+import { hasSlotData, spreadOf, spreadPath, stateOf } from "../../../model/index.js";
 import { removal, type Step } from "../action.js";
 import { taskFor } from "../restart/supervise.js";
 import type { ServiceContext } from "../service-context.js";
@@ -20,10 +20,18 @@ export function scale(context: ServiceContext, slots: Slots, replicas: number, m
   return [...clear(slots, new Set()), ...leaving.flatMap(removeSlot)];
 }
 
-/**
- * The slots to remove. They are the slots of lowest priority, or the slots whose removal keeps the rest evenly spread.
- */
+/** The slots to remove. Slots with data of their own go from the top, so that a new deployment finds the same data. */
 function tooMany(context: ServiceContext, live: readonly Slot[], replicas: number): readonly Slot[] {
+  if (replicas > 0 && hasSlotData(context.spec)) return live.slice(replicas);
+  const atHome = replicas > 0 ? context.keptSlot() : undefined;
+  const others = live.filter(({ slot }) => slot !== atHome);
+  return leastNeeded(context, others, replicas - (live.length - others.length));
+}
+
+/**
+ * The slots beyond `replicas`. They are the slots of lowest priority, or the slots whose removal keeps the rest evenly spread.
+ */
+function leastNeeded(context: ServiceContext, live: readonly Slot[], replicas: number): readonly Slot[] {
   const kept = keptFirst(live);
   const spread = spreadOf(context.spec);
   if (spread.length === 0) return kept.slice(replicas);

@@ -107,7 +107,7 @@ const owners: Readonly<
     fields: {
       home: ["scheduler", "mover", "control"],
       stale: ["scheduler", "mover", "control"],
-      move: ["mover", "control"],
+      move: ["scheduler", "mover", "control"],
       failure: ["mover", "control"],
       service: ["scheduler"],
       slot: ["scheduler"],
