@@ -1,8 +1,14 @@
 // During an upgrade the leader may be of an older release than the manager that a client asks. Such a leader refuses
 // newer API versions, and silently ignores newer fields.
 
-import { decodeNodeSpec, decodeService, withoutCleared } from "../docker/index.js";
-import { hasOlderManagers, requireStorableNode, requireStorableSpec, type View } from "../manager/control/index.js";
+import { decodeNodeSpec, decodeService, decodeSwarmSpec, withoutCleared } from "../docker/index.js";
+import {
+  hasOlderManagers,
+  requireStorableCluster,
+  requireStorableNode,
+  requireStorableSpec,
+  type View,
+} from "../manager/control/index.js";
 import type { Call } from "./call.js";
 import { readBody } from "./decode/body.js";
 import { enginePath } from "./engine-path.js";
@@ -25,6 +31,13 @@ export function refuseNewerService({ request, shared }: Call): void {
 export function refuseNewerNode({ request, shared }: Call): void {
   const view = viewInUpgrade(shared.modules.node);
   if (view) requireStorableNode(view, decodeNodeSpec(readBody(request, "NodeSpec")));
+}
+
+export function refuseNewerSwarm({ request, shared }: Call): void {
+  const view = viewInUpgrade(shared.modules.node);
+  if (view === undefined) return;
+  const present = { stored: view.cluster?.spec, nodes: view.table("node").size };
+  requireStorableCluster(view, decodeSwarmSpec(readBody(request, "Spec"), present));
 }
 
 /** This manager's own store, if another manager leads and the upgrade is not finished. */

@@ -92,6 +92,8 @@ describe("a follower whose leader may be older", () => {
   test.each([
     ["/services/create", serviceBody("web", { EndpointSpec: { Ports: [{ TargetPort: 80, HostIP: "127.0.0.1" }] } })],
     ["/nodes/h2/update?version=1", { Role: "worker", Availability: "active", Allow: ["pid"] }],
+    ["/services/create", serviceBody("db", { Labels: { "skep.data": "pin" } })],
+    ["/swarm/update?version=1", { DataPolicy: "pin" }],
   ])("refuses %s with a field that the leader would ignore", async (path, body) => {
     expect((await fixture.ask("POST", path, body)).text).toContain("needs a newer Skep on every manager");
     expect(forwarded).toEqual([]);

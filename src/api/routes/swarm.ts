@@ -16,6 +16,7 @@ import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import type { InitOptions, JoinOptions } from "../modules.js";
+import { refuseNewerSwarm } from "../older-leader.js";
 import { alreadyInSwarm, checkedUnlockKey, joinWithoutToken, locked, notInSwarm, unavailable } from "../texts.js";
 import { leaveSwarm } from "./leave.js";
 
@@ -25,13 +26,18 @@ const dataPathPortMax = 49_151;
 
 export const swarmRoutes: readonly RouteSpec[] = [
   atLeader("GET", "/swarm", inspect),
-  atLeader("POST", "/swarm/update", update),
+  { method: "POST", path: "/swarm/update", handler: { where: "leader", handle: update, prepare } },
   atLeader("GET", "/swarm/unlockkey", unlockKey),
   here("POST", "/swarm/init", init),
   here("POST", "/swarm/join", join),
   here("POST", "/swarm/leave", leaveSwarm),
   here("POST", "/swarm/unlock", unlock),
 ];
+
+async function prepare(call: Call): Promise<Call> {
+  refuseNewerSwarm(call);
+  return call;
+}
 
 function inspect({ control }: LeaderCall): ApiResponse {
   const { cluster } = control.view;

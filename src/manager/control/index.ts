@@ -32,7 +32,7 @@ export { currentPayloads, findPayload, versionsOf } from "./payloads/versions.js
 export type { ServiceWish } from "./services.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, runs, type ServiceCounts } from "./status.js";
-export { hasOlderManagers, requireStorableNode, requireStorableSpec } from "./storable.js";
+export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireStorableSpec } from "./storable.js";
 export type { UpdateOptions } from "./update.js";
 export { forgettable, type GoneCopy } from "./volumes/records.js";
 export { type VolumeUser, volumeUsers } from "./volumes/users.js";
