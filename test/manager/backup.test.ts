@@ -223,7 +223,7 @@ describe("what is restored", () => {
   });
 
   test("has the homes of volumes, in doubt and without a move that would overwrite newer data", async () => {
-    const row = Volume.fromPartial({ id: "data", home: "w1", stale: ["m2"], move: { id: "move", to: "m3" } });
+    const row = { ...Volume.fromPartial({ id: "data", home: "w1", move: { id: "move", to: "m3" } }), stale: ["m2"] };
     await memory.writer.update((tx) => tx.put("volume", row));
     const kept = (await restored(await backup())).table("volume").get("data");
     expect([kept?.home, kept?.stale, kept?.isUnverified, kept?.move]).toEqual(["w1", ["m2"], true, undefined]);
