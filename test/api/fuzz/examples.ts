@@ -52,6 +52,10 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
     }),
   ],
   [/\/exec\//, () => ({ query: { h: "24", w: "80", offset: "0" } })],
+  [/^POST .*\/volumes\/.*\/move$/, ({ known }) => ({ query: { node: known("nodes").id } })],
+  [/\/volumes\/.*\/backup$/, ({ random }) => ({ query: some(random, { mode: "live", node: "h2" }) })],
+  [/\/volumes\/.*\/restore$/, () => ({ query: { size: "1024" } })],
+  [/\/restores\//, () => ({ query: { offset: "0" } })],
   [/\/usage$/, ({ random }) => ({ query: some(random, { service: "web", node: "h2" }) })],
   [
     /\/registries\/log/,

@@ -6,11 +6,14 @@ import { newId, SwarmError, silentLog } from "../../../src/base/index.js";
 import type { SystemStatus } from "../../../src/docker/index.js";
 import { EmbeddedEngine, handleEmbedded } from "../../../src/engine/index.js";
 import { ContainerStatus, Node } from "../../../src/gen/skep/v1/objects.js";
+import { Volume } from "../../../src/gen/skep/v1/volume.js";
 import { settingsFor } from "../../../src/manager/ca/settings.js";
 import type { Control } from "../../../src/manager/control/index.js";
 import { taskAssignment } from "../../../src/manager/dispatcher/task-assignment.js";
 import { ExecBroker } from "../../../src/manager/exec/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
+import { Mover } from "../../../src/manager/mover/index.js";
+import { Archives, Copier, TransferJobs } from "../../../src/manager/transfer/index.js";
 import { UsageCollector } from "../../../src/manager/usage/index.js";
 import { allowances } from "../../../src/model/index.js";
 import { simPki } from "../../../src/sim/cluster/pki.js";
@@ -40,6 +43,7 @@ const tables = {
   networks: "network",
   secrets: "secret",
   configs: "config",
+  volumes: "volume",
 } as const;
 const nodeFacts = { nodeId: "n", clusterId: "c", hostname: "h", architecture: "x86_64", os: "linux" };
 
@@ -53,6 +57,7 @@ export class FuzzedSwarm {
   readonly #errors: string[] = [];
   readonly #checkedTasks = new Set<string>();
   #lastExecId = "missing";
+  #lastRestoreId = "missing";
 
   static async start(seed: number): Promise<FuzzedSwarm> {
     const memory = memoryStore(new VirtualClock(), seed, { freeze: false });
@@ -62,6 +67,8 @@ export class FuzzedSwarm {
     const { control } = await swarmOfTwo(leading.signal, memory, (asked) => settingsFor(memory.store, asked, trial));
     await memory.writer.update((tx) => {
       for (const node of [...tx.table("node").all()]) tx.put("node", ableNode(node));
+      const home = [...tx.table("node").all()][0]?.id ?? "";
+      for (const id of ["data", "logs"]) tx.put("volume", Volume.fromPartial({ id, home }));
     });
     const swarm = new FuzzedSwarm(orchestration(memory), control, leading);
     await swarm.advance(100);
@@ -74,13 +81,32 @@ export class FuzzedSwarm {
     loops.agents.container = ContainerStatus.fromPartial({ containerId: "c" });
     const execs = new ExecBroker({}, { ...loops, offer: () => false });
     const usage = new UsageCollector({}, loops);
+    // No node answers, so a transfer fails after its request was accepted.
+    const world = { ...loops, jobs: new TransferJobs({ ...loops, ask: () => false }), readIndex: async () => {} };
+    const volumes = { list: async () => [], remove: async () => ({ removed: [], errors: [] }), prune: async () => [] };
+    const copier = new Copier(world);
+    const moves = new Mover({ ...loops, copier });
+    const archives = new Archives({
+      ...world,
+      copier,
+      moves,
+      volumes,
+      signal: leading.signal,
+    });
+    const leaderParts = {
+      execs: () => execs,
+      usage: () => usage,
+      moves: () => moves,
+      archives: () => archives,
+      volumes: () => volumes,
+    };
     const engine = new EmbeddedEngine({}, { clock, random });
     this.#api = new Api(
       { version: "0" },
       {
         clock,
         metrics,
-        node: Object.assign(this.#node, daemonParts, { execs: () => execs, usage: () => usage }),
+        node: Object.assign(this.#node, daemonParts, leaderParts),
         engine: engineHttp({ kind: "handler", address: "embedded:", handle: (asked) => handleEmbedded(engine, asked) }),
         log: { ...silentLog, error: (text, fields) => this.#errors.push(`${text}: ${String(fields?.["error"])}`) },
         interfaces: () => [{ name: "eth0", addresses: ["10.0.0.1"] }],
@@ -99,6 +125,7 @@ export class FuzzedSwarm {
   /** `kind`: the first segment of a path. */
   known(kind: string): Known {
     if (kind === "exec") return { id: this.#lastExecId, name: this.#lastExecId, version: 1 };
+    if (kind === "restores") return { id: this.#lastRestoreId, name: this.#lastRestoreId, version: 1 };
     const { store, random } = this.#loops;
     const row = random.pick([...store.table(tables[kind as keyof typeof tables] ?? "cluster").all()]);
     if (row === undefined) return { id: "missing", name: "missing", version: 1 };
@@ -157,6 +184,7 @@ export class FuzzedSwarm {
     const text = await textOf(answer.body);
     if (input.route.endsWith("/exec") && answer.status === 201)
       this.#lastExecId = (JSON.parse(text) as { ID: string }).ID;
+    if (isStream && input.route.endsWith("/restore")) this.#lastRestoreId = /"ID":"(\w+)"/.exec(text)?.[1] ?? "missing";
     const isJson = !isStream && answer.headers["Content-Type"] === "application/json";
     return { status: answer.status, text, isJson, hasWritten };
   }
