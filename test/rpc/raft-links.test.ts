@@ -352,6 +352,27 @@ describe("what is refused", () => {
   });
 });
 
+test("a link opens although each handshake takes longer than the first dial may", async ({ onTestFinished }) => {
+  const [from, to] = await aPair();
+  const [host = "", port] = to.server.addr.split(":");
+  const sockets: net.Socket[] = [];
+  const slow = net.createServer((near) => {
+    const far = net.connect(Number(port), host);
+    for (const socket of [near, far]) sockets.push(socket.on("error", () => {}));
+    setTimeout(() => near.pipe(far).pipe(near), 1_300);
+  });
+  onTestFinished(() => {
+    slow.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  await new Promise<void>((listening) => slow.listen(0, "127.0.0.1", listening));
+  from.addrs.set(2, `127.0.0.1:${(slow.address() as net.AddressInfo).port}`);
+  await eventually(() => {
+    from.links.send([heartbeatOf(1, 2, 1)]);
+    return to.received.length;
+  }).toBeGreaterThan(0);
+});
+
 describe("a probe", () => {
   const ports: readonly {
     readonly says: string;

@@ -10,8 +10,12 @@ import type { Ends } from "./messages.js";
 
 /** The protocol: batches of messages from one member to another. */
 export const raftProtocol = "skep-raft/1";
-/** The time from dialling to being accepted. */
-const openMs = 1_000;
+/**
+ * The time from dialling to being accepted. It doubles after each dial that ran out of time, because a starved machine
+ * would otherwise never finish a handshake.
+ */
+const openFirstMs = 1_000;
+const openMaxMs = 8_000;
 /** The maximum number of batches that the connection has taken and not written yet. */
 const writesMax = 2;
 /**
@@ -24,6 +28,8 @@ export interface RaftDialOptions {
   readonly ends: Ends;
   readonly addr: string;
   readonly credentials: Credentials;
+  /** The dials that ran out of time since the link was last open. */
+  readonly timeouts: number;
 }
 
 export interface RaftDialModules {
@@ -53,13 +59,13 @@ export class RaftDial {
   /**
    * Throws when the address or the credentials are invalid. What is written is sent as soon as the connection is open.
    */
-  constructor({ ends, addr, credentials }: RaftDialOptions, { clock, opened, ended }: RaftDialModules) {
+  constructor({ ends, addr, credentials, timeouts }: RaftDialOptions, { clock, opened, ended }: RaftDialModules) {
     this.addr = addr;
     this.certificate = credentials.certificate;
     this.#ends = ends;
     this.#clock = clock;
     this.#line = dialLine({ protocol: raftProtocol, addr, credentials, pingMs, pongMs }, { clock });
-    this.#late = clock.after(openMs, () => {
+    this.#late = clock.after(Math.min(openMaxMs, openFirstMs * 2 ** timeouts), () => {
       this.#wasSilent = true;
       this.#line.destroy(new Error("ETIMEDOUT: the connection was not accepted"));
     });

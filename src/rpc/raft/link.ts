@@ -42,6 +42,7 @@ export class RaftLink {
   #dial: RaftDial | undefined;
   #redial: Timer | undefined;
   #failures = 0;
+  #timeouts = 0;
   /** Whether the link was open, or may have been, since its last break was reported. */
   #mayBreak = true;
   #isClosed = false;
@@ -152,12 +153,13 @@ export class RaftLink {
   #dialAt(addr: string): void {
     const { clock, credentials, log } = this.#modules;
     const dial: RaftDial = new RaftDial(
-      { ends: this.#ends, addr, credentials: credentials() },
+      { ends: this.#ends, addr, credentials: credentials(), timeouts: this.#timeouts },
       {
         clock,
         ended: (error) => this.#ended(dial, error),
         opened: () => {
           this.#mayBreak = true;
+          this.#timeouts = 0;
           log.debug("link to a manager stands", { raftId: this.#ends.to, addr });
           if (this.#isToldGone) log.info("manager reached again", { raftId: this.#ends.to, addr });
           this.#isToldGone = false;
@@ -184,6 +186,7 @@ export class RaftLink {
     if (this.#dial !== dial) return;
     this.#dial = undefined;
     this.#isSilent = dial.wasSilent;
+    if (dial.wasSilent) this.#timeouts += 1;
     const reason = error === undefined ? "ended by the other side" : error.message;
     if (error?.kind === "AlreadyExists") this.#modules.removed();
     const { heldMs } = dial;
