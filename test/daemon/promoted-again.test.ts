@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { type LogFields, silentLog } from "../../src/base/index.js";
-import { NodeRole } from "../../src/gen/skep/v1/specs.js";
+import { NodeRole, NodeSpec } from "../../src/gen/skep/v1/specs.js";
 import { LocalNodes, type TestNode } from "../support/local_nodes.js";
 
 test("no manager calls the old id after a restart, so no message is refused", async ({ onTestFinished }) => {
@@ -20,7 +20,12 @@ test("no manager calls the old id after a restart, so no message is refused", as
   const row = (node: TestNode) => control()?.view.table("node").get(stateOf(node).nodeId);
   const setRole = async (node: TestNode, desiredRole: NodeRole) => {
     const { id = "", meta, spec } = row(node) ?? {};
-    await control()?.nodes.update(`${desiredRole} ${meta?.version}`, id, meta?.version ?? 0, { ...spec!, desiredRole });
+    await control()?.nodes.update(
+      `${desiredRole} ${meta?.version}`,
+      id,
+      meta?.version ?? 0,
+      NodeSpec.fromPartial({ ...spec, desiredRole }),
+    );
     return row(node)?.spec?.desiredRole;
   };
 

@@ -5,12 +5,10 @@
 import { expect, test } from "vitest";
 import { needs } from "../support/programs.js";
 import { baseImage } from "./support/base-image.js";
-import { which } from "./support/detect.js";
 import { eventually, type Host, run, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 
 const project = process.cwd();
-const compose = which("docker-compose");
 
 onRealHosts("docker-compose.test.yml", () => {
   test(

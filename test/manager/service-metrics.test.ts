@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { openMetrics } from "../../src/base/host/index.js";
 import { UpdateState, UpdateStatus } from "../../src/gen/skep/v1/objects.js";
+import { findService } from "../../src/manager/control/index.js";
 import { ServiceMetrics } from "../../src/manager/service-metrics.js";
 import { aNode, aService, aTask, memoryStore, putService } from "../support/memory.js";
 import { needs, programPath } from "../support/programs.js";
@@ -40,7 +41,7 @@ test("the series follow the update, and end with their service and with the lead
   const { series, writer, leadership } = await leading();
   await writer.update((tx) => {
     const updateStatus = UpdateStatus.fromPartial({ state: UpdateState.ROLLBACK_PAUSED });
-    tx.put("service", { ...tx.table("service").get("web")!, updateStatus });
+    tx.put("service", { ...findService(tx, "web"), updateStatus });
     tx.delete("service", "agent");
   });
   expect((await series()).filter((line) => line.includes("update_state"))).toEqual([

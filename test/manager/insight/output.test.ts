@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { containerOf } from "../../../src/engine/docker/container.js";
 import { LogLine } from "../../../src/gen/skep/v1/logs.js";
 import { Payload, TaskState, UpdateState, UpdateStatus } from "../../../src/gen/skep/v1/objects.js";
+import { findService } from "../../../src/manager/control/index.js";
 import { explain } from "../../../src/manager/insight/index.js";
 import { outputsOf } from "../../../src/manager/insight/output.js";
 import type { Transaction } from "../../../src/store/index.js";
@@ -12,7 +13,7 @@ import { aNode, aService, aTask, memoryStore, putService } from "../../support/m
 const secret = 'user: admin\nPASSWORD="hunter2"\r\n{\n';
 
 /** One task has failed for each error. Each task has logged these lines. */
-async function outputs(errors: readonly string[], lines: readonly string[], more = (_: Transaction) => {}) {
+async function outputs(errors: readonly string[], lines: readonly string[], more?: (tx: Transaction) => void) {
   const { store, writer } = memoryStore();
   await writer.update((tx) => {
     const spec = { task: { container: { image: "web", secrets: [{ id: "s" }] } } };
@@ -24,7 +25,7 @@ async function outputs(errors: readonly string[], lines: readonly string[], more
       const task = { id: `t${at}`, serviceId: "web", slot: at + 1, nodeId: "h1", task: { status } };
       tx.put("task", aTask({ ...task, state: "FAILED", desired: "SHUTDOWN" }));
     }
-    more(tx);
+    more?.(tx);
   });
   return outputsOf(store, explain(store, "web", 0), async function* (taskId) {
     for (const text of lines) {
@@ -41,20 +42,20 @@ test("one task is asked for each error, and at most three", async () => {
 
 test("a node that sends too much is cut to ten lines of 300 characters", async () => {
   const lines = Array.from({ length: 50 }, (_, at) => `${at}`.padEnd(10_000, "x"));
-  const [{ Log = [] } = {}] = await outputs(["a"], lines);
-  expect(Log).toEqual(lines.slice(40).map((line) => `${line.slice(0, 300)}…`));
+  const [output] = await outputs(["a"], lines);
+  expect(output?.Log).toEqual(lines.slice(40).map((line) => `${line.slice(0, 300)}…`));
 });
 
 test("the values in a secret are masked, also at the place of a cut", async () => {
-  const [{ Log = [] } = {}] = await outputs(["a"], ["{ admin:hunter2@db }", `${"x".repeat(296)}hunter2`]);
-  expect(Log).toEqual(["{ ***:***@db }", `${"x".repeat(296)}***`]);
+  const [output] = await outputs(["a"], ["{ admin:hunter2@db }", `${"x".repeat(296)}hunter2`]);
+  expect(output?.Log).toEqual(["{ ***:***@db }", `${"x".repeat(296)}***`]);
 });
 
 test("after a rollback, the task that caused it is asked", async () => {
   const found = await outputs(["a"], ["x"], (tx) => {
     putService(tx, aService({ id: "web", number: 2 }));
     const updateStatus = UpdateStatus.fromPartial({ state: UpdateState.ROLLBACK_COMPLETED });
-    tx.put("service", { ...tx.table("service").get("web")!, updateStatus });
+    tx.put("service", { ...findService(tx, "web"), updateStatus });
     tx.put("task", aTask({ serviceId: "web", slot: 1, nodeId: "h1", state: "RUNNING", task: { revision: 2 } }));
   });
   expect(found).toMatchObject([{ TaskID: "t0", Log: ["x"] }]);
