@@ -53,6 +53,7 @@ export * from "./resources.js";
 export { backoffMaxMs, mayRestart, recordAfterEnd } from "./restarts.js";
 export { certificatesIn, trustedRoots } from "./roots.js";
 export type { SessionPeer } from "./session-peer.js";
+export { specWarnings } from "./spec-warnings.js";
 export { spreadOf, spreadPath } from "./spread.js";
 export * from "./subnet.js";
 export * from "./subnet6.js";
@@ -60,7 +61,6 @@ export type { LogPart, LogSelector, SwarmLine } from "./swarm-logs.js";
 export * from "./task.js";
 export * from "./task-names.js";
 export { expandContainer, expandSource, type TemplateFacts } from "./templates.js";
-export { traefikWarning } from "./traefik.js";
 export {
   addressesWithin,
   encryptionBytes,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { EndpointMode, ServiceSpec } from "../../src/gen/skep/v1/specs.js";
-import { traefikWarning } from "../../src/model/index.js";
+import { traefikWarning } from "../../src/model/traefik.js";
 
 const port = { "traefik.http.services.web.loadbalancer.server.port": "80" };
 const routed = { "traefik.enable": "true", "traefik.http.routers.web.rule": "Host(`a`)", ...port };

@@ -5,7 +5,7 @@ import { decodeService, forClient, isBelow, keepService, withoutCleared } from "
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
-import { attemptsMax, traefikWarning } from "../../model/index.js";
+import { attemptsMax, specWarnings } from "../../model/index.js";
 import { atLeader, type Call, type LeaderCall, type RouteSpec } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
@@ -53,7 +53,7 @@ async function create({ control, request, version }: LeaderCall): Promise<ApiRes
 }
 
 function warningsOf(spec: ServiceSpec): readonly string[] | null {
-  const warnings = [attemptsWarning(spec), traefikWarning(spec)].filter((warning) => warning !== undefined);
+  const warnings = [attemptsWarning(spec), ...specWarnings(spec)].filter((warning) => warning !== undefined);
   return warnings.length === 0 ? null : warnings;
 }
 

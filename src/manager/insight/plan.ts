@@ -4,7 +4,7 @@
 import type { Planned } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { isJob, isWanted, traefikWarning } from "../../model/index.js";
+import { isJob, isWanted, specWarnings } from "../../model/index.js";
 import { type NodeSet, nodeSetBySteps } from "../../scheduler/index.js";
 import { specOf, type Transaction, type View } from "../../store/index.js";
 import type { Control, ServiceWish } from "../control/index.js";
@@ -54,7 +54,6 @@ function* planned(wish: ServiceWish, now: Now, draft: Transaction, id: string): 
   yield;
   const rollout = between.replaced.length === 0 ? undefined : rolloutOf(draft, service, spec, between);
   const places = yield* placing(draft, { service, spec, between }, nodes, nowMs);
-  const traefik = traefikWarning(spec);
   return {
     before: previous && specOf(before, previous),
     after: spec,
@@ -65,7 +64,7 @@ function* planned(wish: ServiceWish, now: Now, draft: Transaction, id: string): 
       Tasks: between.counts,
       ...(rollout === undefined ? {} : { Rollout: rollout }),
       ...places,
-      Warnings: [...warningsOf(previous, spec), ...(traefik === undefined ? [] : [traefik]), ...places.Warnings],
+      Warnings: [...warningsOf(previous, spec), ...specWarnings(spec), ...places.Warnings],
     },
   };
 }

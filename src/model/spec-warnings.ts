@@ -1,0 +1,19 @@
+// Warnings about a valid spec whose updates can do harm. A create, an update and their plans show them.
+
+import { type ServiceSpec, UpdateOrder } from "../gen/skep/v1/specs.js";
+import { isBindFolder, localDataOf } from "./data.js";
+import { isJob, updateOf } from "./policy.js";
+import { traefikWarning } from "./traefik.js";
+
+export function specWarnings(spec: ServiceSpec): readonly string[] {
+  return [traefikWarning(spec), twoWritersWarning(spec)].filter((warning) => warning !== undefined);
+}
+
+/** Under start-first, the new task starts on the volume's home while the old task still runs there. */
+function twoWritersWarning(spec: ServiceSpec): string | undefined {
+  if (isJob(spec) || ![false, true].some((back) => updateOf(spec, back).order === UpdateOrder.START_FIRST))
+    return undefined;
+  const volume = localDataOf(spec, "", 1).find(({ id, isOnlyCopy }) => isOnlyCopy && !isBindFolder(id));
+  if (volume === undefined) return undefined;
+  return `With the order start-first, two tasks of ${spec.annotations?.name} write to the volume ${volume.id} at the same time. Use stop-first for a database.`;
+}
