@@ -1,0 +1,73 @@
+// Three managers with PostgreSQL in a stack, and a writer that counts its commits.
+
+import { expect } from "vitest";
+import { CountingWriter, postgres } from "./databases.js";
+import { eventually } from "./eventually.js";
+import type { Host } from "./host.js";
+import type { Hosts } from "./hosts.js";
+import { serviceContainers } from "./swarm.js";
+
+export const withinMs = 120_000;
+
+const stackFile = (release: string): string => `
+services:
+  db:
+    image: ${postgres.name}
+    environment: { RELEASE: "${release}" }
+    volumes: [data:/data]
+    ports: ["5432:5432"]
+    stop_signal: SIGINT
+    stop_grace_period: 2m
+    deploy: { update_config: { monitor: 1ms }, rollback_config: { monitor: 1ms }, restart_policy: { delay: 100ms } }
+volumes: { data: }
+`;
+
+export class Database {
+  readonly service = "shop_db";
+  readonly volume = "shop_data";
+  readonly writer: CountingWriter;
+  readonly #hosts: Hosts;
+  /** PostgreSQL draws this number when it makes a new database. */
+  #identity = "";
+
+  constructor(hosts: Hosts) {
+    this.#hosts = hosts;
+    this.writer = new CountingWriter(hosts.host(1), 5432);
+  }
+
+  async create(): Promise<void> {
+    await this.deploy("1");
+    const make = "create table if not exists counted (n int primary key)";
+    await eventually(() => this.writer.query(make), { what: "the database answers", withinMs, everyMs: 200 });
+    this.#identity = await this.#askIdentity();
+    await this.writer.start();
+  }
+
+  async deploy(release: string): Promise<void> {
+    const command = ["stack", "deploy", "--compose-file", "-", "shop"];
+    await this.#hosts.host(1).skep(command, { input: stackFile(release), timeoutMs: withinMs });
+  }
+
+  /** Waits for new commits. Then the database is the first one, has every committed row, and runs once. */
+  async expectWhole(): Promise<{ readonly host: Host; readonly containerId: string }> {
+    const before = this.writer.committed().length;
+    const goesOn = (): boolean => this.writer.committed().length >= before + 3;
+    await eventually(goesOn, { what: "the writer commits again", withinMs, everyMs: 100 });
+    const ask = async () => [await this.#askIdentity(), await this.writer.lost()];
+    const { value } = await eventually(ask, { what: "the database answers", withinMs, everyMs: 200 });
+    expect(value).toEqual([this.#identity, []]);
+    const containers = await serviceContainers(this.#hosts, this.service);
+    expect(containers).toHaveLength(1);
+    return { host: this.#hosts.host(Number(containers[0]?.host.slice(1))), containerId: containers[0]?.id ?? "" };
+  }
+
+  /** The hosts whose engine has a volume of that name. A task that started empty would leave one. */
+  async copies(): Promise<readonly string[]> {
+    const answers = await Promise.all(this.#hosts.all.map(({ engine }) => engine.http.get(`/volumes/${this.volume}`)));
+    return this.#hosts.all.filter((_, at) => answers[at]?.status === 200).map(({ name }) => name);
+  }
+
+  #askIdentity(): Promise<string> {
+    return this.writer.query("select system_identifier from pg_control_system()");
+  }
+}
