@@ -1,6 +1,6 @@
 // Says what is wrong with a volume, and what would help.
 
-import { dataName, isBindFolder } from "../model/index.js";
+import { dataName } from "../model/index.js";
 import type { VolumeProblem, VolumeRecord } from "./volume.js";
 
 /** The worst problem comes first. */
@@ -33,15 +33,14 @@ const leftBehind: Judge = ({ Name, Warning }) =>
 
 const failedMove: Judge = ({ Name, Home, Failure }) => {
   if (Failure === undefined) return undefined;
-  const { To, Count, Message } = Failure;
+  const { To, Count, Message, Requested } = Failure;
   const what = To ? `The move of ${dataName(Name)} to ${To.Hostname} failed` : `The ${dataName(Name)} cannot move`;
   const stays = Home ? ` The data stays on ${Home.Hostname}.` : "";
   return {
     Kind: "failed move",
     Message: `${what}${To && Count > 1 ? ` ${Count} times` : ""}: ${Message}.${stays}`,
-    WouldHelp: [
-      ...(isBindFolder(Name) ? [] : [`'skep volume move ${Name} NODE' to try again`]),
-      `'skep volume dismiss ${Name}' to accept it`,
-    ],
+    WouldHelp: Requested
+      ? [`'skep volume move ${Name} NODE' to try again`, `'skep volume dismiss ${Name}' to accept it`]
+      : ["remove the cause, and Skep tries again", "undo the drain or the constraint"],
   };
 };

@@ -28,6 +28,7 @@ export function encodeVolumeRecord(row: Volume, services: readonly string[], nod
         Message: failure.message,
         At: timeText(failure.at),
         Count: failure.count,
+        Requested: failure.isRequested,
       },
     }),
     ...(warning && { Warning: { Message: warning.message, At: timeText(warning.at) } }),

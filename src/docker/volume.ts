@@ -28,6 +28,8 @@ export interface VolumeRecord {
     readonly Message: string;
     readonly At: string;
     readonly Count: number;
+    /** False: a drain or a constraint caused the move, and Skep tries again. */
+    readonly Requested: boolean;
   };
   /** The last time that a task started, or may have started, without this data. */
   readonly Warning?: { readonly Message: string; readonly At: string };

@@ -1,7 +1,5 @@
 // A volume as an engine describes it.
 
-import type { ContainerSummary } from "./engine.js";
-
 export interface EngineVolume {
   readonly name: string;
   readonly driver: string;
@@ -12,5 +10,13 @@ export interface EngineVolume {
   /** RFC 3339. */
   readonly createdAt: string;
   /** The containers that mount the volume, in any state. */
-  readonly containers: readonly ContainerSummary[];
+  readonly containers: readonly VolumeContainer[];
+}
+
+export interface VolumeContainer {
+  readonly id: string;
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** Docker's State column. */
+  readonly state: string;
 }

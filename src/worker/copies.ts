@@ -1,7 +1,7 @@
 // Tells the leader which volumes and bind folders this node has.
 
 import { type Clock, childController, messageOf } from "../base/index.js";
-import type { ContainerSummary, Engine, EngineVolume } from "../engine/index.js";
+import type { Engine, EngineVolume } from "../engine/index.js";
 import { CopiesAnswer, type CopiesRequest, type CopyUsage, type CopyUser, VolumeCopy } from "../gen/skep/v1/copies.js";
 import { isBindFolder, isLocalVolume } from "../model/index.js";
 import { taskLabel } from "./container/names.js";
@@ -50,7 +50,7 @@ async function volumesIn(names: readonly string[], { engine }: Modules, signal: 
   return volumes.map((volume) => ({ ...volume, containers: volume.containers.map(userOf), usage: undefined }));
 }
 
-export function userOf({ name, state, labels }: ContainerSummary): CopyUser {
+export function userOf({ name, state, labels }: EngineVolume["containers"][number]): CopyUser {
   return {
     name,
     isRunning: ["running", "paused", "restarting"].includes(state),

@@ -1,7 +1,7 @@
 // What plans, explanations and the board say about data, on whole clusters in memory.
 import { describe, expect, test } from "vitest";
 import { eventOf } from "../../src/api/events/swarm.js";
-import { type Collect, silentMetrics } from "../../src/base/index.js";
+import { type Collect, silentMetrics, wallTime } from "../../src/base/index.js";
 import { statusText } from "../../src/cli/commands/system/status.js";
 import type { SystemStatus } from "../../src/docker/index.js";
 import { exposeData, summarizeData } from "../../src/manager/insight/index.js";
@@ -35,6 +35,12 @@ describe("service plan", () => {
     ],
     ["pin", "--mount-add src=other,dst=/d", "The volume data would stay on w1, and db.1 would no longer use it."],
     ["pin", "--mount-add src=other,dst=/d", "The volume other has no home yet."],
+    ["follow", "--constraint-add node.hostname==w2", "The volume data would be copied from w1 to w2."],
+    [
+      "follow",
+      "--constraint-add node.hostname==w9",
+      "WARNING: The volume data cannot leave w1: no other node can take it",
+    ],
     ["pin", "--replicas 0", "The volume data would stay on w1, and db.1 would no longer use it."],
   ])("under %s, %s", async (policy, flags, sentence) => {
     const { out } = await start(policy);
@@ -89,6 +95,40 @@ describe("node update", () => {
     `);
     expect(await out("node update --plan --label-add a=b w1")).toContain("No task would leave the node.");
     expect(await skep("node update --plan --role worker m1")).toMatchObject({ exit: 1, out: "" });
+  });
+
+  test("under follow the data goes where the plan said, and leaves a stale copy for a prune", async () => {
+    const { cluster, skep, out, runsOn, problems, namesOn } = await start("follow");
+    expect(await out("node update --plan --availability drain w1")).toMatchInlineSnapshot(`
+      "  Availability   active → drain
+      db would move 1 task to w2.
+      The volume data would be copied from w1 to w2. db.1 would stop only for the last pass.
+      Nothing was changed. Leave out --plan to do it.
+      "
+    `);
+    expect((await skep("node update --availability drain w1")).err).toContain("will be copied from w1 to w2");
+    await runsOn("w2");
+    await cluster.advance(5_000);
+    expect(await problems()).toEqual([]);
+    expect(await out("volume ls --format {{.Node}}:{{.State}}")).toBe("w2:home\nw1:stale\n");
+    await out("volume prune -f");
+    expect([namesOn("w1"), namesOn("w2")]).toEqual([[], ["data"]]);
+  });
+
+  test("under follow data that no node can take keeps its task, and is a problem", async () => {
+    const { cluster, skep, out, problems } = await start("follow");
+    await out("node update --label-rm disk w2");
+    expect(await out("node update --plan --availability drain w1")).toMatchInlineSnapshot(`
+      "  Availability   active → drain
+      WARNING: The volume data cannot leave w1: no other node can take it (m1: it is drained; w2: node.labels.disk is not set, wanted "ssd", for db; w3: node.labels.disk is not set, wanted "ssd", for db). db.1 would keep running there unchanged.
+      Nothing was changed. Leave out --plan to do it.
+      "
+    `);
+    await out("node update --availability drain w1");
+    await cluster.advance(30_000);
+    expect(cluster.spread("db")).toMatchObject({ w1: 1 });
+    expect(await problems()).toEqual(["! data: failed move."]);
+    expect((await skep("volume dismiss data")).err).toContain("must still leave its node");
   });
 
   test("a drain names the data on stderr", async () => {
@@ -184,10 +224,20 @@ describe("a task that started without its data", () => {
 });
 
 test("a failed move is a problem, even of a volume without a service", async () => {
-  const { out, put, idOf } = await start("pin");
+  const { cluster, out, put, idOf } = await start("pin");
   await out("service rm db");
-  await put("data", { failure: { to: idOf("w2"), message: "no space left", count: 2 } });
+  await put("data", {
+    failure: {
+      at: wallTime(cluster.clock.now()),
+      to: idOf("w2"),
+      message: "no space left",
+      count: 2,
+      isRequested: true,
+    },
+  });
   expect(await out("top")).toContain("The move of volume data to w2 failed 2 times: no space left.");
+  await out("volume dismiss data");
+  expect(await out("top")).not.toContain("no space left");
 });
 
 describe("system status", () => {

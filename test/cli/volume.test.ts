@@ -1,5 +1,6 @@
 // `skep volume` against whole clusters in memory.
 import { describe, expect, test, vi } from "vitest";
+import { wallTime } from "../../src/base/index.js";
 import { humanSize } from "../../src/cli/commands/volume/words.js";
 import { runCli } from "../../src/cli/index.js";
 import { withDatabase } from "./support/volumes.js";
@@ -64,8 +65,16 @@ describe("ls", () => {
   });
 
   test("shows a failed move, and a home without its volume", async () => {
-    const { skep, put, idOf } = await withDatabase();
-    await put("data", { failure: { to: idOf("w2"), message: "no space left on w2", count: 1 } });
+    const { cluster, skep, put, idOf } = await withDatabase();
+    await put("data", {
+      failure: {
+        at: wallTime(cluster.clock.now()),
+        to: idOf("w2"),
+        message: "no space left on w2",
+        count: 1,
+        isRequested: true,
+      },
+    });
     await put("lost", { home: idOf("w2") });
     expect(linesOf(await skep(`${states}:{{.Error}}`))).toEqual([
       "data@w1:failed move:no space left on w2",

@@ -35,7 +35,7 @@ export class FolderEngine {
   }
 
   use(name: string, state: "running" | "exited"): void {
-    this.add(name, { containers: [{ id: "c", name: "db.1", labels: {}, state, writable: [] }] });
+    this.add(name, { containers: [{ id: "c", name: "db.1", labels: {}, state }] });
   }
 
   path(name: string): string {

@@ -1,6 +1,6 @@
 // Judges the rows of a board, and says why a row is not as asked.
 
-import type { NodeOverview, ServiceOverview, TaskOverview } from "../../docker/index.js";
+import type { NodeOverview, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.js";
 import { plain } from "../colour.js";
 import {
   failureLine,
@@ -13,7 +13,7 @@ import {
 import { timeOf } from "../words.js";
 import type { Board, Health, Tables } from "./board.js";
 import { byName, hasEnded, isWanted } from "./select.js";
-import { volumeHealth, volumeProblem } from "./volumes.js";
+import { volumeHealth, volumeState } from "./volumes.js";
 
 /** A task or a joining node that waits for longer counts as stuck, whatever the reason is. */
 const stuckAfterMs = 60_000;
@@ -117,5 +117,17 @@ export function serviceProblem(service: ServiceOverview, nowMs: number): Problem
       ...Lacking.map(lackingLine),
     ],
     wouldHelp: WouldHelp,
+  };
+}
+
+export function volumeProblem(volume: VolumeOverview): Problem {
+  const { ID, Name, Problems } = volume;
+  return {
+    kind: "volume",
+    id: ID,
+    health: volumeHealth(volume),
+    title: `${Name}: ${volume.State === "warning" ? "a task may lack its data" : volumeState(volume)}.`,
+    reasons: Problems.map(({ Message }) => Message),
+    wouldHelp: [...new Set(Problems.flatMap(({ WouldHelp }) => WouldHelp))],
   };
 }

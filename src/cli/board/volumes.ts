@@ -3,7 +3,6 @@
 import type { VolumeOverview } from "../../docker/index.js";
 import { timeOf } from "../words.js";
 import type { Health } from "./board.js";
-import type { Problem } from "./health.js";
 
 export function volumeHealth({ Problems, Move, Services }: VolumeOverview): Health {
   if (Problems.length > 0) return Problems.every(({ Kind }) => Kind === "failed move") ? "warning" : "failed";
@@ -13,18 +12,6 @@ export function volumeHealth({ Problems, Move, Services }: VolumeOverview): Heal
 
 export function volumeState({ State, Move }: VolumeOverview): string {
   return State === "moving" ? `moving to ${Move?.To.Hostname}` : State;
-}
-
-export function volumeProblem(volume: VolumeOverview): Problem {
-  const { ID, Name, Problems } = volume;
-  return {
-    kind: "volume",
-    id: ID,
-    health: volumeHealth(volume),
-    title: `${Name}: ${volume.State === "warning" ? "a task may lack its data" : volumeState(volume)}.`,
-    reasons: Problems.map(({ Message }) => Message),
-    wouldHelp: [...new Set(Problems.flatMap(({ WouldHelp }) => WouldHelp))],
-  };
 }
 
 export function* volumeNotes(

@@ -3,14 +3,17 @@
 import type { DataStep, PlannedData } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { type Volume } from "../../gen/skep/v1/volume.js";
+import { type Volume, VolumeMove } from "../../gen/skep/v1/volume.js";
 import { hasLocalMounts, isBindFolder, localDataOf } from "../../model/index.js";
 import type { PlannedPlacement } from "../../scheduler/index.js";
-import { dataUserIn, isBoundBy, type Transaction, taskSpecOf } from "../../store/index.js";
+import { dataUserIn, isBoundBy, type Transaction, taskSpecOf, volumesToMove } from "../../store/index.js";
+import { plannedMove } from "../mover/index.js";
 import { volumesListedMax } from "./data.js";
 import { hostname, naturally, slotName } from "./names.js";
 import type { ToPlace } from "./trial.js";
 
+/** Each trial of a move reads every service. The volumes of further slots count as waiting. */
+const movesTriedMax = 100;
 const worstFirst: readonly DataStep["Effect"][] = [
   "left behind",
   "waits",
@@ -27,6 +30,7 @@ export class DataTrial {
   readonly #steps: DataStep[] = [];
   /** The former home of each volume that moved in the draft. */
   readonly #movedFrom = new Map<string, string>();
+  #tries = 0;
 
   constructor(draft: Transaction) {
     this.#draft = draft;
@@ -38,6 +42,26 @@ export class DataTrial {
     const steps = this.#steps.toSorted((a, b) => rank(a) - rank(b) || naturally(a.Volume, b.Volume));
     const DataLeftOut = Math.max(0, steps.length - volumesListedMax);
     return steps.length === 0 ? {} : { Data: steps.slice(0, volumesListedMax), DataLeftOut };
+  }
+
+  /** Gives the volumes that follow these tasks their next home in the draft. Returns the tasks that can be replaced. */
+  move(service: Service, spec: ServiceSpec, tasks: readonly Task[]): readonly Task[] {
+    if (!hasLocalMounts(spec)) return tasks;
+    return tasks.filter((task) => {
+      const [volume] = volumesToMove(this.#draft, spec, task);
+      if (volume === undefined || ++this.#tries > movesTriedMax) return true;
+      const { group, to, obstacle } = plannedMove(this.#draft, volume);
+      if (to === undefined) {
+        this.#note("cannot move", volume, slotName(this.#draft, service.name, task), { Reason: obstacle });
+        return task.nodeId === "";
+      }
+      for (const each of group.volumes) {
+        this.#movedFrom.set(each.id, each.home);
+        // The move in the draft makes the next trial count the volume on its target.
+        this.#draft.put("volume", { ...each, home: to.id, move: VolumeMove.fromPartial({ id: "planned", to: to.id }) });
+      }
+      return true;
+    });
   }
 
   /** Notes where each new task's data is, compared with the task's node. */

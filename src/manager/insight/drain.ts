@@ -60,7 +60,11 @@ function drained(
 ): DrainedService {
   const spec = specOf(view, service);
   const global = tasks.filter(({ slot }) => slot === 0);
-  const moved = tasks.filter(({ slot }) => slot > 0);
+  const moved = data.move(
+    service,
+    spec,
+    tasks.filter(({ slot }) => slot > 0),
+  );
   const replacements = toPlace(view, { service, spec }, moved);
   const placements = planPlacement(view, replacements, {
     ...where,

@@ -43,12 +43,13 @@ export function* placing(
   const data = new DataTrial(draft);
   data.dropped(service, between.replaced, spec);
   data.dropped(service, between.removed, undefined);
-  const asking = [...between.added, ...between.replaced];
+  const replaced = data.move(service, spec, between.replaced);
+  const asking = [...data.move(service, spec, between.added), ...replaced];
   const tried = toPlace(draft, change, asking.slice(0, placedMax));
   const startFirst = updateOf(spec, isRollingBack(service)).order === UpdateOrder.START_FIRST;
   // Under start-first, the new tasks need room beside the old ones, for as many slots as change at a time.
   const cramped = startFirst ? firstExtras(draft, change, nodes, nowMs).filter(isUnplaced) : [];
-  const gone = [...between.removed, ...between.replaced].map(({ id }) => id);
+  const gone = [...between.removed, ...replaced].map(({ id }) => id);
   const placements = place(draft, tried, { nodes, leaving: gone, nowMs });
   data.placed(tried, placements);
   yield;

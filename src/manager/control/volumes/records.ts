@@ -41,12 +41,20 @@ export class VolumeRecords {
     });
   }
 
-  /** Accepts the last failed move, and that a task started without the data. */
+  /**
+   * Accepts that a task started without the data, and the failure of a move that a user asked for. Another failure
+   * stays, because it lets the tasks run on a home that they must leave.
+   */
   async dismiss(requestId: string, name: string): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
       const row = tx.table("volume").get(name);
       if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home`);
-      if (row.failure || row.warning) tx.put("volume", { ...row, failure: undefined, warning: undefined });
+      const failure = row.failure?.isRequested ? undefined : row.failure;
+      if (row.warning || failure !== row.failure) tx.put("volume", { ...row, failure, warning: undefined });
+      else if (failure) {
+        const text = `volume ${name} must still leave its node: remove the cause of the failure, or let its tasks stay`;
+        throw new SwarmError("FailedPrecondition", text);
+      }
       return name;
     });
   }

@@ -4,7 +4,8 @@
 import { useState } from "preact/hooks";
 import type { SwarmVolumeCopy, SwarmVolumeList, VolumeOverview } from "../../../../docker/index.js";
 import type { Board, Health } from "../../../board/board.js";
-import { volumeHealth, volumeProblem, volumeState } from "../../../board/volumes.js";
+import { volumeProblem } from "../../../board/health.js";
+import { volumeHealth, volumeState } from "../../../board/volumes.js";
 import { capital, compareNatural, timeOf } from "../../../words.js";
 import { ago, bytes } from "../format.js";
 import { Empty, PageHead, Status } from "../parts/basics.js";
