@@ -96,7 +96,10 @@ export async function homesWorld({ level = 3 } = {}) {
     where: (id: string) => (task(id)?.status?.state === TaskState.PENDING ? task(id)?.status?.err : task(id)?.nodeId),
     start() {
       const stop = new AbortController();
-      const log = { ...silentLog, warn: (_text: string, fields?: any) => warnings.push(fields.reason) };
+      const log = {
+        ...silentLog,
+        warn: (_text: string, fields?: Record<string, unknown>) => warnings.push(String(fields?.["reason"])),
+      };
       const counter = (name: string) => ({ add: (amount = 1) => void (counted[name] = (counted[name] ?? 0) + amount) });
       const run = new Scheduler({}, { ...m, log, volumes: { list }, metrics: { ...silentMetrics, counter } }).run(
         stop.signal,
