@@ -18,7 +18,7 @@ const skep = async (line: string, from = hosts.host(1)) =>
   (await from.skep(line.split(" "), { timeoutMs: withinMs })).stdout;
 const otherThan = (...taken: readonly Host[]) => hosts.all.findLast((host) => !taken.includes(host)) as Host;
 
-const signalDaemon = ({ daemon }: Host, signal: NodeJS.Signals) => kill(daemon.pid, signal);
+const signalDaemon = async ({ daemon }: Host, signal: NodeJS.Signals) => kill(daemon.pid, signal);
 
 async function untilNode(host: Host, state: string): Promise<void> {
   const isSo = async () => (await nodeStates(otherThan(host)))[host.name] === state;

@@ -31,6 +31,8 @@ if (recordFrom) {
       .replace('"HeartbeatPeriod": 5000000000', '"HeartbeatPeriod": 1000000000')
       .replace('"Dispatcher": {', '"DataPolicy": "follow", $&');
     const recorded = JSON.parse(text) as Readonly<Record<string, Answer>>;
+    // These specs have start-first and a volume, and Skep warns of that.
+    const twoWriters = ["1 a spec with everything", "88 update: an image", "90 update: rollback"];
 
     beforeAll(async () => {
       fixture = await apiFixture();
@@ -39,7 +41,11 @@ if (recordFrom) {
 
     test.each(cases)("$name", async (each) => {
       const answer = normalise(await send(fixture.socketPath, each, managerId));
-      expect(answer).toEqual(recorded[each.name]);
+      const { status, body } = recorded[each.name] ?? expect.unreachable("no answer was recorded");
+      const added = twoWriters.includes(each.name) && {
+        Warnings: [expect.stringContaining("two tasks of full write")],
+      };
+      expect(answer).toEqual({ status, body: added ? { ...(body as object), ...added } : body });
     });
   });
 }
