@@ -176,6 +176,11 @@ onRealHosts("going away", () => {
     expect(downMs).toBeGreaterThan(restartMs - 1_000);
     expect(downMs).toBeLessThan(restartMs + slackMs);
     await totalBecomes(4, [h2(), h4()]);
+    // A node that returns keeps its task, unless the manager knows that the replacement runs.
+    await eventually(async () => (await listed("web")).join() === "4/4,4/4", {
+      what: "the replacement counts",
+      withinMs: 15_000,
+    });
     expect(await idsOf(h3())).toHaveLength(1);
     await h3().startDaemon();
     await isReady("h3");

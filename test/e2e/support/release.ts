@@ -9,6 +9,8 @@ import { realHosts } from "./detect.js";
 
 /** The release with stored format 1 (docs/stored-format.md). */
 export const firstRelease = "c909d5f";
+/** The release with stored format 2. */
+export const secondRelease = "68fccad";
 
 const folder = resolve(".cache/releases");
 
