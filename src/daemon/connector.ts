@@ -14,6 +14,7 @@ import {
 } from "../rpc/index.js";
 import { type Connection, SessionRefused } from "../worker/index.js";
 import { firstOpen } from "./first-open.js";
+import { watchWelcome } from "./welcome-watch.js";
 
 /** The maximum number of managers remembered; a swarm has a handful. */
 const managersMax = 32;
@@ -119,11 +120,12 @@ export class Connector {
     const addrs = this.#candidates();
     if (addrs.length === 0) throw new SwarmError("Unavailable", "no other manager of the swarm is known");
     let isLeaderless = false;
+    const redirect = new AbortController();
     try {
       const { addr, opened } = await firstOpen(addrs, {
         clock,
         patienceMs: patience * patienceMs,
-        signal,
+        signal: AbortSignal.any([signal, redirect.signal]),
         open: (each, until) =>
           open({ addr: each, credentials: credentials() }, { clock, signal: until, present: credentials }),
         failed: (each, error) => {
@@ -132,9 +134,27 @@ export class Connector {
         },
       });
       this.#last = addr;
-      return opened;
+      return watchWelcome(opened, {
+        clock,
+        signal,
+        addr,
+        others: this.#candidates().filter((each) => each !== addr),
+        leaderAt: (other, until) => this.#leaderAt(other, until),
+        end: (reason) => redirect.abort(reason),
+      });
     } catch (error) {
       throw isLeaderless && !signal.aborted ? leaderless() : error;
+    }
+  }
+
+  /** The leader according to the manager at `addr`; "" if it knows none, or does not answer. */
+  async #leaderAt(addr: string, signal: AbortSignal): Promise<string> {
+    const { clock, credentials, open = openSession } = this.#modules;
+    try {
+      void (await open({ addr, credentials: credentials() }, { clock, signal })).close();
+      return addr;
+    } catch (error) {
+      return error instanceof NotTheLeader ? error.leaderAddr : "";
     }
   }
 

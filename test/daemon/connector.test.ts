@@ -150,6 +150,49 @@ describe("the leader is frozen, and the other managers name it until they have e
     return clock.monotonic() - electedMs;
   }
 
+  /** A connection with a leader that accepts it at once, and sends its welcome after `welcomeMs`. */
+  async function accepted(welcomeMs: number, electedMs: number) {
+    const clock = new VirtualClock();
+    const leader = (): string => (clock.monotonic() < electedMs ? "first" : "elected");
+    const asked: number[] = [];
+    const connector = new Connector(["first", "follower", "elected"], {
+      clock,
+      random: new SeededRandom(1),
+      credentials: () => credentials,
+      local: () => undefined,
+      own: () => ({ addr: "", leaderAddr: "" }),
+      changed: () => {},
+      open: async ({ addr }, { signal }) => {
+        asked.push(clock.monotonic());
+        if (addr !== leader()) throw new NotTheLeader(leader());
+        async function* messages() {
+          await sleep(clock, welcomeMs, signal);
+          yield { message: undefined };
+          await sleep(clock, 20_000, signal);
+        }
+        const done = (): Promise<void> => Promise.resolve();
+        return { send: done, messages: messages(), publish: done, close: done };
+      },
+    });
+    const read = async (): Promise<void> => {
+      for await (const _ of (await connector.connect(new AbortController().signal, 1)).messages);
+    };
+    const caught = read().catch((error: unknown) => error);
+    return { end: await clock.finish(caught, 60_000, "the session's end"), endMs: clock.monotonic(), asked };
+  }
+
+  test.each([100, 1_600, 3_100])("an agent that waits for its welcome is sent on: election at %i ms", async (ms) => {
+    const { end, endMs } = await accepted(30_000, ms);
+    expect(end).toMatchObject({ refusal: { kind: RefusalKind.NOT_LEADER, leaderAddr: "elected" } });
+    expect(endMs - ms).toBeLessThanOrEqual(1_500);
+  });
+
+  test("a leader that is only slow keeps its agent, and nobody is asked after the welcome", async () => {
+    const { end, asked } = await accepted(4_000, Number.POSITIVE_INFINITY);
+    expect(end).toBeUndefined();
+    expect(Math.max(...asked)).toBeLessThan(4_000);
+  });
+
   test.each([
     { host: "elected", withinMs: 250 },
     { host: "follower", withinMs: 3_000 },
