@@ -80,7 +80,7 @@ export class OtherContainers {
 
   /** Takes a list of all Skep containers. `knowsAllTasks`: a leader has sent its whole set. */
   listed(containers: readonly ContainerSummary[], knowsAllTasks: boolean): void {
-    const others = containers.filter((each) => (this.isOwn(each) ? !this.#hasTask(each) : hasTaskName(each)));
+    const others = containers.filter((each) => hasTaskName(each) && !this.#hasTask(each));
     this.#listed = new Map(others.map((container) => [container.id, container]));
     this.#listedAtMs = this.#modules.clock.monotonic();
     for (const id of this.#stays) if (!this.#listed.has(id)) this.#stays.delete(id);

@@ -215,6 +215,19 @@ describe("whose container", () => {
     expect(bench.engine.machines).toHaveLength(1);
   });
 
+  test("a plain container that has a task's labels from a committed image outlives the task", async () => {
+    const bench = await Bench.start();
+    bench.engine.addImage("busybox");
+    await bench.assign(task("t1"));
+    await bench.until(RUNNING, "t1");
+    const { signal } = new AbortController();
+    const Labels = (await bench.engine.inspect("web.1.t1", signal))?.labels ?? {};
+    await bench.engine.create("committed", { Image: "busybox", Labels, HostConfig: {} }, signal);
+    await bench.remove("t1");
+    await bench.clock.advance(120_000);
+    expect(bench.engine.machines.map(({ name }) => name)).toEqual(["committed"]);
+  });
+
   test("a name taken by somebody else's container rejects the task in the engine's words", async () => {
     const bench = await Bench.start();
     bench.engine.addImage("busybox");
