@@ -88,6 +88,18 @@ describe("R-207 a node that returns keeps each task whose replacement does not r
     expect(cluster.spread("app")).toEqual({ [host.name]: 1 });
   });
 
+  test("but not a task whose volume was forgotten, and has a new home", async () => {
+    const { cluster, host, untilDown } = await running({ ...slow, volume: "rows", dataPolicy: "follow" });
+    host.pauseDaemon();
+    await untilDown();
+    await cluster.do(cluster.user.forgetVolume("rows"));
+    const home = () => cluster.store.table("volume").get("rows")?.home;
+    await cluster.eventually("the volume has a new home", () => ![host.nodeId, ""].includes(home() ?? ""));
+    host.resumeDaemon();
+    await cluster.advance(40_000);
+    expect(cluster.running("app").map((each) => cluster.host(each.host).nodeId)).toEqual([home()]);
+  });
+
   test("after an outage of its engine", async () => {
     const { cluster, host, ids, before, untilDown } = await running(pinned);
     host.freezeEngine();

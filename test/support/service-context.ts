@@ -43,6 +43,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     node: (id) => nodes.get(id),
     nodes: () => nodes.values(),
     fits: (node) => satisfiesAll(node, placementConstraints(spec)),
+    bindingVolumes: () => [],
     volumesToMove: () => [],
     switchingVolume: () => undefined,
     stopWaitMs: (_, maxMs) => Math.max(0, maxMs - (options.stopWaitedMs ?? 0)),

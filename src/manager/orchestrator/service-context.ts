@@ -24,6 +24,8 @@ import {
   statusAtMs,
 } from "../../model/index.js";
 import {
+  dataUserOf,
+  homedVolumesOf,
   keptSlotOf,
   mayWrite,
   specOf,
@@ -52,6 +54,8 @@ export interface ServiceContext {
   volumesToMove(slot: number): readonly Volume[];
   /** The volume for whose move or backup the task must stop now. */
   switchingVolume(task: Task): Volume | undefined;
+  /** The volumes that the task may use only on their homes. Empty under `prefer`. */
+  bindingVolumes(task: Task): readonly Volume[];
   /** The slot that is on the home of a volume which all slots name. */
   keptSlot(): number | undefined;
   /** How much longer to wait for a task that stops, if the whole wait is `maxMs`. */
@@ -90,6 +94,10 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
     },
     volumesToMove: (slot) => volumesToMove(view, spec, { serviceId: service.id, slot }),
     switchingVolume: (task) => switchingVolumeOf(view, task),
+    bindingVolumes: (task) => {
+      const user = dataUserOf(view, task);
+      return user.policy === "prefer" ? [] : homedVolumesOf(view, user);
+    },
     keptSlot: () => keptSlotOf(view, service),
     stopWaitMs,
     newId,

@@ -148,6 +148,10 @@ export class User {
     return this.#askLeader(({ control, mover }) => control.change(() => mover.begin(requestId, name, node)));
   }
 
+  async forgetVolume(name: string): Promise<void> {
+    await this.#ask((control, requestId) => control.volumeRecords.forget(requestId, name, { force: false, home: "" }));
+  }
+
   setAvailability(name: string, availability: keyof typeof NodeAvailability): Promise<void> {
     return this.updateNode(name, (spec) => ({ ...spec, availability: NodeAvailability[availability] }));
   }

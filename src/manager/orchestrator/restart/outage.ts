@@ -2,6 +2,7 @@
 // healthy container cannot be undone, so the old task stays wanted until its replacement runs. If the node returns
 // first, the replacement goes.
 
+import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import { isAnswering, isGlobal, isJob, isOnNode, isStranded, isWanted, stateOf } from "../../../model/index.js";
@@ -37,7 +38,8 @@ export function endOutage(context: ServiceContext, slot: readonly Task[]): Step 
   const end: Step = [{ kind: "outage", taskId: task.id, outage: { ...task.outage, endedAt: context.now } }];
   const others = slot.filter((other) => other.id !== task.id && isWanted(other) && !isOfOlderRun(context, other));
   const isComplete = stateOf(task) === TaskState.COMPLETE;
-  if (!isComplete && others.some((other) => hasStarted(context, other))) return [...end, ...stopping(task)];
+  const isReplaced = others.some((other) => hasStarted(context, other) || hasLostHome(context, task));
+  if (!isComplete && isReplaced) return [...end, ...stopping(task)];
   const isDue = isReplacedAnyway(context, task, slot);
   // A stopped replacement would be the slot's youngest task, and would hide how the kept task ends. So it is removed.
   return [...end, ...others.filter((other) => !isDue || isTaskDirty(context, other)).flatMap(removal)];
@@ -73,6 +75,17 @@ function isFurther(a: Task, b: Task): boolean {
 function hasStarted(context: ServiceContext, task: Task): boolean {
   if (isOfOlderRun(context, task)) return false;
   return isCompletion(context, task) || (stateOf(task) === TaskState.RUNNING && !isCutOff(context, task));
+}
+
+/**
+ * Whether a user forgot the task's volume during the outage, or restored it elsewhere. The task would write to a stale
+ * copy, and its next restart would lose those writes.
+ */
+function hasLostHome(context: ServiceContext, task: Task): boolean {
+  const startedMs = millis(task.outage?.startedAt);
+  return context
+    .bindingVolumes(task)
+    .some(({ stale, meta }) => stale.includes(task.nodeId) && millis(meta?.updatedAt) >= startedMs);
 }
 
 function isBack(context: ServiceContext, task: Task): boolean {

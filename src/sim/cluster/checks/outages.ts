@@ -3,7 +3,7 @@
 
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
-import { mayWrite, type RowChange, slotKey, specOf, type View } from "../../../store/index.js";
+import { dataUserOf, mayWrite, type RowChange, slotKey, specOf, type View } from "../../../store/index.js";
 import { satisfiesAll } from "./placement.js";
 
 /** Tasks that were told to stop only because their node was silent; `view` includes the changes. */
@@ -13,7 +13,12 @@ export function hastyStops(changes: readonly RowChange[], view: View): readonly 
     if (change.table !== "task" || change.row?.desiredState !== TaskState.SHUTDOWN) continue;
     const { row: task, previous } = change;
     if (previous?.desiredState !== TaskState.RUNNING || task.status?.state !== TaskState.RUNNING) continue;
-    if (isInOutage(previous, view) && !hasOtherReason(task, view) && !isReplaced(task, view))
+    if (
+      isInOutage(previous, view) &&
+      !hasOtherReason(task, view) &&
+      !isReplaced(task, view) &&
+      !isOnStaleCopy(task, view)
+    )
       wrong.push(`task ${task.id} on node ${task.nodeId} was told to stop, and no replacement runs`);
   }
   return wrong;
@@ -30,6 +35,12 @@ function hasOtherReason({ serviceId, nodeId, revision }: Task, view: View): bool
   const [service, node] = [view.table("service").get(serviceId), view.table("node").get(nodeId)];
   if (service?.revision !== revision || node === undefined) return true;
   return node.spec?.availability === NodeAvailability.DRAIN || !satisfiesAll(specOf(view, service), node);
+}
+
+/** The user gave up the data on the task's node, and the task's policy allows no other copy. */
+function isOnStaleCopy(task: Task, view: View): boolean {
+  const { policy, data } = dataUserOf(view, task);
+  return policy !== "prefer" && data.some(({ id }) => view.table("volume").get(id)?.stale.includes(task.nodeId));
 }
 
 function isReplaced({ id, serviceId, slot, nodeId }: Task, view: View): boolean {
