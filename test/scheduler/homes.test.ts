@@ -128,6 +128,28 @@ describe("under prefer a task", () => {
     expect([w.where("db2"), w.row().home]).toEqual(["n3", "n3"]);
   });
 
+  test("keeps its home if the home returned and kept the old task just before the start", async () => {
+    const w = await started({ policy: "prefer" });
+    await w.add("db1");
+    await w.become("db1", "RUNNING");
+    await w.node("n1", down);
+    await w.add("db2");
+    await w.node("n1");
+    await w.become("db2", "STARTING", "REMOVE");
+    await w.become("db2", "RUNNING");
+    expect(w.row()).toMatchObject({ home: "n1", stale: ["n2"], successor: "" });
+  });
+
+  test.each(["pin", "follow"])("does not take the home from a service under %s that waits", async (policy) => {
+    const w = await started({ policy: "prefer" });
+    await w.service("strict", { policy });
+    await w.home("n3");
+    await w.node("n3", down);
+    await w.add("db1", "strict1");
+    await w.become("db1", "RUNNING");
+    expect([w.row().home, w.where("strict1")]).toEqual(["n3", expect.stringContaining("which is down")]);
+  });
+
   test("waits while the home's daemon restarts", async () => {
     const w = await started({ policy: "prefer" });
     await w.home("n3");

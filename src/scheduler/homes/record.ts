@@ -7,19 +7,23 @@ import {
   dataName,
   dataPolicyOf,
   deepEqual,
+  hasLocalMounts,
   isBindFolder,
   isGlobal,
   isJob,
   isOnNode,
+  isTerminal,
   isWanted,
   type LocalData,
   nodeName,
+  stateOf,
 } from "../../model/index.js";
 import {
   type DataUser,
   dataUserOf,
   isBoundBy,
   nameKey,
+  slotKey,
   specOf,
   type Transaction,
   type View,
@@ -131,8 +135,16 @@ export function recordStart(tx: Transaction, taskId: string): void {
   for (const data of user.data) {
     const row = tx.table("volume").get(data.id);
     if (node === undefined || row?.successor !== task.id) continue;
-    tx.put("volume", { ...withHome(tx, withOwner({ view: tx, user, data, node, task }, row), node), successor: "" });
+    const start = { view: tx, user, data, node, task };
+    const next = isOutlived(start, row) ? row : withHome(tx, withOwner(start, row), node);
+    tx.put("volume", { ...next, successor: "" });
   }
+}
+
+/** The home returned and kept the slot's task, and its replacement started before it heard that it must go. */
+function isOutlived({ view, task }: Start, { home }: Volume): boolean {
+  const slot = view.table("task").by("slot", slotKey(task.serviceId, task.slot, ""));
+  return !isWanted(task) && [...slot].some((other) => other.nodeId === home && isWanted(other) && isOnNode(other));
 }
 
 /** A writer becomes the owner once the former owner is gone. A job that fills a volume yields to a service. */
@@ -152,11 +164,17 @@ function takesHomeAlong({ view, user, data }: Start, row: Volume, isLost: boolea
   return isLost && !isJob(user.spec) && dataPolicyOf(owner, view.cluster) === "prefer";
 }
 
+/** Also a writer that waits for the home, because it would start on the new home without its data. */
 function hasStrictWriter(view: View, { serviceId }: DataUser, row: Volume): boolean {
-  return [...view.table("task").by("node", row.home)].some((task) => {
-    if (task.serviceId === serviceId || !isWanted(task) || !isOnNode(task)) return false;
-    const { policy, data } = dataUserOf(view, task);
-    return policy !== "prefer" && data.some(({ id, isOnlyCopy }) => id === row.id && isOnlyCopy);
+  const isWriter = (task: Task): boolean => {
+    if (!isWanted(task) || isTerminal(stateOf(task)) || (task.nodeId !== "" && task.nodeId !== row.home)) return false;
+    return dataUserOf(view, task).data.some(({ id, isOnlyCopy }) => id === row.id && isOnlyCopy);
+  };
+  return [...view.table("service").all()].some((service) => {
+    const spec = specOf(view, service);
+    if (service.id === serviceId || !hasLocalMounts(spec) || dataPolicyOf(spec, view.cluster) === "prefer")
+      return false;
+    return [...view.table("task").by("service", service.id)].some(isWriter);
   });
 }
 
