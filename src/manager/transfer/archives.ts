@@ -27,6 +27,8 @@ export interface ArchivesModules extends RestoreModules {
 export class Archives implements VolumeArchives {
   readonly #modules: ArchivesModules;
   readonly #uploads = new Map<string, Upload>();
+  /** The volumes with a staging copy for a backup or a restore. */
+  readonly #staged = new Set<string>();
   #count = 0;
 
   constructor(modules: ArchivesModules) {
@@ -40,7 +42,8 @@ export class Archives implements VolumeArchives {
       throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
     }
     return this.#events(async (telling) => {
-      const result = await new Backup(volume, nodeId, telling, this.#modules).run(mode);
+      const run = (): Promise<ArchiveResult> => new Backup(volume, nodeId, telling, this.#modules).run(mode);
+      const result = await (mode === "snapshot" ? this.#alone(volume, run) : run());
       this.#modules.log.info("volume backed up", { volume, node: this.#modules.jobs.nameOf(nodeId), mode });
       return result;
     }, signal);
@@ -55,7 +58,7 @@ export class Archives implements VolumeArchives {
     const restore = new Restore({ volume, moveId: id, nodeId, upload, totalBytes }, this.#modules);
     const work = (telling: Telling): Promise<ArchiveResult> => {
       this.#uploads.set(id, upload);
-      return restore.run(telling).finally(() => {
+      return this.#alone(volume, () => restore.run(telling)).finally(() => {
         this.#uploads.delete(id);
         upload.close();
       });
@@ -77,6 +80,14 @@ export class Archives implements VolumeArchives {
 
   end(id: string, length: number): void {
     this.#uploadOf(id).end(length);
+  }
+
+  /** A node that makes a staging copy removes the volume's other ones, so two would destroy each other's files. */
+  async #alone(volume: string, work: () => Promise<ArchiveResult>): Promise<ArchiveResult> {
+    if (this.#staged.has(volume))
+      throw new SwarmError("FailedPrecondition", `another backup or restore of volume ${volume} is under way`);
+    this.#staged.add(volume);
+    return work().finally(() => this.#staged.delete(volume));
   }
 
   async *#events(work: (telling: Telling) => Promise<ArchiveResult>, client: AbortSignal): AsyncIterable<ArchiveEvent> {

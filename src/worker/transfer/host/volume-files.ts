@@ -105,7 +105,10 @@ export class HostVolumeFiles implements VolumeFiles {
   }
 
   async pack(volume: EngineVolume, facts: ArchiveFacts, step: Step): Promise<StepResult> {
-    await pack(step.order.isSnapshot ? treeOf(volume) : volume.mountpoint, facts, step);
+    const { isSnapshot } = step.order;
+    if (isSnapshot) await requireSnapshot(volume);
+    await pack(isSnapshot ? treeOf(volume) : volume.mountpoint, facts, step);
+    if (isSnapshot) await requireSnapshot(volume);
     return {};
   }
 
@@ -181,6 +184,12 @@ async function exposeLaterWrites(cwd: string, signal: AbortSignal): Promise<void
   const hasWholeSeconds = (await stat(cwd, { bigint: true })).ctimeNs % 1_000_000_000n === 0n;
   await sleep(tickMs + (hasWholeSeconds ? 1_000 : 0), undefined, { signal });
   await run(["sync", "--file-system", "."], { cwd, signal });
+}
+
+/** A snapshot that was removed and made again is empty, and would give a valid archive without files. */
+async function requireSnapshot(staging: EngineVolume): Promise<void> {
+  if (await readNote<Committed>(committedOf(staging))) return;
+  throw new SwarmError("Aborted", `the staging copy ${staging.name} was removed`);
 }
 
 function treeOf(staging: EngineVolume): string {
