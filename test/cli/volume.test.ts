@@ -233,6 +233,17 @@ test("stack rm --volumes drops the rows of the removed volumes", async () => {
   expect([row("shop_data"), row()?.id]).toEqual([undefined, "data"]);
 });
 
+test("stack rm --volumes keeps the data of another service that has no task now", async () => {
+  const { skep, row, namesOn } = await withDatabase();
+  const file = "services: {db: {image: db, volumes: [data:/d]}}\nvolumes: {data: {}}";
+  await skep("stack deploy --resolve-image=never shop", { files: { "compose.yaml": file } });
+  await skep("service create --name other --replicas 0 --mount src=shop_data,dst=/d db");
+  const home = row("shop_data")?.hostname ?? "";
+  const { err } = await skep("stack rm --volumes shop");
+  expect(namesOn(home)).toContain("shop_data");
+  expect(err).toContain("stack shop keeps its volumes: shop_data is in use by service other");
+});
+
 describe("against a fake daemon", () => {
   const run = async (line: string, reply: ReturnType<typeof answer>) => {
     const asked: string[] = [];

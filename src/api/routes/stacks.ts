@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../base/index.js";
 import { type NodeVolumesReport, stackLabel, toJson } from "../../docker/index.js";
-import { specOf } from "../../manager/control/index.js";
+import { specOf, volumeUsers } from "../../manager/control/index.js";
 import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { nodeVolumesOf } from "../volumes/nodes.js";
@@ -19,7 +19,7 @@ async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
       `stack ${stack} keeps its volumes: remove its service ${service.name} first`,
     );
   }
-  await refuseMoving(call);
+  await refuseNeeded(call);
   const pruned = await nodeVolumesOf(call).prune(stackLabel, stack);
   await control.volumeRecords.dropCopies(
     pruned.flatMap(({ node, removed }) => removed.map((name) => ({ name, nodeId: node.id }))),
@@ -35,10 +35,16 @@ async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
   return jsonText(toJson(reports));
 }
 
-async function refuseMoving(call: LeaderCall): Promise<void> {
-  const moving = [...call.control.view.table("volume").all()].filter(({ move }) => move !== undefined);
-  const query = { names: moving.map(({ id }) => id), nodeIds: moving.map(({ home }) => home) };
+/** An engine protects only the volumes of containers, and a service that waits or is scaled to 0 has none. */
+async function refuseNeeded(call: LeaderCall): Promise<void> {
+  const { view } = call.control;
+  const users = volumeUsers(view);
+  const needed = [...view.table("volume").all()].filter(({ id, home, move }) => move || (home && users.has(id)));
+  const query = { names: needed.map(({ id }) => id), nodeIds: [...new Set(needed.map(({ home }) => home))] };
   const copies = (await nodeVolumesOf(call).list(query)).flatMap(({ copies = [] }) => copies);
   const own = copies.find(({ labels }) => labels[stackLabel] === call.id);
-  if (own) throw new SwarmError("FailedPrecondition", `stack ${call.id} keeps its volumes: ${own.name} is moving`);
+  if (own === undefined) return;
+  const [user] = users.get(own.name) ?? [];
+  const why = user ? `is in use by service ${user.service.name}` : "is moving";
+  throw new SwarmError("FailedPrecondition", `stack ${call.id} keeps its volumes: ${own.name} ${why}`);
 }
