@@ -242,3 +242,22 @@ test.each(["its work ends", "the leader changes"])("a hold keeps the task stoppe
   else await cluster.restartManager();
   await cluster.eventually("db runs at home again", () => hostsOf()[0] === home);
 });
+
+test.each(["follow", "prefer"] as const)(
+  "under %s, a node that returns stops a task whose forgotten volume has no new home yet",
+  async (dataPolicy) => {
+    const { cluster, home, other, row, hostsOf } = await database({ dataPolicy });
+    const others = cluster.hosts.filter(({ name }) => name !== home);
+    for (const { name } of others) await cluster.do(cluster.user.setAvailability(name, "PAUSE"));
+    cluster.host(home).cutLine();
+    await cluster.eventually("the home is down", () => !cluster.isReady(home));
+    await cluster.advance(1_000);
+    const { volumeRecords } = (cluster.leading as Leading).control;
+    await cluster.do(volumeRecords.forget("forget", "data", { force: false, home: "" }));
+    cluster.host(home).healLine();
+    await cluster.advance(20_000);
+    expect([hostsOf(), row()?.home]).toEqual([[], ""]);
+    await cluster.do(cluster.user.setAvailability(other, "ACTIVE"));
+    await cluster.eventually("db starts empty", () => hostsOf()[0] === other);
+  },
+);

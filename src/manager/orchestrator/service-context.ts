@@ -15,6 +15,7 @@ import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   type Constraint,
   createdAtMs,
+  dataPolicyOf,
   isDirty,
   isJob,
   isOnNode,
@@ -24,14 +25,13 @@ import {
   statusAtMs,
 } from "../../model/index.js";
 import {
-  dataUserOf,
-  homedVolumesOf,
   keptSlotOf,
   mayWrite,
   specOf,
   switchingVolumeOf,
   taskSpecOf,
   type View,
+  volumesOf,
   volumesToMove,
 } from "../../store/index.js";
 
@@ -54,7 +54,7 @@ export interface ServiceContext {
   volumesToMove(slot: number): readonly Volume[];
   /** The volume for whose move or backup the task must stop now. */
   switchingVolume(task: Task): Volume | undefined;
-  /** The volumes that the task may use only on their homes. Empty under `prefer`. */
+  /** The volumes that the task may use only on their homes. Under `prefer`, a warning allows another copy. */
   bindingVolumes(task: Task): readonly Volume[];
   /** The slot that is on the home of a volume which all slots name. */
   keptSlot(): number | undefined;
@@ -95,8 +95,8 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
     volumesToMove: (slot) => volumesToMove(view, spec, { serviceId: service.id, slot }),
     switchingVolume: (task) => switchingVolumeOf(view, task),
     bindingVolumes: (task) => {
-      const user = dataUserOf(view, task);
-      return user.policy === "prefer" ? [] : homedVolumesOf(view, user);
+      const mayLeave = dataPolicyOf(spec, view.cluster) === "prefer";
+      return volumesOf(view, task).filter(({ warning }) => !mayLeave || warning === undefined);
     },
     keptSlot: () => keptSlotOf(view, service),
     stopWaitMs,
