@@ -17,7 +17,7 @@ export interface MountSource {
 
 /** The same object if no source has secrets or configs. */
 export async function withoutInheritedPayloads(call: Call, body: JsonObject): Promise<JsonObject> {
-  const entries = objectAt(body, "HostConfig").field("VolumesFrom");
+  const entries = hostConfigOf(body).field("VolumesFrom");
   const sources: MountSource[] = [];
   for (const entry of Array.isArray(entries) ? entries : []) {
     const [name = "", ...mode] = String(entry).split(":");
@@ -32,7 +32,7 @@ export async function withoutInheritedPayloads(call: Call, body: JsonObject): Pr
 
 /** As in the engine, a later source wins over an earlier source, and the container's own mounts win over all. */
 export function withMountsOf(body: JsonObject, sources: readonly MountSource[]): JsonObject {
-  const host = objectAt(body, "HostConfig");
+  const host = hostConfigOf(body);
   const inherited = new Map<string, object>();
   for (const source of sources) {
     for (const point of source.container.Mounts ?? []) {
@@ -43,7 +43,13 @@ export function withMountsOf(body: JsonObject, sources: readonly MountSource[]):
   const own = host.field("Mounts");
   const added: Json[] = [...inherited.values()].map((mount) => parseJson(JSON.stringify(mount)));
   const Mounts = [...(Array.isArray(own) ? own : []), ...added];
-  return withFields(body, { HostConfig: withFields(host, { VolumesFrom: [], Mounts }) });
+  const changed = withFields(host, { VolumesFrom: [], Mounts });
+  return host === body ? changed : withFields(body, { HostConfig: changed });
+}
+
+/** Without `HostConfig`, older engines read its fields from the top level. */
+function hostConfigOf(body: JsonObject): JsonObject {
+  return body.field("HostConfig") ? objectAt(body, "HostConfig") : body;
 }
 
 function mountOf(point: MountPoint, { container, isReadOnly }: MountSource): object {
