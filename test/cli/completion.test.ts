@@ -14,6 +14,7 @@ const objects: Readonly<Record<string, unknown>> = {
   "/networks": [{ Name: "bridge", Driver: "bridge" }],
   "/images/json": [{ RepoTags: ["nginx:1.29"] }, { RepoTags: null }],
   "/info": { Plugins: { Log: ["json-file"] } },
+  "/skep/v1/volume-records": [{ Name: "data", Home: { Hostname: "h3" } }, { Name: "cache" }],
   "/secrets": [{ ID: "x", Spec: { Name: "key" } }],
 };
 
@@ -83,6 +84,11 @@ describe("what comes next", () => {
     ["service logs ", ["web", "web.1.task1"]],
     // Two nodes are called h1.
     ["node ps ", ["node1", "node2", "h3"]],
+    ...["inspect", "rm", "forget", "dismiss", "backup", "restore", "move"].map((verb): [string, string[]] => [
+      `volume ${verb} `,
+      ["data", "cache"],
+    ]),
+    ["volume move data ", ["node1", "node2", "h3"]],
     ["swarm join-token ", ["worker", "manager"]],
     ["--tls service ps ", ["web"]],
     ["-H unix:///x service ps ", ["web"]],
@@ -95,6 +101,10 @@ describe("what comes next", () => {
   ])("%s", async (line, expected) => {
     expect(words(await offered(line.split(" ")))).toEqual(expected);
   });
+});
+
+it("a volume is offered with its home", async () => {
+  expect(await offered(["volume", "inspect", ""])).toContain("data\th3");
 });
 
 function prefixed(flag: string): (word: string) => string {

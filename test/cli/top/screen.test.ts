@@ -61,6 +61,25 @@ test("a node with more tasks than columns shows their counts", async () => {
   expect(shown({ ...board, tasks: new Map(rows.map((row) => [row.ID, row])) }, firstState)).toContain("◐2 ●48");
 });
 
+test("v lists the homes of volumes by name, and escape returns", async () => {
+  const board = await boardOf("web");
+  expect(shown(board, after(board, "v"))).toContain("No volume has a home.");
+  const [Home, To] = [
+    { ID: "n1", Hostname: "h1" },
+    { ID: "n2", Hostname: "h2" },
+  ];
+  const Move = { To, Phase: "copying", Requested: true, StartedAt: "2026-01-01T00:00:00Z" } as const;
+  const rows = [
+    { ID: "logs", Name: "logs", State: "moving", Home, Move, Services: ["web"], Problems: [] },
+    { ID: "data", Name: "data", State: "home", Home, Services: ["db", "web"], Problems: [] },
+  ];
+  const filled = { ...board, volumes: new Map(rows.map((row) => [row.ID, row])) };
+  expect(shown(filled, after(filled, "v"))).toMatch(
+    /VOLUME +NODE +STATE +USED BY\n● data +h1 +home +db,web\n◐ logs +h1 +moving to h2 +web/,
+  );
+  expect(shown(filled, after(filled, ["v", "escape"]))).toBe(shown(filled, firstState));
+});
+
 test("a log stands still while the user scrolls, and follows again at its end", async () => {
   const board = await boardOf("web");
   const from = (first: number) => ({
