@@ -20,7 +20,12 @@ export interface LoadOptions {
   readonly envFiles?: readonly string[] | undefined;
   readonly profiles?: readonly string[] | undefined;
   readonly skipsInterpolation?: boolean | undefined;
-  readonly quirks?: ReadonlySet<Quirk>;
+}
+
+export interface Rereading {
+  readonly quirks: ReadonlySet<Quirk>;
+  readonly shortensRanges: boolean;
+  readonly skipsOverride: boolean;
 }
 
 export interface Project {
@@ -30,16 +35,20 @@ export interface Project {
   /** The keys of the other services. */
   readonly inactive: readonly string[];
   readonly reading: Reading;
+  /** The override file, if it was read without being named. */
+  readonly override: string | undefined;
   /** Reads the same bytes again as the stock CLI would, and prints no warnings. */
-  readonly reload: (quirks: ReadonlySet<Quirk>) => Promise<Project>;
+  readonly reload: (rereading: Rereading) => Promise<Project>;
 }
 
 /** @throws ComposeError */
 export async function loadProject(
   options: LoadOptions,
   { read, warnings }: { readonly read: ReadFile; readonly warnings: Warnings },
+  again?: Rereading & { readonly parsed: Includes["parsed"] },
 ): Promise<Project> {
-  const { workingFolder, env, quirks } = options;
+  const { workingFolder, env } = options;
+  const quirks = again?.quirks;
   const budget = new Budget();
   const start: Reading = {
     files: new Files(workingFolder, { read, budget }),
@@ -49,8 +58,9 @@ export async function loadProject(
     lookup: (name) => (Object.hasOwn(env, name) ? env[name] : undefined),
     interpolates: options.skipsInterpolation !== true,
     quirks,
+    shortensRanges: again?.shortensRanges,
     includers: [],
-    includes: new Includes(),
+    includes: new Includes(again?.parsed),
     isActive: () => true,
   };
   const sourceOf = (path: string) => ({ path: path === "-" ? path : resolvePath(workingFolder, path) });
@@ -76,12 +86,18 @@ export async function loadProject(
   const active = all && mapChildren(all, (service) => (reading.isActive(service) ? service : undefined));
   const services = active && quirks?.has("ignoredKey") ? mapChildren(active, withoutIgnoredKeys) : active;
   const inactive = entriesOf(all).flatMap(([key]) => (child(services, key) ? [] : [key]));
-  const reload = (quirks: ReadonlySet<Quirk>): Promise<Project> =>
-    loadProject({ ...options, paths, quirks }, { read: (path) => start.files.again(path), warnings: new Warnings() });
-  return { name, tree: normalize(withKeys(merged, { services }), name), inactive, reading, reload };
+  const override = options.paths.length === 0 && overrideNames.includes(paths[1] ?? "") ? paths[1] : undefined;
+  const reload = (rereading: Rereading): Promise<Project> =>
+    loadProject(
+      { ...options, paths: rereading.skipsOverride ? paths.filter((path) => path !== override) : paths },
+      { read: (path) => start.files.again(path), warnings: new Warnings() },
+      { ...rereading, parsed: start.includes.parsed },
+    );
+  return { name, tree: normalize(withKeys(merged, { services }), name), inactive, reading, override, reload };
 }
 
 const usualNames = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+const overrideNames = usualNames.map((name) => name.replace(".", ".override."));
 
 async function usualPaths(lookup: Lookup, { files, folder }: Reading): Promise<readonly string[]> {
   const listed = lookup("COMPOSE_FILE");
@@ -93,7 +109,7 @@ async function usualPaths(lookup: Lookup, { files, folder }: Reading): Promise<r
   const main = await firstOf(usualNames);
   if (main.length === 0)
     throw new ComposeError(`${folder} has no compose.yaml: name a Compose file with --compose-file`);
-  return [...main, ...(await firstOf(usualNames.map((name) => name.replace(".", ".override."))))];
+  return [...main, ...(await firstOf(overrideNames))];
 }
 
 function nameIn(documents: readonly Tree[], reading: Reading): string | undefined {

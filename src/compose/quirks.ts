@@ -14,6 +14,8 @@ export const quirkTexts = {
   command: "splits a command at other places, and drops all from # on. To keep the words, write them as a list",
   ignoredKey:
     "ignores keys such as network_mode, tmpfs, privileged, restart: no and an empty entrypoint. To keep the service as it is, delete these keys",
+  merge:
+    "merges several files differently. To keep the values, deploy the single file that 'docker stack config' prints",
   portAddress: "opens a port on all addresses. To keep that, delete the address",
   hostname: "does not make the name in a healthcheck the hostname. To keep the hostname, use localhost there",
   device: "leaves the device of a volume relative. A node that has the volume keeps that path until it is removed",

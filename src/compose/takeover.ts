@@ -1,9 +1,9 @@
 // Finds the values that a deploy changes only because the stock CLI reads the same files differently. The files are
 // read again with the stock CLI's quirks. A value counts if the swarm has it exactly as that reading gives it.
-import { encodeServiceSpec, type ServiceSpec, stackImageLabel } from "../docker/index.js";
+import { encodeServiceSpec, type PortConfig, type ServiceSpec, stackImageLabel } from "../docker/index.js";
 import { modelOf } from "./check.js";
 import { type Stack, stackOf } from "./convert/stack.js";
-import type { Project } from "./load.js";
+import type { Project, Rereading } from "./load.js";
 import { ComposeError } from "./messages.js";
 import { allQuirks, type Quirk, quirkTexts } from "./quirks.js";
 
@@ -28,9 +28,9 @@ export async function takeoverOf(project: Project, stack: Stack, present: readon
   const names = new Set(present.map(({ Name }) => Name));
   const readingOf = ({ services }: Stack): Reading =>
     new Map(services.filter(({ name }) => names.has(name)).map(({ name, spec }) => [name, valuesOf(spec)]));
-  const readWith = async (quirks: readonly Quirk[]): Promise<Reading | undefined> => {
+  const readWith = async (quirks: readonly Quirk[], how: Omit<Rereading, "quirks">): Promise<Reading | undefined> => {
     try {
-      return readingOf(await stackOf(await project.reload(new Set(quirks)), stack.name));
+      return readingOf(await stackOf(await project.reload({ ...how, quirks: new Set(quirks) }), stack.name));
     } catch (error) {
       if (error instanceof ComposeError) return undefined;
       throw error;
@@ -43,23 +43,45 @@ export async function takeoverOf(project: Project, stack: Stack, present: readon
   );
   const changes = all.filter((change) => !agree(swarm, ours, change));
   if (changes.length === 0) return { warnings: [], variables: new Map() };
-  // If the files need `.env`, the user of the stock CLI has exported its variables.
-  const stock = (await readWith(allQuirks)) ?? (await readWith(allQuirks.filter((quirk) => quirk !== "dotenv")));
-  const inherited = stock ? changes.filter((change) => agree(swarm, stock, change)) : [];
-  const warnings: string[] = [];
-  let open = inherited;
-  for (const quirk of allQuirks) {
-    const reading = open.length > 0 ? await readWith([quirk]) : undefined;
-    if (reading === undefined) continue;
-    const caused = open.filter((change) => !agree(reading, ours, change));
-    if (caused.length > 0) warnings.push(warningOf(caused, quirkTexts[quirk]));
-    open = open.filter((change) => agree(reading, ours, change));
-  }
-  if (open.length > 0) warnings.push(warningOf(open, "reads the files differently"));
+  // Writing out a range of ports takes most of the time, so it happens only where ports are compared with the swarm.
+  const shortensRanges = changes.every(({ name }) => name !== "ports");
+  const inheritedOf = async (open: readonly Change[], skipsOverride: boolean): Promise<readonly Change[]> => {
+    const read = (quirks: readonly Quirk[]) => readWith(quirks, { shortensRanges, skipsOverride });
+    // If the files need `.env`, the user of the stock CLI has exported its variables.
+    const stock = (await read(allQuirks)) ?? (await read(allQuirks.filter((quirk) => quirk !== "dotenv")));
+    return stock ? open.filter((change) => agree(swarm, stock, change)) : [];
+  };
+  const misread = new Set(await inheritedOf(changes, false));
+  const others = changes.filter((change) => !misread.has(change));
+  const overridden = project.override !== undefined && others.length > 0 ? await inheritedOf(others, true) : [];
+  const warnings = await causesOf([...misread], (quirks) =>
+    readWith(quirks, { shortensRanges: true, skipsOverride: false }),
+  );
+  const unread = `does not read ${project.override} unasked. To keep the values, name the main file with -c`;
+  if (overridden.length > 0) warnings.push(warningOf(overridden, unread));
+  const inherited = [...misread, ...overridden];
   const variables = inherited.flatMap(({ service, name }) =>
     name.startsWith(variablePrefix) ? [{ service, name: name.slice(variablePrefix.length) }] : [],
   );
   return { warnings, variables: byService(variables) };
+}
+
+/** Tries one quirk at a time. The first quirk that changes a value is its cause. */
+async function causesOf(
+  changes: readonly Change[],
+  readWith: (quirks: readonly Quirk[]) => Promise<Reading | undefined>,
+): Promise<string[]> {
+  const warnings: string[] = [];
+  const ours = changes.length > 0 ? await readWith([]) : undefined;
+  let open = changes;
+  for (const quirk of allQuirks) {
+    const reading = open.length > 0 ? await readWith([quirk]) : undefined;
+    if (reading === undefined || ours === undefined) continue;
+    const caused = open.filter((change) => !agree(reading, ours, change));
+    if (caused.length > 0) warnings.push(warningOf(caused, quirkTexts[quirk]));
+    open = open.filter((change) => agree(reading, ours, change));
+  }
+  return open.length > 0 ? [...warnings, warningOf(open, "reads the files differently")] : warnings;
 }
 
 const agree = (one: Reading, other: Reading, { service, name }: Change): boolean =>
@@ -98,11 +120,23 @@ const keysOfFields: Readonly<Record<string, string>> = {
   RollbackConfig: "rollback_config",
 };
 
+function portText({
+  Name = "",
+  HostIP = "",
+  PublishedPort = 0,
+  TargetPort,
+  Protocol,
+  PublishMode,
+}: PortConfig): string {
+  return `${Name} ${HostIP}:${PublishedPort}:${TargetPort}/${Protocol || "tcp"} ${PublishMode || "ingress"}`;
+}
+
 type Entry = readonly [name: string, value: unknown];
 
 /** Leaves out what reaches no container or only adds a name, and what the deploy takes from the swarm. */
 function valuesOf(given: ServiceSpec): Values {
-  const { Labels, TaskTemplate, EndpointSpec, Mode, UpdateConfig, RollbackConfig } = encodeServiceSpec(modelOf(given));
+  const model = modelOf({ ...given, EndpointSpec: {} });
+  const { Labels, TaskTemplate, Mode, UpdateConfig, RollbackConfig } = encodeServiceSpec(model);
   const { ContainerSpec, RestartPolicy, Placement, Networks, Resources, LogDriver } = TaskTemplate;
   const { Image: _, Env, Labels: own, Mounts, Secrets, Configs, HostAccess, Privileges, ...rest } = ContainerSpec ?? {};
   const { [stackImageLabel]: image, ...labels } = Labels ?? {};
@@ -117,7 +151,7 @@ function valuesOf(given: ServiceSpec): Values {
     ),
     ...(Secrets ?? []).map(({ File, SecretName }): Entry => [`secret ${File?.Name}`, [SecretName, File]]),
     ...(Configs ?? []).map(({ File, ConfigName }): Entry => [`config ${File?.Name}`, [ConfigName, File]]),
-    ["ports", EndpointSpec?.Ports?.map((port) => JSON.stringify(port)).sort()],
+    ["ports", given.EndpointSpec?.Ports?.map(portText).sort().join() || undefined],
     ["networks", Networks?.map(({ Target }) => Target)],
     ["no-new-privileges", Privileges?.NoNewPrivileges],
     ["restart", { Condition: "any", MaxAttempts: 0, ...RestartPolicy }],

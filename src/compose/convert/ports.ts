@@ -1,7 +1,8 @@
 // The published ports of a stack.
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
 import { placeText } from "../messages.js";
-import { portRange } from "../schema/ports.js";
+import { offsetsOf, portRange } from "../schema/ports.js";
+import type { Context } from "../schema/shape.js";
 import { textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
 import { sortedBy, type Value } from "./value.js";
@@ -18,9 +19,10 @@ export type TakenPorts = Map<string, Published>;
 export function portsOf(service: Value, taken: TakenPorts, { reading }: Scope): readonly PortConfig[] {
   const given = service.at("ports").items.flatMap((port) => {
     const HostIP = reading.quirks?.has("portAddress") ? "" : (textAt(port.tree, "host_ip") ?? "");
-    return configsOf(port, HostIP).map((config) => ({ service, port, config }));
+    return configsOf(port, HostIP, reading).map((config) => ({ service, port, config }));
   });
-  const ports = given.some(({ config }) => config.HostIP) ? withUsableAddresses(given) : given;
+  const hasOneAddress = given.every(({ config }) => config.HostIP === given[0]?.config.HostIP && !isIpv6(config));
+  const ports = hasOneAddress ? given : withUsableAddresses(given);
   for (const each of ports) take(each, taken);
   return sortedBy(
     ports.map(({ config }) => config),
@@ -29,13 +31,13 @@ export function portsOf(service: Value, taken: TakenPorts, { reading }: Scope): 
 }
 
 /** Reads the tree itself, because a range has thousands of entries. `app_protocol` is only a hint. */
-function configsOf(port: Value, HostIP: string): readonly PortConfig[] {
+function configsOf(port: Value, HostIP: string, context: Context): readonly PortConfig[] {
   const { tree } = port;
   port.accept();
   const { first = 0, length = 1 } = portRange(textAt(tree, "published") ?? "") ?? {};
   if (length > 1) port.warn("every port of the range leads to the target, not only the first free port");
   const Name = textAt(tree, "name");
-  return Array.from({ length }, (_, at) => ({
+  return offsetsOf(length, context).map((at) => ({
     ...(Name && { Name }),
     Protocol: textAt(tree, "protocol") as PortProtocol,
     TargetPort: Number(textAt(tree, "target")),
@@ -53,7 +55,8 @@ function withUsableAddresses(given: readonly Published[]): readonly Published[] 
   const ipv4 = new Set(given.filter(({ config }) => !isIpv6(config)).map(({ config }) => routeOf(config)));
   return given.flatMap((each) => {
     const { port, config } = each;
-    const wider = ["", isIpv6(config) ? "::" : "0.0.0.0"].find((ip) => addresses.get(routeOf(config))?.has(ip));
+    const all = addresses.get(routeOf(config));
+    const wider = ["", isIpv6(config) ? "::" : "0.0.0.0"].find((ip) => all?.has(ip));
     if (config.PublishedPort !== 0 && wider !== undefined && wider !== config.HostIP) return [];
     if (config.PublishMode === "host" || !isIpv6(config)) return [each];
     if (ipv4.has(routeOf(config))) {

@@ -24,6 +24,7 @@ import { withEnvironment } from "./environment.js";
 import type { Files } from "./files.js";
 import type { Includes } from "./includes.js";
 import { interpolate, type Lookup } from "./interpolate.js";
+import { stockMerge } from "./stock-merge.js";
 import { parseYaml } from "./yaml.js";
 
 export interface Reading extends Context {
@@ -67,6 +68,11 @@ export async function mergeDocuments(documents: readonly Tree[], reading: Readin
   for (const document of documents) {
     const tree = await withIncluded(longForm(document, reading), reading);
     trees.push(await new Extender(reading).extendAll(tree));
+  }
+  if (trees.length > 1 && reading.quirks?.has("merge")) {
+    // The stock CLI reads each file's `env_file` before it merges.
+    const complete = await Promise.all(trees.map((tree) => withEnvironment(withoutTags(tree), reading)));
+    return withAbsoluteDevices(complete.reduce(stockMerge), reading);
   }
   const merged = withAbsoluteDevices(withoutTags(trees.reduce((base, over) => merge(project, base, over))), reading);
   return reading.interpolates ? withEnvironment(merged, reading) : merged;

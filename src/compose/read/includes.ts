@@ -8,9 +8,13 @@ export const includesMax = 2_000;
 
 export class Includes {
   /** The documents of each file, by its path. */
-  readonly parsed = new Map<string, readonly Tree[]>();
+  readonly parsed: Map<string, readonly Tree[]>;
   readonly #merged = new Map<Lookup, Map<string, Tree>>();
   #count = 0;
+
+  constructor(parsed = new Map<string, readonly Tree[]>()) {
+    this.parsed = parsed;
+  }
 
   /** `key`: the paths and the folder. */
   async once(key: string, lookup: Lookup, place: Place, read: () => Promise<Tree>): Promise<Tree> {

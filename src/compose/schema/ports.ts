@@ -1,8 +1,8 @@
 // `ports`: the long form, and `[[IP:]PUBLISHED:]TARGET[/PROTOCOL]` with ranges.
 import { portsMax } from "../../model/index.js";
 import { refuse } from "../messages.js";
-import { itemsOf, list, scalar, type Tree, textAt, textOf, treeOf, withDefaults, withKeys } from "../tree.js";
-import { needless, prepared, refuseValue, type Shape, setOf, struct } from "./shape.js";
+import { itemsOf, list, scalar, type Tree, textAt, textOf, treeOf, withDefaults } from "../tree.js";
+import { type Context, needless, prepared, refuseValue, type Shape, setOf, struct } from "./shape.js";
 import { address, integer, oneOf, single, text } from "./values.js";
 
 const portMax = 65_535;
@@ -30,19 +30,31 @@ const port: Shape = {
     context.budget.spend(tree.place, 0, (length + publishedOf(first)) * valuesPerPort);
     const long = withDefaults(longPort.expand(first, context), { protocol: "tcp", mode: "ingress" });
     if (length === 1) return long;
-    const after = (key: string, by: number): Tree | undefined =>
-      textAt(long, key) === undefined ? undefined : scalar(tree.place, Number(textAt(long, key)) + by);
-    const all = Array.from({ length }, (_, at) =>
-      withKeys(long, { target: after("target", at), published: after("published", at) }),
-    );
+    const [target, published] = [Number(textAt(long, "target")), textAt(long, "published")];
+    const all = offsetsOf(length, context).map((at) => {
+      const entries = new Map(long.entries).set("target", scalar(tree.place, target + at));
+      if (published !== undefined) entries.set("published", scalar(tree.place, Number(published) + at));
+      return { ...long, entries };
+    });
     return list(tree.place, all);
   },
 };
 
+/** The ports of a range, as distances from its first port. */
+export function offsetsOf(length: number, { shortensRanges }: Context): readonly number[] {
+  return shortensRanges && length > 2 ? [0, length - 1] : Array.from({ length }, (_, at) => at);
+}
+
+const identityKeys = ["host_ip", "published", "target", "protocol"];
+
 const portSet = setOf(
   port,
   (each) =>
-    textOf(each) ?? ["host_ip", "published", "target", "protocol"].flatMap((key) => textAt(each, key) ?? []).join(":"),
+    textOf(each) ??
+    identityKeys
+      .map((key) => textAt(each, key))
+      .filter((part) => part !== undefined)
+      .join(":"),
 );
 
 /** Counts before any range is written out. The same range on a second address counts once. */

@@ -22,6 +22,8 @@ export interface Context extends Variables {
   readonly folder: string;
   /** If false, a text with `$` stays unchecked. */
   readonly interpolates: boolean;
+  /** Whether the first and last port stand for a range. That is enough to compare two readings. */
+  readonly shortensRanges?: boolean | undefined;
 }
 
 export interface Shape {
@@ -46,7 +48,15 @@ export function merge(shape: Shape, base: Tree | undefined, over: Tree): Tree {
 
 /** Deletes the values with `!reset`. They stay until the last merge, because they hide every earlier value. */
 export function withoutTags(tree: Tree): Tree {
+  if (!hasTags(tree)) return tree;
   return mapChildren({ ...tree, tag: undefined }, (each) => (each.tag === "!reset" ? undefined : withoutTags(each)));
+}
+
+function hasTags(tree: Tree): boolean {
+  if (tree.tag !== undefined) return true;
+  if (tree.kind === "scalar") return false;
+  for (const each of tree.kind === "list" ? tree.items : tree.entries.values()) if (hasTags(each)) return true;
+  return false;
 }
 
 export function refuseValue(tree: Tree, wanted: string): never {

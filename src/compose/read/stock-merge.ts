@@ -1,0 +1,47 @@
+// Merges two files as `docker stack deploy` does. Skep imitates this only to name what a deploy changes.
+import { project } from "../schema/project.js";
+import { merge } from "../schema/shape.js";
+import { child, entriesOf, isNull, itemsOf, list, mapChildren, type Tree, textAt, textOf, withKeys } from "../tree.js";
+
+export function stockMerge(base: Tree, over: Tree): Tree {
+  const merged = merge(project, base, over);
+  const services = child(merged, "services");
+  const revised = (service: Tree, key: string): Tree => {
+    const [before, after] = [base, over].map((file) => child(child(file, "services"), key));
+    return before && after ? stockService(service, before, after) : service;
+  };
+  return withKeys(merged, { services: services && mapChildren(services, revised) });
+}
+
+/** The lists in which the last item with the same value of this key wins. */
+const identities = new Map([
+  ["ports", "published"],
+  ["secrets", "source"],
+  ["configs", "source"],
+]);
+
+const joinedLists: ReadonlySet<string> = new Set(["dns", "dns_search", "extra_hosts"]);
+
+function stockService(merged: Tree, base: Tree, over: Tree): Tree {
+  return mapChildren(merged, (value, key) => {
+    const [before, after] = [child(base, key), child(over, key)];
+    if (before === undefined || after === undefined) return value;
+    const identity = identities.get(key);
+    if (identity !== undefined) {
+      const items = new Map(itemsOf(joined(before, after)).map((item) => [textAt(item, identity), item]));
+      return list(value.place, [...items.values()]);
+    }
+    if (joinedLists.has(key)) return joined(before, after);
+    if (key === "environment") {
+      const kept = entriesOf(before).filter(([name]) => isEmpty(child(after, name)));
+      return withKeys(value, Object.fromEntries(kept));
+    }
+    const [first, second] = [child(before, "test"), child(after, "test")];
+    if (key === "healthcheck" && first && second) return withKeys(value, { test: joined(first, second) });
+    const isOff = after.kind === "scalar" && after.value === false;
+    return isOff || isEmpty(after) ? before : value;
+  });
+}
+
+const joined = (one: Tree, other: Tree): Tree => list(other.place, [...itemsOf(one), ...itemsOf(other)]);
+const isEmpty = (tree: Tree | undefined): boolean => tree !== undefined && (isNull(tree) || textOf(tree) === "");
