@@ -51,6 +51,20 @@ describe("a replacement that no node can take", () => {
     expect((await stack(`plan${flags}`, file)).out).toContain(`The deploy would be refused:\n${err}`);
   });
 
+  test("two services that fit only one at a time are not refused, and start-first keeps the old task", async () => {
+    const { cluster, stack } = await start();
+    const both = (keys: string) => {
+      const deploy = "deploy: {placement: {constraints: [node.hostname==w1]}, update_config: {order: start-first}}";
+      return `${web(`${deploy}, ${keys}`)}  other: {image: a, ${deploy}, ${keys}}`;
+    };
+    await stack("deploy", both(""));
+    const memory = Number(cluster.node("w1").description?.resources?.memoryBytes);
+    expect(await stack("deploy -d", both(`mem_reservation: ${Math.round(memory * 0.6)}`))).toMatchObject({ exit: 0 });
+    await cluster.advance(30_000);
+    expect(["shop_web", "shop_other"].map((name) => cluster.running(name).length)).toEqual([1, 1]);
+    expect((await stack("plan", both(`mem_reservation: ${Math.round(memory * 0.7)}`))).out).toContain("insufficient");
+  });
+
   test("--force stops the task", async () => {
     const { cluster, stack, containers } = await start();
     await stack("deploy", web(""));
@@ -145,6 +159,16 @@ describe("over a stack of the stock CLI", () => {
       expect(containers()).toEqual(before);
     }
   });
+});
+
+test("existing networks with other options share one warning", async () => {
+  const { stack } = await start();
+  const file = (a: string, b: string) => `${web("networks: [a, b, c]")}networks: {a: {${a}}, b: {${b}}, c: }`;
+  await stack("deploy -d", file("", ""));
+  expect((await stack("plan", file("internal: true", "attachable: true, labels: [x=y]"))).err).toBe(
+    "WARNING: compose.yaml:3: networks.a: the network shop_a exists and keeps its own internal. " +
+      "Rename it to get a new network. Likewise: shop_b (attachable, labels)\n",
+  );
 });
 
 describe("config --quiet", () => {

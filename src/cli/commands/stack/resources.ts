@@ -44,7 +44,8 @@ export async function resourceChanges(stack: Stack, parts: Parts): Promise<Resou
 
 function missingNetworks({ networks }: Stack, all: readonly Network[], { world }: Parts): readonly StackNetwork[] {
   const known = new Map(all.filter(({ Scope }) => Scope === "swarm").map((network) => [network.Name, network]));
-  return networks.filter(({ name, origin, request }) => {
+  const kept: { readonly name: string; readonly origin: string; readonly differing: string }[] = [];
+  const missing = networks.filter(({ name, origin, request }) => {
     if (["host", "bridge", "none"].includes(name)) return false;
     const present = known.get(name);
     if (!present && !request) {
@@ -54,12 +55,18 @@ function missingNetworks({ networks }: Stack, all: readonly Network[], { world }
       );
     }
     const differing = present && request ? differences(request, present).join(", ") : "";
-    if (differing)
-      world.stderr.write(
-        `WARNING: ${origin}: the network ${name} exists and keeps its own ${differing}. Rename it to get a new network.\n`,
-      );
+    if (differing) kept.push({ name, origin, differing });
     return !present;
   });
+  const [first, ...others] = kept;
+  if (first) {
+    const listed = others.map(({ name, differing }) => `${name} (${differing})`).join(", ");
+    world.stderr.write(
+      `WARNING: ${first.origin}: the network ${first.name} exists and keeps its own ${first.differing}. ` +
+        `Rename it to get a new network.${listed && ` Likewise: ${listed}`}\n`,
+    );
+  }
+  return missing;
 }
 
 type Pairs = Readonly<Record<string, string>> | null | undefined;
