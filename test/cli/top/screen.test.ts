@@ -65,8 +65,8 @@ test("v lists the homes of volumes by name, and escape returns", async () => {
   const board = await boardOf("web");
   expect(shown(board, after(board, "v"))).toContain("No volume has a home.");
   const [Home, To] = [
-    { ID: "n1", Hostname: "h1" },
-    { ID: "n2", Hostname: "h2" },
+    { ID: "n1", Hostname: "h1", State: "ready" } as const,
+    { ID: "n2", Hostname: "h2", State: "ready" } as const,
   ];
   const Move = { To, Phase: "copying", Requested: true, StartedAt: "2026-01-01T00:00:00Z" } as const;
   const rows = [
