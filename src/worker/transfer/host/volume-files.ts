@@ -88,9 +88,12 @@ export class HostVolumeFiles implements VolumeFiles {
   }
 
   async receive(staging: EngineVolume, step: Step): Promise<StepResult> {
-    await receive(treeOf(staging), join(await this.#notes(step.order), "rsyncd.conf"), step).finally(() =>
-      refuseFull(staging),
-    );
+    const configPath = join(await this.#notes(step.order), "rsyncd.conf");
+    try {
+      await receive(treeOf(staging), configPath, step);
+    } finally {
+      await refuseFull(staging);
+    }
     return {};
   }
 
@@ -112,8 +115,12 @@ export class HostVolumeFiles implements VolumeFiles {
     return {};
   }
 
-  unpack(staging: EngineVolume, step: Step): Promise<StepResult> {
-    return unpack(treeOf(staging), step).finally(() => refuseFull(staging));
+  async unpack(staging: EngineVolume, step: Step): Promise<StepResult> {
+    try {
+      return await unpack(treeOf(staging), step);
+    } finally {
+      await refuseFull(staging);
+    }
   }
 
   isEmpty({ mountpoint }: EngineVolume): Promise<boolean> {
@@ -211,7 +218,11 @@ async function empty(staging: EngineVolume, signal: AbortSignal): Promise<void> 
 
 async function isEmpty(path: string): Promise<boolean> {
   const folder = await opendir(path);
-  return (await folder.read().finally(() => folder.close())) === null;
+  try {
+    return (await folder.read()) === null;
+  } finally {
+    await folder.close();
+  }
 }
 
 async function freeAt(path: string): Promise<TreeSize> {
@@ -246,7 +257,11 @@ async function writeNote<Note>(path: string, note: Note): Promise<void> {
 
 async function flush(path: string): Promise<void> {
   const folder = await open(path, "r");
-  await folder.sync().finally(() => folder.close());
+  try {
+    await folder.sync();
+  } finally {
+    await folder.close();
+  }
 }
 
 function absent(error: unknown): undefined {
