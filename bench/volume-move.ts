@@ -8,7 +8,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import type { MoveStatus } from "../src/docker/index.js";
-import { busybox, eventually, type Host, type Hosts, realHosts, startHosts } from "../test/e2e/support/index.js";
+import { busybox, eventually, type Host, type Hosts, realHosts, run, startHosts } from "../test/e2e/support/index.js";
 import { setHeartbeat, startSwarm } from "../test/e2e/support/swarm.js";
 import { median } from "./support/cluster.js";
 import { useOf } from "./support/process-use.js";
@@ -54,19 +54,26 @@ if (!found.ok) {
   for (const [index, load] of loads.entries()) {
     await notePeaks(hosts, load.name, () => measure(hosts, load, `v${index}`, ssh));
   }
+  report();
+  // One process would take minutes on a disk that discards the blocks of each file.
+  const remove = `find "$0" -type d -name 'd[0-9]*' -path '*/v2*' -prune -print0 | xargs -0r -P 32 -n 20 rm -rf`;
+  await run(["sh", "-c", remove, hosts.run.path], { timeoutMs: withinMs, mayFail: true });
 }
-const downRows = [...downs].map(([name, values]) => {
-  const [restartMs = 0, moveMs = 0] = ["restart", "move"].map((kind) => median(values.get(kind) ?? []));
-  const isMet = moveMs - restartMs <= longerDownMaxMs;
-  const bar = `≤ ${seconds(longerDownMaxMs)} ${isMet ? "met" : "MISSED"}`;
-  return { isMet, cells: [name, seconds(restartMs), seconds(moveMs), seconds(moveMs - restartMs), bar] };
-});
-console.log(`\n${table(measured, sides, bars, ["the same, and sync"])}\n`);
-console.log(
-  align([["down time, 1 % changed", "restart", "move", "longer", "bar"], ...downRows.map(({ cells }) => cells)]),
-);
-console.log(`\n${align(memory)}`);
-process.exitCode = missed(measured, sides, bars).length > 0 || downRows.some(({ isMet }) => !isMet) ? 1 : 0;
+
+function report(): void {
+  const downRows = [...downs].map(([name, values]) => {
+    const [restartMs = 0, moveMs = 0] = ["restart", "move"].map((kind) => median(values.get(kind) ?? []));
+    const isMet = moveMs - restartMs <= longerDownMaxMs;
+    const bar = `≤ ${seconds(longerDownMaxMs)} ${isMet ? "met" : "MISSED"}`;
+    return { isMet, cells: [name, seconds(restartMs), seconds(moveMs), seconds(moveMs - restartMs), bar] };
+  });
+  console.log(`\n${table(measured, sides, bars, ["the same, and sync"])}\n`);
+  console.log(
+    align([["down time, 1 % changed", "restart", "move", "longer", "bar"], ...downRows.map(({ cells }) => cells)]),
+  );
+  console.log(`\n${align(memory)}`);
+  process.exitCode = missed(measured, sides, bars).length > 0 || downRows.some(({ isMet }) => !isMet) ? 1 : 0;
+}
 
 async function measure(hosts: Hosts, load: Load, name: string, ssh: string): Promise<void> {
   const [leader, first, second] = [hosts.host(1), hosts.host(2), hosts.host(3)];

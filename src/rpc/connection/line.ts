@@ -83,6 +83,20 @@ export class Line {
     return this.#send(frames.message, message, done);
   }
 
+  /** Sends one message of a first byte and a large rest. It saves the copy that `write` makes. */
+  writeTagged(tag: number, rest: Uint8Array): void {
+    if (this.#phase !== "open") return;
+    const { socket } = this.#options;
+    const head = Buffer.allocUnsafe(headerBytes + 1);
+    head[0] = frames.message;
+    head.writeUInt32BE(1 + rest.length, 1);
+    head[headerBytes] = tag;
+    socket.cork();
+    socket.write(head);
+    socket.write(rest);
+    socket.uncork();
+  }
+
   /**
    * open → leaving → over. The other side learns the reason; by default the line ends in good order. Earlier messages
    * still have a short time to arrive.

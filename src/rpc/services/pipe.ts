@@ -97,7 +97,7 @@ class Pipe {
         if (this.#failure) throw this.#failure;
         const piece = bytes.subarray(at, at + pieceBytesMax);
         this.#sentBytes += costOf(piece);
-        this.#line.write(Buffer.concat([Uint8Array.of(kinds.data), piece]));
+        this.#line.writeTagged(kinds.data, piece);
       }
     }
     this.#say(kinds.end);

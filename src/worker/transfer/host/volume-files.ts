@@ -19,6 +19,7 @@ import { pack, unpack } from "./tar.js";
 const fullBytes = 1024 * 1024;
 /** Two changes of a file within one tick of the kernel's clock have the same ctime. */
 const tickMs = 20;
+const flushPeriodMs = 1_000;
 
 /** Written after a pass was flushed. */
 interface Committed {
@@ -89,11 +90,7 @@ export class HostVolumeFiles implements VolumeFiles {
 
   async receive(staging: EngineVolume, step: Step): Promise<StepResult> {
     const configPath = join(await this.#notes(step.order), "rsyncd.conf");
-    try {
-      await receive(treeOf(staging), configPath, step);
-    } finally {
-      await refuseFull(staging);
-    }
+    await whileFlushing(staging, receive(treeOf(staging), configPath, step), step.signal);
     return {};
   }
 
@@ -115,12 +112,8 @@ export class HostVolumeFiles implements VolumeFiles {
     return {};
   }
 
-  async unpack(staging: EngineVolume, step: Step): Promise<StepResult> {
-    try {
-      return await unpack(treeOf(staging), step);
-    } finally {
-      await refuseFull(staging);
-    }
+  unpack(staging: EngineVolume, step: Step): Promise<StepResult> {
+    return whileFlushing(staging, unpack(treeOf(staging), step), step.signal);
   }
 
   isEmpty({ mountpoint }: EngineVolume): Promise<boolean> {
@@ -197,6 +190,21 @@ async function exposeLaterWrites(cwd: string, signal: AbortSignal): Promise<void
 async function requireSnapshot(staging: EngineVolume): Promise<void> {
   if (await readNote<Committed>(committedOf(staging))) return;
   throw new SwarmError("Aborted", `the staging copy ${staging.name} was removed`);
+}
+
+/** Lets the disk write while bytes still arrive, so that little is left for the flush of COMMIT. */
+async function whileFlushing<T>(staging: EngineVolume, writing: Promise<T>, signal: AbortSignal): Promise<T> {
+  const written = new AbortController();
+  const keepFlushing = async (): Promise<void> => {
+    while (await sleep(flushPeriodMs, true, { signal: written.signal }).catch(() => false)) {
+      await run(["sync", "--file-system", "."], { cwd: staging.mountpoint, signal });
+    }
+  };
+  // A flush reports a write error only once, so its failure must fail the step.
+  const ends = await Promise.allSettled([writing.finally(() => written.abort()), keepFlushing()]);
+  await refuseFull(staging);
+  for (const end of ends) if (end.status === "rejected") throw end.reason;
+  return writing;
 }
 
 function treeOf(staging: EngineVolume): string {
