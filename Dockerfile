@@ -16,7 +16,7 @@ RUN node scripts/build.mjs && rm -r dist/maps dist/inputs.json
 FROM ${BASE}
 RUN command -v dockerd || { \
       apt-get update && \
-      apt-get install -y --no-install-recommends ca-certificates docker.io && \
+      apt-get install -y --no-install-recommends ca-certificates docker.io rsync && \
       rm -rf /var/lib/apt/lists/*; \
     }
 COPY --from=build /src/package.json /src/LICENSE /src/README.md /opt/skep/

@@ -8,9 +8,9 @@ const progressMs = 200;
 export interface Telling {
   /** Aborted when the client has gone. */
   readonly signal: AbortSignal;
-  progress(step: ArchiveProgress["step"], doneBytes?: number, totalBytes?: number): void;
+  readonly progress: (step: ArchiveProgress["step"], doneBytes?: number, totalBytes?: number) => void;
   /** Resolves when the client has taken the bytes. */
-  send(bytes: Uint8Array): Promise<void>;
+  readonly send: (bytes: Uint8Array) => Promise<void>;
 }
 
 export async function* eventsOf(
