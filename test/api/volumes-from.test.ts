@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { apiFixture, type Fixture } from "./fixture.js";
 
@@ -23,9 +22,9 @@ const containers = [
 ];
 
 /** Answers a create with the body that it got. */
-const engine = createServer(async (request, response) => {
+const engine = createServer((request, response) => {
   const url = decodeURIComponent(request.url ?? "");
-  if (url.includes("/containers/create")) return void response.writeHead(201).end(await text(request));
+  if (url.includes("/containers/create")) return void request.pipe(response.writeHead(201));
   const name = /\/containers\/(.+)\/json/.exec(url)?.[1] ?? "?";
   const found = containers.find(({ Id, Name }) => Name === `/${name}` || Id.startsWith(name));
   response.writeHead(found ? 200 : 404).end(JSON.stringify(found ?? {}));
