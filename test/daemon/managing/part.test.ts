@@ -49,6 +49,8 @@ test("a manager that broke twice waits for its disk, and says so once", async ()
   part.become(true);
   const stopping = new AbortController();
   const running = part.run(stopping.signal).catch(() => {});
+  // The manager's code loads in real time.
+  await expect.poll(() => clock.advance(1_000).then(() => starts)).toBe(2);
   await clock.advance(3_600_000);
   expect(lines).toEqual(["the manager broke, the worker goes on"]);
   expect(part.failure).toBe("no space left on device");
