@@ -2,8 +2,8 @@
 // running containers. The answers come from a walk through the kernels' tables.
 
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import { PublishMode } from "../../../gen/skep/v1/specs.js";
-import { specOf, type View } from "../../../store/index.js";
+import { type PortConfig, PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { containersOf, type SimContainer } from "../containers.js";
 import type { SimHost } from "../host.js";
 import { type Arrivals, Wires } from "../wires.js";
@@ -45,13 +45,21 @@ function toVirtualAddresses({ view, wires, running }: Scene, { id, name }: Servi
 }
 
 function toPorts({ view, wires, running, hosts }: Scene, service: Service): readonly string[] {
-  const backends = running.filter(({ serviceName }) => serviceName === service.name);
-  const asked = specOf(view, service).endpoint?.ports.filter(({ publishMode }) => publishMode === PublishMode.INGRESS);
-  return (asked ?? []).flatMap(({ publishedPort }, at) => {
+  // An update that waits for data can leave tasks from before the service had a port.
+  const isPublished = ({ taskId }: SimContainer): boolean => {
+    const task = view.table("task").get(taskId);
+    return task === undefined || ingressPorts(taskSpecOf(view, task)).length > 0;
+  };
+  const backends = running.filter((each) => each.serviceName === service.name && isPublished(each));
+  return ingressPorts(specOf(view, service)).flatMap(({ publishedPort }, at) => {
     const port = publishedPort || service.endpoint?.ports[at]?.publishedPort;
     if (!port) return `${service.name} has no number for a port`;
     return hosts.flatMap(({ name }) => compared(`outside to ${name}:${port}`, wires.toPort(name, port), backends));
   });
+}
+
+function ingressPorts({ endpoint }: ServiceSpec): readonly PortConfig[] {
+  return endpoint?.ports.filter(({ publishMode }) => publishMode === PublishMode.INGRESS) ?? [];
 }
 
 /** Whether the container's service names the network. No service names the ingress network. */

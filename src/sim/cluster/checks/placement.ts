@@ -2,6 +2,7 @@
 
 import { type Node, NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { isStranded } from "../../../model/index.js";
 import { type RowChange, type TableName, taskSpecOf, type View } from "../../../store/index.js";
 import { homeOf, staysUntilMoved } from "./homes.js";
 
@@ -54,7 +55,10 @@ function problems(task: Task, view: View): readonly string[] {
   }
   const max = spec.task?.placement?.maxReplicas ?? 0;
   const same = there.filter((each) => each.serviceId === task.serviceId && each.desiredState <= TaskState.COMPLETE);
-  if (max > 0 && same.length > max) wrong.push(`${same.length} replicas are more than ${max}`);
+  // A replacement that is held back may get the node of its stranded task in the moment of that node's return.
+  const isHeld = task.desiredState === TaskState.READY;
+  const count = same.filter((each) => !(isHeld && each.slot === task.slot && isStranded(each))).length;
+  if (max > 0 && count > max) wrong.push(`${count} replicas are more than ${max}`);
   return wrong;
 }
 
