@@ -15,7 +15,7 @@ export class ServiceMetrics {
     this.#metrics = metrics;
   }
 
-  /** The series end with the leadership. Each scrape counts anew, so nothing runs in between. */
+  /** The series end with the leadership. Each scrape counts again, so nothing runs in between. */
   async run(signal: AbortSignal): Promise<void> {
     const view = this.#view;
     const each =
