@@ -42,7 +42,12 @@ function onceTasksAreGone(send: () => Promise<Reply>): Promise<Reply> {
 /** Fields that differ between two runs, or that an allocator fills in later. */
 const varying = new Set(["Version", "CreatedAt", "UpdatedAt", "Endpoint"]);
 
+/** The warnings that only Skep gives (docs/docker-swarm.md). */
+const ownWarning = /^(Traefik loses requests|With the order start-first, two tasks)/;
+
 function comparable(key: string, value: unknown): unknown {
+  if (key === "Warnings" && Array.isArray(value) && value.length > 0 && value.every((text) => ownWarning.test(text)))
+    return undefined;
   // Docker Engine 20.10 leaves out fields that later engines show as null or false.
   if (varying.has(key) || value === null || (key === "NoNewPrivileges" && value === false)) return undefined;
   return typeof value === "string" ? value.replace(/\b[0-9a-z]{25}\b|\b[0-9a-f]{64}\b|(?<=version=)\d+/g, "…") : value;
