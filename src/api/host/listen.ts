@@ -1,7 +1,7 @@
 // The sockets of the API: unix sockets for the docker group, and TCP on loopback or with TLS.
 
 import { chmodSync, chownSync, readFileSync } from "node:fs";
-import { createServer, type Server } from "node:net";
+import type { Server } from "node:net";
 import { SwarmError } from "../../base/index.js";
 
 export type ListenAddress =
@@ -37,18 +37,18 @@ export async function listenOn(serverFor: ServerFor, address: ListenAddress): Pr
 
 /** The same check as for --host: anyone who can reach the API controls this host. */
 async function takeOver(serverFor: ServerFor, { fd, tls }: ListenAddress & { readonly kind: "fd" }): Promise<string> {
-  // Only a listening server shows the socket's family. The API's server takes its handle before any connection.
-  const probe = await listening(createServer(), { fd });
-  const at = probe.address();
+  // Only a listening server shows the socket's family. A TLS server takes its TCP handle before any connection.
+  const plain = await listening(serverFor(undefined), { fd });
+  const at = plain.address();
   const host = typeof at === "object" && at !== null ? at.address : undefined;
   if (host !== undefined && tls === undefined && host !== "::1" && !host.startsWith("127.")) {
-    probe.close();
+    plain.close();
     throw new SwarmError(
       "InvalidArgument",
       `the socket that was handed over listens on ${host}: anyone who reaches it would control this host; use a unix socket, or --tlsverify`,
     );
   }
-  await listening(serverFor(host === undefined ? undefined : tls), probe);
+  if (host !== undefined && tls !== undefined) await listening(serverFor(tls), plain);
   return `fd://${fd}`;
 }
 
