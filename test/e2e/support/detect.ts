@@ -11,7 +11,7 @@ export type RealHosts = { readonly ok: true } | { readonly ok: false; readonly w
 /** The programs that every test on real hosts may use. A test names any further program with `needs`. */
 const programs = [
   ...["dockerd", "docker", "containerd", "runc", "iptables", "nft", "conntrack", "ip", "busybox", "curl", "ps"],
-  ...["nsenter", "unshare", "setpriv", "script", "bash", "tar", "rsync"],
+  ...["nsenter", "unshare", "setpriv", "script", "bash", "tar"],
 ];
 
 let known: RealHosts | undefined;
