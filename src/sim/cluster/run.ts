@@ -46,6 +46,8 @@ const catchUpMaxMs = 5_000;
 const lookAgainMs = 1_000;
 /** The time from a commit to the kernels of all nodes. */
 const programmedMs = 1_000;
+/** The mover repeats a failed move after a wait. If that disturbs the final state, the state must come again. */
+const moveRetriesMax = 2;
 const outstandingMax = 6;
 /** Enough for nine replicas of four services with their reservations on one node. */
 const cpus = 16;
@@ -171,25 +173,31 @@ class Run {
   }
 
   /** Waits until the cluster reaches the desired state, and checks that it stays there. */
-  async converge(stableMs: number): Promise<number> {
+  async converge(stableMs: number, retriesLeft = moveRetriesMax): Promise<number> {
     const { cluster } = this;
-    await cluster
-      .eventually(
-        "every service is what its user wants",
-        () => (this.#problem() ?? this.#unequal()) === undefined,
-        convergeMaxMs,
-      )
+    const isFinal = (): boolean => (this.#problem() ?? this.#unequal()) === undefined;
+    const untilFinal = () => cluster.eventually("every service is what its user wants", isFinal, convergeMaxMs);
+    await untilFinal()
+      .catch(async (error: unknown) => {
+        if (!(await this.#forceHeldBack())) throw error;
+        return untilFinal();
+      })
       .catch((error: unknown) => {
         const problem = unsettled(cluster, this.#model) ?? unsettledNetworks(cluster, this.#model);
         throw new Error(`${messageOf(error)}: ${problem}`, { cause: error });
       });
     const tookMs = cluster.clock.monotonic() - this.#endedMs;
-    await cluster
-      .throughout("it stays so", () => this.#problem() === undefined && !this.#areNetworksLate(), stableMs)
-      .catch((error: unknown) => {
-        const problem = this.#problem() ?? this.#unequal();
-        throw new Error(`${messageOf(error)}: ${problem}`, { cause: error });
-      });
+    try {
+      await cluster.throughout(
+        "it stays so",
+        () => this.#problem() === undefined && !this.#areNetworksLate(),
+        stableMs,
+      );
+    } catch (error) {
+      const isRetry = [...cluster.store.table("volume").all()].some(({ move, failure }) => move && failure);
+      if (isRetry && retriesLeft > 0) return this.converge(stableMs, retriesLeft - 1);
+      throw new Error(`${messageOf(error)}: ${this.#problem() ?? this.#unequal()}`, { cause: error });
+    }
     await cluster.eventually("every kernel has what the rows say", () => this.#unequal() === undefined, catchUpMaxMs);
     const stray = strayPacket(cluster.members, cluster.store);
     if (stray !== undefined) throw new Error(stray);
@@ -303,6 +311,17 @@ class Run {
       // After an engine crashed twice soon after a task's start, the task waits until a user asks for it again.
       if (cluster.tasks(name).some(hasKilledEngines)) await cluster.do(user.force(name));
     }
+  }
+
+  /** A node may report that a task is held back only after the user has looked. False: no task is held back. */
+  async #forceHeldBack(): Promise<boolean> {
+    const { cluster } = this;
+    const held = [...cluster.store.table("service").all()].filter(({ name, revision }) =>
+      cluster.tasks(name).some((task) => task.revision === revision && hasKilledEngines(task)),
+    );
+    for (const { name } of held) await cluster.do(cluster.user.force(name));
+    if (held.length > 0) await cluster.advance(noticedMs);
+    return held.length > 0;
   }
 
   /** Removes services from networks that are too small for all of them. */

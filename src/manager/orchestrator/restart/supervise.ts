@@ -142,8 +142,8 @@ function ended(context: ServiceContext, task: Task, slot: readonly Task[]): Deci
 }
 
 /**
- * The task's host is lost or drained, or its data moves. It is replaced at once, whatever the policy says, since it did not end by itself.
- * In a global service nothing follows until the node is back.
+ * The task's host is lost or drained, or its data moves. It is replaced at once, whatever the policy says, since it did
+ * not end by itself. In a global service nothing follows until the node is back.
  */
 function moved(context: ServiceContext, task: Task, slot: readonly Task[], stop = stopping(task)): Step {
   if (isGlobal(context.spec) || hasSuccessor(context, task, slot)) return stop;
