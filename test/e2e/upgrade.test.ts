@@ -18,6 +18,7 @@ import { sha256 } from "../../src/daemon/digest.js";
 import type { Swarm, VolumeRecord } from "../../src/docker/index.js";
 import { readBackup } from "../../src/manager/index.js";
 import { newestLevel, type Store, type TableName } from "../../src/store/index.js";
+import { needs } from "../support/programs.js";
 import { skepProgram } from "./support/daemon.js";
 import { eventually } from "./support/eventually.js";
 import { type Host, type Hosts, startHosts, web as webImage } from "./support/index.js";
@@ -335,7 +336,9 @@ describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease} with se
 const keptData = resolve("../shared/upgrade");
 const releases = existsSync(keptData) ? readdirSync(keptData) : [];
 
-describe.skipIf(releases.length === 0)("what a release left behind (skipped where ../shared/upgrade is absent)", () => {
+const leftBehind = "what a release left behind (skipped where ../shared/upgrade is absent)";
+
+describe.skipIf(releases.length === 0)(...needs(["curl"], leftBehind), () => {
   test.each(releases)("the data folders and backups of %s open whole, and the work goes on", async (release) => {
     const copy = mkdtempSync(join(tmpdir(), "skep-release-"));
     onTestFinished(() => rmSync(copy, { recursive: true }));
