@@ -34,11 +34,12 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  for (const { node, folder, state } of daemons) {
+  // Two daemons may have used one folder, so no folder goes before all have stopped.
+  for (const { node, state } of daemons) {
     await node.stop();
     await state.close();
-    rmSync(folder, { recursive: true, force: true });
   }
+  for (const { folder } of daemons) rmSync(folder, { recursive: true, force: true });
 });
 
 async function start(folder = mkdtempSync(join(tmpdir(), "skep-restore-"))): Promise<Daemon> {
