@@ -342,9 +342,10 @@ describe.skipIf(releases.length === 0)(...needs(["curl"], leftBehind), () => {
   test.each(releases)("the data folders and backups of %s open whole, and the work goes on", async (release) => {
     const copy = mkdtempSync(join(tmpdir(), "skep-release-"));
     onTestFinished(() => rmSync(copy, { recursive: true }));
-    cpSync(join(keptData, release), copy, { recursive: true });
-    for (const manifest of ["plain.json", "locked.json"].map((name) => join(copy, name))) {
-      writeFileSync(manifest, withCorrectedAnswers(readFileSync(manifest, "utf8")));
+    for (const name of readdirSync(join(keptData, release))) {
+      const [from, to] = [join(keptData, release, name), join(copy, name)];
+      if (name.endsWith(".json")) writeFileSync(to, withCorrectedAnswers(readFileSync(from, "utf8")));
+      else cpSync(from, to);
     }
     const { stdout } = await run([join(copy, "check.sh"), resolve(".")], { timeoutMs: checkMs });
     expect(stdout).toContain("the fixture is readable");
