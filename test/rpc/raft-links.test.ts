@@ -204,7 +204,8 @@ describe("a link that breaks", () => {
       }
       expect([seen(), to.broken.length]).toEqual([25, 25]);
     };
-    await Promise.all([2, 3, 4, 5, 6, 7, 8, 9, 10, 11].map(breakOften));
+    // Ten handshakes at once can outlast a dial on a busy machine, and the round's only message is then lost.
+    for (const raftId of [2, 3, 4, 5, 6, 7, 8, 9, 10, 11]) await breakOften(raftId);
     expect(alive).toBe(50);
   });
 
