@@ -97,7 +97,7 @@ async function measure(name: string, each: Case): Promise<string> {
   fill("task", [pending("probe", "probe", 1, wallTime(systemClock.now()))]);
   const gaps = watchTurns();
   const loading = startWatch(gaps);
-  const scheduler = new Scheduler({}, { ...modules, volumes: { list: async () => [] } });
+  const scheduler = new Scheduler({ ...modules, volumes: { list: async () => [] } });
   const run = scheduler.run(stop.signal).catch(() => undefined);
   await allAssigned(store, 1, stop.signal);
   const loaded = loading();

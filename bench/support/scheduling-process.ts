@@ -87,7 +87,7 @@ class SchedulingMember {
     }
     this.#scheduling = new AbortController();
     const world = { clock: systemClock, log: silentLog, metrics: silentMetrics };
-    new Scheduler({}, { store, writer, ...world, volumes: { list: async () => [] } })
+    new Scheduler({ store, writer, ...world, volumes: { list: async () => [] } })
       .run(this.#scheduling.signal)
       .catch(() => undefined);
   }

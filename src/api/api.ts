@@ -38,7 +38,7 @@ export class Api {
   #headersOf: EngineFacts | undefined;
 
   constructor(options: ApiOptions, modules: ApiModules) {
-    const probe = new EngineProbe({}, modules);
+    const probe = new EngineProbe(modules);
     this.#modules = modules;
     this.#seconds = modules.metrics.histogram(
       "skep_api_request_seconds",
@@ -183,7 +183,7 @@ export class Api {
   #eventsOf(control: Control): SwarmEvents {
     const known = this.#events.get(control);
     if (known !== undefined) return known;
-    const events = new SwarmEvents({}, { control, clock: this.#modules.clock, log: this.#modules.log });
+    const events = new SwarmEvents({ control, clock: this.#modules.clock, log: this.#modules.log });
     this.#events.set(control, events);
     return events;
   }

@@ -31,7 +31,7 @@ export class EngineProbe {
   #dueAt: number | undefined;
   #asking: Promise<void> | undefined;
 
-  constructor(_options: Record<string, never>, modules: { readonly engine: EngineHttp; readonly clock: Clock }) {
+  constructor(modules: { readonly engine: EngineHttp; readonly clock: Clock }) {
     this.#engine = modules.engine;
     this.#clock = modules.clock;
   }

@@ -66,11 +66,11 @@ export class Leading {
     const { managerStatuses, writerOf = (_part, writer) => writer } = modules;
     const modulesOf = (part: string): LeadingModules => ({ ...modules, writer: writerOf(part, modules.writer) });
     this.#scope = new Scope(modules.log, options.onFailure);
-    this.ca = new Ca({}, modulesOf("ca"));
-    this.logs = new LogBroker({}, modules);
+    this.ca = new Ca(modulesOf("ca"));
+    this.logs = new LogBroker(modules);
     const toldToAgents = { managers: () => managerPeers(managerStatuses), logs: this.logs };
-    this.execs = new ExecBroker({}, { ...modules, offer: (nodeId, id) => this.dispatcher.offerExec(nodeId, id) });
-    this.usage = new UsageCollector({}, modules);
+    this.execs = new ExecBroker({ ...modules, offer: (nodeId, id) => this.dispatcher.offerExec(nodeId, id) });
+    this.usage = new UsageCollector(modules);
     const usageReported = this.usage.report.bind(this.usage);
     this.transfers = new TransferJobs({
       ...modules,
@@ -78,12 +78,9 @@ export class Leading {
     });
     this.copier = new Copier({ ...modules, jobs: this.transfers });
     const transferReported = this.transfers.reported.bind(this.transfers);
-    this.dispatcher = new Dispatcher(
-      {},
-      { ...modulesOf("dispatcher"), ...toldToAgents, usageReported, transferReported },
-    );
+    this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...toldToAgents, usageReported, transferReported });
     this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });
-    this.members = new Members({}, { ...modulesOf("members"), signal: this.#scope.signal });
+    this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
     this.mover = new Mover({ ...modulesOf("mover"), copier: this.copier });
     const archiving = {
       jobs: this.transfers,
@@ -94,17 +91,17 @@ export class Leading {
     this.archives = new Archives({ ...modulesOf("mover"), ...archiving, signal: this.#scope.signal });
     this.#parts = {
       orchestrator: new Orchestrator({}, modulesOf("orchestrator")),
-      allocator: new Allocator({}, modulesOf("allocator")),
-      scheduler: new Scheduler({}, { ...modulesOf("scheduler"), volumes: this.dispatcher.volumes }),
+      allocator: new Allocator(modulesOf("allocator")),
+      scheduler: new Scheduler({ ...modulesOf("scheduler"), volumes: this.dispatcher.volumes }),
       dispatcher: this.dispatcher,
-      enforcer: new Enforcer({}, modulesOf("enforcer")),
+      enforcer: new Enforcer(modulesOf("enforcer")),
       mover: this.mover,
-      reaper: new Reaper({}, modulesOf("reaper")),
-      versions: new VersionReaper({}, modulesOf("versions")),
-      logins: new LoginRefresher({}, { ...modulesOf("logins"), logins: this.control.logins }),
-      roles: new RoleManager({}, modulesOf("roles")),
+      reaper: new Reaper(modulesOf("reaper")),
+      versions: new VersionReaper(modulesOf("versions")),
+      logins: new LoginRefresher({ ...modulesOf("logins"), logins: this.control.logins }),
+      roles: new RoleManager(modulesOf("roles")),
       ca: this.ca,
-      rotator: new RootRotator({}, modulesOf("ca")),
+      rotator: new RootRotator(modulesOf("ca")),
       logs: this.logs,
       execs: this.execs,
       usage: this.usage,

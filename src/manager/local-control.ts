@@ -18,7 +18,7 @@ export interface LocalControlModules {
 }
 
 export function localControl(modules: LocalControlModules): Control {
-  const ca = new Ca({}, { ...modules, writer: refusing });
+  const ca = new Ca({ ...modules, writer: refusing });
   return new Control({ signal: modules.signal }, { ...modules, writer: refusing, ca });
 }
 

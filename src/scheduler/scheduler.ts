@@ -57,7 +57,7 @@ export class Scheduler implements ControlLoop {
   #writing: Promise<void> = Promise.resolve();
   #sliceBegan = 0;
 
-  constructor(_options: Readonly<Record<never, never>>, modules: SchedulerModules) {
+  constructor(modules: SchedulerModules) {
     this.#modules = modules;
     this.#cluster = new ClusterState(modules.store, (taskId) => this.#locator.started(taskId));
     const onNews = (id: string): void => {

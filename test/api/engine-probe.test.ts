@@ -16,7 +16,7 @@ function probed() {
   };
   const says = (status: number, headers: Record<string, string>) => () =>
     Promise.resolve({ status, headers, body: nothing() });
-  const probe = new EngineProbe({}, { engine: { address: "fake", fetch }, clock });
+  const probe = new EngineProbe({ engine: { address: "fake", fetch }, clock });
   /** The advertised version after `ms`, once the next question to the engine was answered. */
   const later = async (ms: number): Promise<string> => {
     at.ms += ms;

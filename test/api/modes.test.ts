@@ -36,11 +36,9 @@ describe.each(binaries)("docker $version", ({ path }) => {
     agents.fateOf = (task) => (task.jobIteration === undefined ? {} : { ends: { afterMs: 20, as: "COMPLETE" } });
     loops.start("agents", (signal) => agents.run(signal));
     loops.start("orchestrator", (signal) => new Orchestrator({}, modules).run(signal));
-    loops.start("allocator", (signal) => new Allocator({}, modules).run(signal));
-    loops.start("scheduler", (signal) =>
-      new Scheduler({}, { ...modules, volumes: { list: async () => [] } }).run(signal),
-    );
-    loops.start("reaper", (signal) => new Reaper({}, modules).run(signal));
+    loops.start("allocator", (signal) => new Allocator(modules).run(signal));
+    loops.start("scheduler", (signal) => new Scheduler({ ...modules, volumes: { list: async () => [] } }).run(signal));
+    loops.start("reaper", (signal) => new Reaper(modules).run(signal));
   });
   afterAll(async () => {
     await loops.stop("the test is over");

@@ -116,10 +116,11 @@ test("a manager that was removed while it was off gets nothing, not even with a 
   if (!own || !current) throw new Error("it is still a manager in its own eyes");
   const { csr, key } = await pki.createRequest();
   const { certificate } = await issueAlone(nodeId, current.certificate, csr, { store: own, clock: systemClock, pki });
-  const link = new LeaderLink(
-    {},
-    { credentials: () => ({ ...current, certificate, key }), clock: systemClock, log: silentLog },
-  );
+  const link = new LeaderLink({
+    credentials: () => ({ ...current, certificate, key }),
+    clock: systemClock,
+    log: silentLog,
+  });
   const request = { id: "", method: "GET", path: "/nodes", query: "", headers: {}, body: new Uint8Array(0) };
   await expect(link.forward(leads()?.addr ?? "", request, new Ending())).rejects.toThrow(/Permission denied/);
   link.close();

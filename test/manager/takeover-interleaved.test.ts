@@ -91,10 +91,10 @@ function lead(m: MemoryStore, turns: ManualTurns): () => Promise<void> {
   const modules = { ...m, writer: m.writer, nextTurn: turns.nextTurn };
   const loops = [
     new Orchestrator({ keptMin: 0 }, modules),
-    new Allocator({}, modules),
-    new Scheduler({}, modules),
-    new Enforcer({}, modules),
-    new Reaper({}, modules),
+    new Allocator(modules),
+    new Scheduler(modules),
+    new Enforcer(modules),
+    new Reaper(modules),
   ];
   const failures: unknown[] = [];
   for (const loop of loops)

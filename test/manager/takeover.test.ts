@@ -56,13 +56,13 @@ type Loop = { run(signal: AbortSignal): Promise<void> };
 
 const loops: Readonly<Record<string, (modules: MemoryStore) => Loop>> = {
   orchestrator: (modules) => new Orchestrator({}, modules),
-  allocator: (modules) => new Allocator({}, modules),
-  scheduler: (modules) => new Scheduler({}, { ...modules, writer: modules.writer, nextTurn: turns.nextTurn }),
-  dispatcher: (modules) => new Dispatcher({}, { ...modules, writer: modules.writer, managers: () => [] }),
-  enforcer: (modules) => new Enforcer({}, modules),
-  reaper: (modules) => new Reaper({}, modules),
+  allocator: (modules) => new Allocator(modules),
+  scheduler: (modules) => new Scheduler({ ...modules, writer: modules.writer, nextTurn: turns.nextTurn }),
+  dispatcher: (modules) => new Dispatcher({ ...modules, writer: modules.writer, managers: () => [] }),
+  enforcer: (modules) => new Enforcer(modules),
+  reaper: (modules) => new Reaper(modules),
   logs: (modules) => {
-    const broker = new LogBroker({}, modules);
+    const broker = new LogBroker(modules);
     const read = { follow: true, since: "", stdout: true, stderr: true };
     const never = new AbortController().signal;
     for (let at = 0; at < 10; at += 1) broker.subscribe({ kind: "service", id: `service-${at}` }, read, never);

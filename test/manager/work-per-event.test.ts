@@ -52,11 +52,11 @@ function fill(tx: Transaction, from: number, to: number): void {
 
 const loops: Readonly<Record<string, (modules: MemoryStore) => { run(signal: AbortSignal): Promise<void> }>> = {
   orchestrator: (modules) => new Orchestrator({}, modules),
-  allocator: (modules) => new Allocator({}, modules),
-  scheduler: (modules) => new Scheduler({}, modules),
-  dispatcher: (modules) => new Dispatcher({}, { ...modules, managers: () => [] }),
-  enforcer: (modules) => new Enforcer({}, modules),
-  reaper: (modules) => new Reaper({}, modules),
+  allocator: (modules) => new Allocator(modules),
+  scheduler: (modules) => new Scheduler(modules),
+  dispatcher: (modules) => new Dispatcher({ ...modules, managers: () => [] }),
+  enforcer: (modules) => new Enforcer(modules),
+  reaper: (modules) => new Reaper(modules),
 };
 
 interface Event {

@@ -26,7 +26,7 @@ const wrong = new Uint8Array(32).fill(2);
 
 test("R-801 turning autolock on draws a key, rotating replaces it, turning it off drops it; off, a wish to rotate is ignored", async () => {
   const memory = memoryStore();
-  const ca = new Ca({}, { ...memory, writer: memory.writer, pki });
+  const ca = new Ca({ ...memory, writer: memory.writer, pki });
   const modules = { ...memory, writer: memory.writer, ca, managerStatuses: { all: () => new Map() } };
   const control = new Control({ signal: new AbortController().signal }, modules);
   await memory.writer.update((tx) => tx.put("cluster", Cluster.fromPartial({ id: "c", spec: initialClusterSpec() })));
@@ -60,7 +60,7 @@ test("R-802 a manager locks its data key and its TLS key as soon as it has read 
   await ring.create(undefined);
   const stop = new AbortController();
   const identity = { storeAgain: write, renewSoon: () => {} };
-  const running = new KeyKeeper({}, { ...memory, keys: ring.managerKeys, identity }).run(stop.signal);
+  const running = new KeyKeeper({ ...memory, keys: ring.managerKeys, identity }).run(stop.signal);
   const unlockKey = { key: Buffer.from(right), version: 9 };
   await memory.writer.update((tx) => tx.put("cluster", { ...aCluster(), unlockKey }));
   for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));

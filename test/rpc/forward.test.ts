@@ -59,7 +59,7 @@ async function serve(handle: ForwardHandler, leaderAddr = ""): Promise<TestServe
 }
 
 function link(credentials: () => Credentials = () => other): LeaderLink {
-  const made = new LeaderLink({}, { credentials, clock: systemClock, log: silentLog });
+  const made = new LeaderLink({ credentials, clock: systemClock, log: silentLog });
   open.push(made);
   return made;
 }

@@ -191,7 +191,7 @@ class Swarm {
 
   #lead(): Dispatcher {
     const { store, writer, clock, random, log, metrics } = this.m;
-    const dispatcher = new Dispatcher({}, { store, writer, clock, random, log, metrics, managers: () => [] });
+    const dispatcher = new Dispatcher({ store, writer, clock, random, log, metrics, managers: () => [] });
     const leading = new AbortController();
     this.#leading = leading;
     dispatcher.run(leading.signal).catch(() => undefined);

@@ -101,7 +101,7 @@ export async function homesWorld({ level = 3 } = {}) {
         warn: (_text: string, fields?: Record<string, unknown>) => warnings.push(String(fields?.["reason"])),
       };
       const counter = (name: string) => ({ add: (amount = 1) => void (counted[name] = (counted[name] ?? 0) + amount) });
-      const run = new Scheduler({}, { ...m, log, volumes: { list }, metrics: { ...silentMetrics, counter } }).run(
+      const run = new Scheduler({ ...m, log, volumes: { list }, metrics: { ...silentMetrics, counter } }).run(
         stop.signal,
       );
       const ended = run.catch((error) => {

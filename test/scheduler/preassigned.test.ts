@@ -18,7 +18,7 @@ beforeEach(async () => {
   scope = new Scope(silentLog, (_, error) => expect.unreachable(error.message));
   const built = aService({ id: "agent", hostPorts: [8080] });
   await m.writer.update((tx) => putService(tx, built));
-  scope.start("scheduler", (signal) => new Scheduler({}, m).run(signal));
+  scope.start("scheduler", (signal) => new Scheduler(m).run(signal));
 });
 
 afterEach(() => scope.stop("the test is over"));

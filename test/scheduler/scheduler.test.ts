@@ -33,7 +33,7 @@ afterEach(async () => {
 
 function start(): void {
   stop = new AbortController();
-  run = new Scheduler({}, { ...m, writer: m.writer, metrics: silentMetrics }).run(stop.signal);
+  run = new Scheduler({ ...m, writer: m.writer, metrics: silentMetrics }).run(stop.signal);
   run.catch(() => undefined);
 }
 

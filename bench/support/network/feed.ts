@@ -17,7 +17,7 @@ export async function measureFeed(): Promise<readonly Figure[]> {
   const store = aStore();
   const leader = aLeader(store);
   const stop = new AbortController();
-  const allocating = new Allocator({}, store).run(stop.signal);
+  const allocating = new Allocator(store).run(stop.signal);
   await leader.writer.update(putSwarm);
   const agents = nodeIds.map((id) => new FakeAgent(leader, id).keepBeating());
   await leader.clock.advance(1_000);

@@ -16,10 +16,7 @@ export class SwarmEvents {
   /** Aborts when the manager or the leadership behind these events ends. */
   readonly signal: AbortSignal;
 
-  constructor(
-    _options: Record<string, never>,
-    modules: { readonly control: Control; readonly clock: Clock; readonly log: Log },
-  ) {
+  constructor(modules: { readonly control: Control; readonly clock: Clock; readonly log: Log }) {
     const { control, clock, log } = modules;
     this.#clock = clock;
     this.signal = control.signal;

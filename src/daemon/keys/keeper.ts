@@ -36,7 +36,7 @@ export class KeyKeeper {
   /** Whether the TLS key is still stored in the old form. */
   #isIdentityBehind = false;
 
-  constructor(_options: Record<string, never>, modules: KeyKeeperModules) {
+  constructor(modules: KeyKeeperModules) {
     this.#modules = modules;
   }
 

@@ -88,7 +88,7 @@ export class Managing {
     this.leaderLinks = new LeaderLinks({
       clock,
       addrs: () => this.#others.flatMap((id) => this.manager.addressOf(id) ?? []),
-      newLink: () => new LeaderLink({}, { credentials: () => identity.current, clock, log }),
+      newLink: () => new LeaderLink({ credentials: () => identity.current, clock, log }),
     });
     this.#server = this.#newServer();
     this.#scope = new Scope(log, (component, error) => options.onFatal(new Error(`${component}: ${messageOf(error)}`)));
@@ -210,7 +210,7 @@ export class Managing {
   }
 
   #newKeyKeeper(): KeyKeeper {
-    return new KeyKeeper({}, { ...this.#modules, store: this.manager.store });
+    return new KeyKeeper({ ...this.#modules, store: this.manager.store });
   }
 
   #newServer(): RpcServer {

@@ -73,7 +73,7 @@ export class Allocator implements ControlLoop {
   readonly #quarantine = new Map<string, number>();
   #timer: Timer | undefined;
 
-  constructor(_options: Readonly<Record<never, never>>, modules: AllocatorModules) {
+  constructor(modules: AllocatorModules) {
     this.#modules = modules;
     this.#pools = new AddressPools(modules.store);
   }

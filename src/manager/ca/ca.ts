@@ -46,8 +46,6 @@ export interface Caller {
   readonly nodeId?: string | undefined;
 }
 
-export type CaOptions = Readonly<Record<string, never>>;
-
 export interface CaModules extends SignerModules {
   readonly store: Store;
   readonly writer: Writer;
@@ -64,7 +62,7 @@ export class Ca {
   readonly #refused: Counter;
   readonly #refusals: ToldOnce;
 
-  constructor(_options: CaOptions, modules: CaModules) {
+  constructor(modules: CaModules) {
     this.#modules = modules;
     this.#signer = new Signer(modules);
     this.#refusals = new ToldOnce(modules);

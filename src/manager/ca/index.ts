@@ -17,7 +17,7 @@
  * the cryptography (`host/` has the real one). rotation.ts has the steps to a new root.
  */
 export { type AloneModules, issueAlone } from "./alone.js";
-export { Ca, type Caller, type CaModules, type CaOptions } from "./ca.js";
+export { Ca, type Caller, type CaModules } from "./ca.js";
 export { type CreateClusterModules, createCluster, type NewCluster } from "./create.js";
 
 export type { CertificateFacts, IssuedCertificate, KeyPair, NewRequest, Pki, SigningRoot } from "./pki.js";

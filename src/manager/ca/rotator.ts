@@ -14,7 +14,7 @@ export class RootRotator implements ControlLoop {
   readonly #modules: CaModules;
   readonly #isRotating: Gauge;
 
-  constructor(_options: Record<string, never>, modules: CaModules) {
+  constructor(modules: CaModules) {
     this.#modules = modules;
     this.#isRotating = modules.metrics.gauge("skep_ca_rotating", "1 while the root certificate is being rotated.");
   }

@@ -41,10 +41,7 @@ export class ClusterControl {
   readonly #writes: Writes;
   readonly #ca: CertificateAuthority;
 
-  constructor(
-    _options: Record<string, never>,
-    modules: { readonly store: View; readonly writes: Writes; readonly ca: CertificateAuthority },
-  ) {
+  constructor(modules: { readonly store: View; readonly writes: Writes; readonly ca: CertificateAuthority }) {
     this.#store = modules.store;
     this.#writes = modules.writes;
     this.#ca = modules.ca;

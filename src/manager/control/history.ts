@@ -40,10 +40,7 @@ export class History {
   readonly #writes: Writes;
   readonly #clock: Clock;
 
-  constructor(
-    _options: Record<string, never>,
-    modules: { readonly store: Store; readonly writes: Writes; readonly clock: Clock },
-  ) {
+  constructor(modules: { readonly store: Store; readonly writes: Writes; readonly clock: Clock }) {
     this.#store = modules.store;
     this.#writes = modules.writes;
     this.#clock = modules.clock;

@@ -37,10 +37,7 @@ export class Networks {
   readonly #random: Random;
   readonly #clock: Clock;
 
-  constructor(
-    _options: Record<string, never>,
-    modules: { readonly writes: Writes; readonly random: Random; readonly clock: Clock },
-  ) {
+  constructor(modules: { readonly writes: Writes; readonly random: Random; readonly clock: Clock }) {
     this.#writes = modules.writes;
     this.#random = modules.random;
     this.#clock = modules.clock;

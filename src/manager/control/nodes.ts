@@ -21,15 +21,12 @@ export class Nodes {
   readonly #managerStatuses: ManagerStatuses;
   readonly #clock: Clock;
 
-  constructor(
-    _options: Record<string, never>,
-    modules: {
-      readonly store: Store;
-      readonly writes: Writes;
-      readonly managerStatuses: ManagerStatuses;
-      readonly clock: Clock;
-    },
-  ) {
+  constructor(modules: {
+    readonly store: Store;
+    readonly writes: Writes;
+    readonly managerStatuses: ManagerStatuses;
+    readonly clock: Clock;
+  }) {
     this.#store = modules.store;
     this.#writes = modules.writes;
     this.#managerStatuses = modules.managerStatuses;

@@ -33,10 +33,12 @@ export class Services {
   readonly #random: Random;
   readonly #clock: Clock;
 
-  constructor(
-    _options: Record<string, never>,
-    modules: { readonly store: Store; readonly writes: Writes; readonly random: Random; readonly clock: Clock },
-  ) {
+  constructor(modules: {
+    readonly store: Store;
+    readonly writes: Writes;
+    readonly random: Random;
+    readonly clock: Clock;
+  }) {
     this.#clock = modules.clock;
     this.#store = modules.store;
     this.#writes = modules.writes;

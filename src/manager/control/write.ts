@@ -13,7 +13,7 @@ export class Writes {
   readonly #writer: Writer;
   readonly #clock: Clock;
 
-  constructor(_options: Record<string, never>, modules: { readonly writer: Writer; readonly clock: Clock }) {
+  constructor(modules: { readonly writer: Writer; readonly clock: Clock }) {
     this.#writer = modules.writer;
     this.#clock = modules.clock;
   }

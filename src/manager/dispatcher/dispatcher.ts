@@ -41,8 +41,6 @@ const nodesMax = 100;
 /** The number of rows read before the loop yields to other work. */
 const lookedMax = 1_000;
 
-export type DispatcherOptions = Readonly<Record<string, never>>;
-
 export interface DispatcherModules {
   readonly store: Store;
   readonly writer: Writer;
@@ -77,7 +75,7 @@ export class Dispatcher {
   /** Nodes whose tasks will be orphaned. */
   readonly #gone = new Set<string>();
 
-  constructor(_options: DispatcherOptions, modules: DispatcherModules) {
+  constructor(modules: DispatcherModules) {
     this.#modules = modules;
     const { store, metrics } = modules;
     this.#rows = new NodeRows({ ...modules, liveness: this.#liveness });

@@ -21,6 +21,6 @@
  * difference, accept-status.ts decides what is stored. networks/ tells nodes of networks; sessions.ts and session.ts
  * hold the streams.
  */
-export { Dispatcher, type DispatcherModules, type DispatcherOptions } from "./dispatcher.js";
+export { Dispatcher, type DispatcherModules } from "./dispatcher.js";
 export type { LogRequests } from "./log-requests.js";
 export { NetworkFeeds } from "./networks/feeds.js";

@@ -20,7 +20,7 @@ export class ExecBroker implements Execs {
   readonly #relays = new Map<string, Relay>();
   readonly #count: Gauge;
 
-  constructor(_options: Record<string, never>, modules: ExecBrokerModules) {
+  constructor(modules: ExecBrokerModules) {
     this.#modules = modules;
     this.#count = modules.metrics.gauge("skep_execs", "Commands of service exec in progress.");
   }

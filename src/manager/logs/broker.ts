@@ -51,7 +51,7 @@ export class LogBroker {
   readonly #count: Gauge;
   #isOver = false;
 
-  constructor(_options: Readonly<Record<string, never>>, modules: LogBrokerModules) {
+  constructor(modules: LogBrokerModules) {
     this.#modules = modules;
     this.#count = modules.metrics.gauge("skep_log_subscriptions", "Requests for logs that this leader serves.");
   }

@@ -42,7 +42,7 @@ export interface MembersModules {
 export class Members {
   readonly #modules: MembersModules;
 
-  constructor(_options: Readonly<Record<string, never>>, modules: MembersModules) {
+  constructor(modules: MembersModules) {
     this.#modules = modules;
   }
 

@@ -53,7 +53,7 @@ export class RoleManager {
   #poll: Timer | undefined;
   #waiting: { readonly text: string; readonly sinceMs: number; isTold: boolean } | undefined;
 
-  constructor(_options: Readonly<Record<string, never>>, modules: RoleManagerModules) {
+  constructor(modules: RoleManagerModules) {
     this.#modules = modules;
   }
 

@@ -66,7 +66,7 @@ export class Mover implements ControlLoop, VolumeMoves {
 
   constructor(modules: MoverModules) {
     this.#modules = modules;
-    this.#writes = new Writes({}, modules);
+    this.#writes = new Writes(modules);
     this.#holds = new Holds(modules, () => this.bell.ring());
     this.#ended = modules.metrics.counter("skep_volume_moves_total", "Moves of volumes that ended.", ["result"]);
   }

@@ -41,7 +41,7 @@ export class UsageCollector {
   /** The last recorded tick: the monotonic time in periods. */
   #tick = 0;
 
-  constructor(_options: Readonly<Record<string, never>>, modules: UsageCollectorModules) {
+  constructor(modules: UsageCollectorModules) {
     this.#modules = modules;
   }
 

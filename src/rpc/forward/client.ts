@@ -26,7 +26,7 @@ export class LeaderLink {
   readonly #modules: LeaderLinkModules;
   #channel: Channel | undefined;
 
-  constructor(_options: Record<string, never>, modules: LeaderLinkModules) {
+  constructor(modules: LeaderLinkModules) {
     this.#modules = modules;
   }
 

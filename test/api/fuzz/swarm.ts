@@ -79,8 +79,8 @@ export class FuzzedSwarm {
     [this.#loops, this.#control, this.#leading] = [loops, control, leading];
     const { clock, random, metrics } = loops;
     loops.agents.container = ContainerStatus.fromPartial({ containerId: "c" });
-    const execs = new ExecBroker({}, { ...loops, offer: () => false });
-    const usage = new UsageCollector({}, loops);
+    const execs = new ExecBroker({ ...loops, offer: () => false });
+    const usage = new UsageCollector(loops);
     // No node answers, so a transfer fails after its request was accepted.
     const world = { ...loops, jobs: new TransferJobs({ ...loops, ask: () => false }), readIndex: async () => {} };
     const volumes = { list: async () => [], remove: async () => ({ removed: [], errors: [] }), prune: async () => [] };

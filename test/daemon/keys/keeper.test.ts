@@ -28,7 +28,7 @@ function keep(failures = 0): void {
   const take = (message: string, fields: unknown): void => void logged.push(`${message} ${JSON.stringify(fields)}`);
   const log: Log = { ...memory.log, info: take, error: take };
   const identity = { storeAgain, renewSoon: () => void done.push("renew") };
-  running = new KeyKeeper({}, { ...memory, keys, identity, log }).run(stop.signal);
+  running = new KeyKeeper({ ...memory, keys, identity, log }).run(stop.signal);
 }
 
 async function write(fill: number): Promise<void> {

@@ -14,7 +14,7 @@ let run: Promise<void>;
 
 function lead(): void {
   stop = new AbortController();
-  run = new Allocator({}, { ...m, writer: m.writer }).run(stop.signal);
+  run = new Allocator({ ...m, writer: m.writer }).run(stop.signal);
   run.catch(() => undefined);
 }
 

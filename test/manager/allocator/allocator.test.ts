@@ -10,7 +10,7 @@ let run: Promise<void>;
 beforeEach(() => {
   m = memoryStore();
   stop = new AbortController();
-  run = new Allocator({}, { ...m, writer: m.writer }).run(stop.signal);
+  run = new Allocator({ ...m, writer: m.writer }).run(stop.signal);
   run.catch(() => undefined);
 });
 

@@ -13,7 +13,7 @@ let stop: AbortController;
 
 function lead(): void {
   stop = new AbortController();
-  new Allocator({}, m).run(stop.signal).catch(() => undefined);
+  new Allocator(m).run(stop.signal).catch(() => undefined);
 }
 
 async function write(fn: (tx: Transaction) => void): Promise<void> {

@@ -27,7 +27,7 @@ test.each([1, 2, 3, 4, 5, 6])("R-1103 R-1104 R-1105 addresses in a storm (seed %
   let run: Promise<unknown> = Promise.resolve();
   const lead = (): void => {
     stop = new AbortController();
-    run = new Allocator({}, { ...m, writer: m.writer }).run(stop.signal).catch((error: Error) => error.message);
+    run = new Allocator({ ...m, writer: m.writer }).run(stop.signal).catch((error: Error) => error.message);
   };
   const unlead = async (): Promise<void> => {
     stop.abort(new Error("over"));

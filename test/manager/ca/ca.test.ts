@@ -405,7 +405,7 @@ describe("removed nodes", () => {
 
 function newCa(withPki: Pki, random: Random = memory.random): Ca {
   const { store, writer, clock, metrics } = memory;
-  return new Ca({}, { store, writer, clock, random, metrics, log: recording(lines), pki: withPki });
+  return new Ca({ store, writer, clock, random, metrics, log: recording(lines), pki: withPki });
 }
 
 function joining(overrides: Partial<IssueRequest> = {}): IssueRequest {

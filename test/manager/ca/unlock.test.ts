@@ -29,7 +29,7 @@ describe("the swarm's unlock key", () => {
 
   beforeEach(async () => {
     memory = memoryStore();
-    const ca = new Ca({}, { ...memory, writer: memory.writer, pki });
+    const ca = new Ca({ ...memory, writer: memory.writer, pki });
     const managerStatuses = { all: () => new Map() };
     control = new Control(
       { signal: new AbortController().signal },

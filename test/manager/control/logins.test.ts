@@ -21,10 +21,10 @@ beforeEach(async () => {
   leading = new AbortController();
   const modules = { ...memoryStore(clock), clock, log: silentLog, metrics: silentMetrics };
   store = modules.store;
-  logins = new Logins({}, { writes: new Writes({}, modules), askCredentialHelper: helper });
+  logins = new Logins({ writes: new Writes(modules), askCredentialHelper: helper });
   helper.mockReset().mockResolvedValue({ username: "u", secret: "first" });
   await logins.put("request", login);
-  new LoginRefresher({}, { ...modules, logins }).run(leading.signal).catch(() => undefined);
+  new LoginRefresher({ ...modules, logins }).run(leading.signal).catch(() => undefined);
   await clock.advance(1_000);
 });
 afterEach(() => leading.abort());

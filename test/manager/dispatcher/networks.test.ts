@@ -32,7 +32,7 @@ async function aSwarm(...nodeIds: string[]): Promise<Leader> {
   });
   const leader = aLeader(on);
   const stop = new AbortController();
-  const allocating = new Allocator({}, on).run(stop.signal).catch(() => undefined);
+  const allocating = new Allocator(on).run(stop.signal).catch(() => undefined);
   ends.push(async () => {
     stop.abort(new Error("test over"));
     await allocating;

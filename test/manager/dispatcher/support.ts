@@ -43,10 +43,7 @@ export function aLeader(on: MemoryStore = aStore()): Leader {
   });
   const { store, clock, random, log, metrics } = on;
   const writer = on.writer;
-  const dispatcher = new Dispatcher(
-    {},
-    { store, writer, clock, random, log, metrics, managers: () => leader.managers },
-  );
+  const dispatcher = new Dispatcher({ store, writer, clock, random, log, metrics, managers: () => leader.managers });
   dispatcher satisfies DispatcherCalls;
   dispatcher.run(abort.signal).catch((error: unknown) => {
     leader.failure = messageOf(error);

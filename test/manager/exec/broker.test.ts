@@ -47,10 +47,14 @@ beforeEach(async () => {
       );
     }
   });
-  broker = new ExecBroker(
-    {},
-    { store, clock, random: new SeededRandom(1), log: silentLog, metrics: silentMetrics, offer: () => isConnected },
-  );
+  broker = new ExecBroker({
+    store,
+    clock,
+    random: new SeededRandom(1),
+    log: silentLog,
+    metrics: silentMetrics,
+    offer: () => isConnected,
+  });
 });
 
 const create = (slot = "") =>

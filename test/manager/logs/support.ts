@@ -9,7 +9,7 @@ import { aNode, aService, aTask, type MemoryStore, memoryStore, putService } fro
 
 export class LogSwarm {
   readonly m: MemoryStore = memoryStore();
-  readonly broker = new LogBroker({}, this.m);
+  readonly broker = new LogBroker(this.m);
   readonly #life = new AbortController();
   readonly running: Promise<unknown>;
 

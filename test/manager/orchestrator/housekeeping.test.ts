@@ -24,8 +24,8 @@ afterEach(async () => {
   await m.clock.settle();
 });
 
-new Reaper({}, { ...m, writer: m.writer }).run(stop.signal).catch(() => undefined);
-new Enforcer({}, { ...m, writer: m.writer }).run(stop.signal).catch(() => undefined);
+new Reaper({ ...m, writer: m.writer }).run(stop.signal).catch(() => undefined);
+new Enforcer({ ...m, writer: m.writer }).run(stop.signal).catch(() => undefined);
 
 const task = (id: string): Task | undefined => m.store.table("task").get(id);
 const ids = (): readonly string[] => [...m.store.table("task").all()].map((row) => row.id).sort();

@@ -19,7 +19,7 @@ export interface LoginsModules {
 export class Logins {
   readonly #modules: LoginsModules;
 
-  constructor(_options: Record<string, never>, modules: LoginsModules) {
+  constructor(modules: LoginsModules) {
     this.#modules = modules;
   }
 

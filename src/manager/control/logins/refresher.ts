@@ -26,7 +26,7 @@ export class LoginRefresher implements ControlLoop {
   /** A new leader knows no times, so it asks every helper at once. */
   readonly #askedAtMs = new Map<string, number>();
 
-  constructor(_options: Record<string, never>, modules: LoginRefresherModules) {
+  constructor(modules: LoginRefresherModules) {
     this.#modules = modules;
     this.#failing = modules.metrics.gauge("skep_logins_failing", "Registry logins whose last refresh failed.");
   }

@@ -17,7 +17,7 @@ export class Payloads {
   readonly #writes: Writes;
   readonly #random: Random;
 
-  constructor(_options: Record<string, never>, modules: { readonly writes: Writes; readonly random: Random }) {
+  constructor(modules: { readonly writes: Writes; readonly random: Random }) {
     this.#writes = modules.writes;
     this.#random = modules.random;
   }

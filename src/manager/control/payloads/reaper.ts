@@ -32,7 +32,7 @@ export class VersionReaper implements ControlLoop {
   /** Names that may have more versions than are kept. */
   readonly #names = { secret: new Set<string>(), config: new Set<string>() };
 
-  constructor(_options: Record<string, never>, modules: VersionReaperModules) {
+  constructor(modules: VersionReaperModules) {
     this.#modules = modules;
   }
 

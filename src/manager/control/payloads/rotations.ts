@@ -40,7 +40,7 @@ interface RotationsModules {
 export class Rotations {
   readonly #modules: RotationsModules;
 
-  constructor(_options: Record<string, never>, modules: RotationsModules) {
+  constructor(modules: RotationsModules) {
     this.#modules = modules;
   }
 

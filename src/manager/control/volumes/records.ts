@@ -26,7 +26,7 @@ export interface ForgetOptions {
 export class VolumeRecords {
   readonly #writes: Writes;
 
-  constructor(_options: Record<string, never>, modules: { readonly writes: Writes }) {
+  constructor(modules: { readonly writes: Writes }) {
     this.#writes = modules.writes;
   }
 

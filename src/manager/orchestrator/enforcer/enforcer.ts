@@ -35,7 +35,7 @@ export class Enforcer implements ControlLoop {
   readonly #modules: EnforcerModules;
   readonly #nodes = new Set<string>();
 
-  constructor(_options: Readonly<Record<never, never>>, modules: EnforcerModules) {
+  constructor(modules: EnforcerModules) {
     this.#modules = modules;
   }
 

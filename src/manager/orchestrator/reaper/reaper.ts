@@ -46,7 +46,7 @@ export class Reaper implements ControlLoop {
   /** Runs until the revisions are checked. */
   #revisionsDue: Timer | undefined;
 
-  constructor(_options: Readonly<Record<never, never>>, modules: ReaperModules) {
+  constructor(modules: ReaperModules) {
     this.#modules = modules;
   }
 
