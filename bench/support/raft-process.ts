@@ -7,7 +7,7 @@ import { systemClock } from "../../src/base/host/index.js";
 import { ConfChangeKind } from "../../src/gen/skep/raft/v1/raft.js";
 import type { StateMachine } from "../../src/raft/index.js";
 import type { Credentials } from "../../src/rpc/index.js";
-import { memberOverLinks, type OverLinks } from "../../test/support/raft_over_links.js";
+import { memberOverLinks, type OverLinks } from "../../test/support/raft-over-links.js";
 import { type Figures, type LoadOptions, load } from "./load.js";
 import { putImplementation, putService } from "./put.js";
 import { delayed } from "./slow-disk.js";

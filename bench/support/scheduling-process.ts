@@ -10,7 +10,7 @@ import type { Credentials } from "../../src/rpc/index.js";
 import { Scheduler } from "../../src/scheduler/index.js";
 import { Store, type Writer } from "../../src/store/index.js";
 import { aNode, aService } from "../../test/support/memory.js";
-import { memberOverLinks, type OverLinks } from "../../test/support/raft_over_links.js";
+import { memberOverLinks, type OverLinks } from "../../test/support/raft-over-links.js";
 import { answerAsChild, Child } from "./child.js";
 
 /** The argument that makes the bench's program such a process. */

@@ -4,7 +4,7 @@ import type { Clock, Disk, Gauge, Histogram, Log, Metrics, Random } from "../bas
 import { Doubt } from "./doubt.js";
 import type { Storage } from "./load.js";
 import { RaftLog } from "./log/log.js";
-import { OpenReads } from "./open_reads.js";
+import { OpenReads } from "./open-reads.js";
 import type { RaftOptions } from "./options.js";
 import { Proposals } from "./proposals.js";
 import type { Sealer } from "./sealer.js";

@@ -2,10 +2,10 @@
 // which unsynced writes survive. Tests can also flip bits, limit the space, and let operations take virtual time.
 
 import { type Clock, type Disk, type DiskFile, invariant, sleep } from "../base/index.js";
-import { crashed, diskError, Inode, type Survival } from "./disk_inode.js";
+import { crashed, diskError, Inode, type Survival } from "./disk-inode.js";
 import type { SeededRandom } from "./random.js";
 
-export type { Survival } from "./disk_inode.js";
+export type { Survival } from "./disk-inode.js";
 
 export interface SimDiskOptions {
   /** Needed if operations take time. */

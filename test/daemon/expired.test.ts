@@ -7,7 +7,7 @@ import { Ending, silentLog } from "../../src/base/index.js";
 import { NodeRole, type NodeSpec } from "../../src/gen/skep/v1/specs.js";
 import { issueAlone } from "../../src/manager/ca/index.js";
 import { LeaderLink } from "../../src/rpc/index.js";
-import { LocalNodes, type TestNode } from "../support/local_nodes.js";
+import { LocalNodes, type TestNode } from "../support/local-nodes.js";
 import { pki } from "../support/pki.js";
 
 const dayMs = 86_400_000;

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
 import { LeaderNews } from "../../src/daemon/leader-news.js";
-import { LocalNodes, type TestNode } from "../support/local_nodes.js";
+import { LocalNodes, type TestNode } from "../support/local-nodes.js";
 
 const nodes = new LocalNodes();
 afterEach(() => nodes.close());

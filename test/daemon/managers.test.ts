@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { openState, type State } from "../../src/daemon/state.js";
-import { LocalNodes, type TestNode } from "../support/local_nodes.js";
+import { LocalNodes, type TestNode } from "../support/local-nodes.js";
 
 let nodes: LocalNodes;
 let first: TestNode;

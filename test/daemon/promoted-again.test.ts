@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { type LogFields, silentLog } from "../../src/base/index.js";
 import { NodeRole, NodeSpec } from "../../src/gen/skep/v1/specs.js";
-import { LocalNodes, type TestNode } from "../support/local_nodes.js";
+import { LocalNodes, type TestNode } from "../support/local-nodes.js";
 
 test("no manager calls the old id after a restart, so no message is refused", async ({ onTestFinished }) => {
   const nodes = new LocalNodes();

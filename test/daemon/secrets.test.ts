@@ -7,7 +7,7 @@ import { AgentMessage, type HeldAssignment } from "../../src/gen/skep/v1/dispatc
 import { PayloadSpec } from "../../src/gen/skep/v1/specs.js";
 import { withoutPayloads } from "../../src/model/index.js";
 import { openSession } from "../../src/rpc/index.js";
-import { LocalNodes } from "../support/local_nodes.js";
+import { LocalNodes } from "../support/local-nodes.js";
 import { aServiceSpec } from "../support/memory.js";
 
 test("a worker that reports the tasks of all nodes gets only its own secret", async ({ signal }) => {

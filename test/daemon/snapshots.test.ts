@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ClusterSpec } from "../../src/gen/skep/v1/specs.js";
-import { LocalNodes, type TestNode } from "../support/local_nodes.js";
+import { LocalNodes, type TestNode } from "../support/local-nodes.js";
 
 let nodes: LocalNodes;
 beforeEach(() => {

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../src/sim/index.js";
-import { line } from "../support/raft_member.js";
-import { aSwarm, type Swarm } from "../support/raft_swarm.js";
+import { line } from "../support/raft-member.js";
+import { aSwarm, type Swarm } from "../support/raft-swarm.js";
 
 /** Member 1 leads in this term. */
 const term = 2;

@@ -3,7 +3,7 @@
 
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../src/sim/index.js";
-import { aSwarm } from "../support/raft_swarm.js";
+import { aSwarm } from "../support/raft-swarm.js";
 
 const failoversEach = 8;
 

@@ -5,9 +5,9 @@ import { forcedBatch } from "../../src/raft/forced.js";
 import { openSealer } from "../../src/raft/index.js";
 import { RaftLog } from "../../src/raft/log/log.js";
 import { SeededRandom, SimDisk } from "../../src/sim/index.js";
-import { change, entry } from "../support/raft_cores.js";
-import { aMember } from "../support/raft_member.js";
-import { aSwarm, numbered, type Swarm } from "../support/raft_swarm.js";
+import { change, entry } from "../support/raft-cores.js";
+import { aMember } from "../support/raft-member.js";
+import { aSwarm, numbered, type Swarm } from "../support/raft-swarm.js";
 
 const confEntry = (
   index: number,

@@ -1,7 +1,7 @@
 // Members at rest wake up rarely, and keep the same timeouts.
 
 import { expect, test, vi } from "vitest";
-import { aSwarm, type Swarm } from "../support/raft_swarm.js";
+import { aSwarm, type Swarm } from "../support/raft-swarm.js";
 
 async function resting(forMs = 2_000): Promise<Swarm> {
   const swarm = aSwarm();

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { ConfChangeKind } from "../../src/gen/skep/raft/v1/raft.js";
-import { line } from "../support/raft_member.js";
-import { aSwarm, numbered } from "../support/raft_swarm.js";
+import { line } from "../support/raft-member.js";
+import { aSwarm, numbered } from "../support/raft-swarm.js";
 
 test("members join, everybody applies the same, and a follower's read has all that was written", async () => {
   const swarm = aSwarm();

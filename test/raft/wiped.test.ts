@@ -4,8 +4,8 @@
 import { expect, test } from "vitest";
 import { LogLostError } from "../../src/raft/index.js";
 import { SimDisk } from "../../src/sim/index.js";
-import { line } from "../support/raft_member.js";
-import { aSwarm, numbered } from "../support/raft_swarm.js";
+import { line } from "../support/raft-member.js";
+import { aSwarm, numbered } from "../support/raft-swarm.js";
 
 test("its folder is refused where it is neither the first member nor one that joins", async () => {
   const swarm = aSwarm();

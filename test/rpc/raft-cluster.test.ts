@@ -7,10 +7,10 @@ import { afterEach, expect, test } from "vitest";
 import { ConfChangeKind } from "../../src/gen/skep/raft/v1/raft.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
 import { testSwarm } from "../support/pki.js";
-import { eventually } from "../support/raft_links.js";
-import { Lines, line } from "../support/raft_member.js";
-import { memberOverLinks, type OverLinks, type OverLinksOptions } from "../support/raft_over_links.js";
-import { type TcpProxy, tcpProxy } from "../support/tcp_proxy.js";
+import { eventually } from "../support/raft-links.js";
+import { Lines, line } from "../support/raft-member.js";
+import { memberOverLinks, type OverLinks, type OverLinksOptions } from "../support/raft-over-links.js";
+import { type TcpProxy, tcpProxy } from "../support/tcp-proxy.js";
 
 interface Manager extends OverLinks {
   readonly id: number;

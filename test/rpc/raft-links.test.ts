@@ -17,8 +17,8 @@ import {
   type LinkEnd,
   type LinkEndOptions,
   linkEnd,
-} from "../support/raft_links.js";
-import { type TcpProxy, tcpProxy } from "../support/tcp_proxy.js";
+} from "../support/raft-links.js";
+import { type TcpProxy, tcpProxy } from "../support/tcp-proxy.js";
 
 let swarm: TestSwarm;
 let other: Credentials;

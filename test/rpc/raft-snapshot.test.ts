@@ -4,8 +4,8 @@ import type { Message } from "../../src/gen/skep/raft/v1/messages.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
 import type { Credentials, RaftCalls } from "../../src/rpc/index.js";
 import { type TestSwarm, testSwarm } from "../support/pki.js";
-import { eventually, type LinkEnd, linkEnd } from "../support/raft_links.js";
-import { type TcpProxy, tcpProxy } from "../support/tcp_proxy.js";
+import { eventually, type LinkEnd, linkEnd } from "../support/raft-links.js";
+import { type TcpProxy, tcpProxy } from "../support/tcp-proxy.js";
 
 let swarm: TestSwarm;
 let other: Credentials;

@@ -24,7 +24,7 @@ import { User } from "../../src/sim/cluster/user.js";
 import { watchedDisk } from "../../src/sim/cluster/watched-disk.js";
 import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
 import { newestLevel, type Writer } from "../../src/store/index.js";
-import { ManagerLinks } from "./manager_links.js";
+import { ManagerLinks } from "./manager-links.js";
 
 const diskMs = 0.5;
 /**

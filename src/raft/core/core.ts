@@ -10,11 +10,11 @@ import { ConfChange, EntryKind } from "../../gen/skep/raft/v1/raft.js";
 import { type ConfRefusal, changedMembership, nobody } from "./conf.js";
 import type { Follower } from "./follower.js";
 import { Installation } from "./installation.js";
-import { MemoryLog } from "./memory_log.js";
+import { MemoryLog } from "./memory-log.js";
 import { Outbox } from "./outbox.js";
 import { Persisting } from "./persisting.js";
 import { isFromLeader, Roles } from "./roles.js";
-import { TermState } from "./term_state.js";
+import { TermState } from "./term-state.js";
 import {
   type Body,
   type CoreOptions,

@@ -4,7 +4,7 @@
 import { invariant } from "../../base/index.js";
 import type { Append, AppendAnswer } from "../../gen/skep/raft/v1/messages.js";
 import { LogLostError } from "./errors.js";
-import type { MemoryLog } from "./memory_log.js";
+import type { MemoryLog } from "./memory-log.js";
 import { none } from "./types.js";
 
 export class Follower {

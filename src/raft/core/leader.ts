@@ -5,7 +5,7 @@ import { invariant } from "../../base/index.js";
 import type { AppendAnswer } from "../../gen/skep/raft/v1/messages.js";
 import { type ConfChange, ConfChangeKind, type Membership, type SnapshotMeta } from "../../gen/skep/raft/v1/raft.js";
 import { type ConfRefusal, others, refusalOf } from "./conf.js";
-import type { MemoryLog } from "./memory_log.js";
+import type { MemoryLog } from "./memory-log.js";
 import { Progress } from "./progress.js";
 import { majority, quorumIndex } from "./quorum.js";
 import { type OpenRead, Reads } from "./reads.js";

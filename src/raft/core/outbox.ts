@@ -2,7 +2,7 @@
 
 import { invariant } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
-import type { TermState } from "./term_state.js";
+import type { TermState } from "./term-state.js";
 import type { Body } from "./types.js";
 
 export class Outbox {

@@ -7,11 +7,11 @@ import { EntryKind, type Membership, type Position, type SnapshotMeta } from "..
 import { type Ballot, Election, newBallot } from "./election.js";
 import { Follower } from "./follower.js";
 import { Leader } from "./leader.js";
-import type { MemoryLog } from "./memory_log.js";
+import type { MemoryLog } from "./memory-log.js";
 import type { Outbox } from "./outbox.js";
 import { voteResult } from "./quorum.js";
 import { graceTimeouts, restTicks, Silence } from "./silence.js";
-import type { TermState } from "./term_state.js";
+import type { TermState } from "./term-state.js";
 import { type Body, type CoreOptions, none, type ProbeOutcome, type RoleName, type Ticks } from "./types.js";
 import { compareLogs, lastOf, yieldsTo } from "./votes.js";
 

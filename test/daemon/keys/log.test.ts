@@ -5,7 +5,7 @@ import { type Disk, silentLog, silentMetrics } from "../../../src/base/index.js"
 import { KeyRing } from "../../../src/daemon/keys/index.js";
 import { RaftMember } from "../../../src/raft/index.js";
 import { SeededRandom, SimDisk, type Survival, VirtualClock } from "../../../src/sim/index.js";
-import { Lines } from "../../support/raft_member.js";
+import { Lines } from "../../support/raft-member.js";
 
 const unlockKey = new Uint8Array(32).fill(1);
 const locks = { key: Buffer.from(unlockKey), version: 5 };

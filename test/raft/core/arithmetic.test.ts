@@ -4,10 +4,10 @@ import { expect, test } from "vitest";
 import { ConfChangeKind, type Membership } from "../../../src/gen/skep/raft/v1/raft.js";
 import { changedMembership, refusalOf } from "../../../src/raft/core/conf.js";
 import { Inflights } from "../../../src/raft/core/inflights.js";
-import { MemoryLog } from "../../../src/raft/core/memory_log.js";
+import { MemoryLog } from "../../../src/raft/core/memory-log.js";
 import { majority, quorumIndex, voteResult } from "../../../src/raft/core/quorum.js";
 import { SeededRandom } from "../../../src/sim/index.js";
-import { entries } from "../../support/raft_cores.js";
+import { entries } from "../../support/raft-cores.js";
 
 const random = new SeededRandom(20);
 

@@ -4,7 +4,7 @@
 import fs from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { Cores, change, message } from "../../support/raft_cores.js";
+import { Cores, change, message } from "../../support/raft-cores.js";
 
 const folder = path.join(import.meta.dirname, "transcripts");
 

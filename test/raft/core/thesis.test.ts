@@ -25,7 +25,7 @@ import {
   told,
   vote,
   voteAnswer,
-} from "../../support/raft_cores.js";
+} from "../../support/raft-cores.js";
 
 const lines = (messages: ReturnType<typeof settle>): string[] => messages.map(told);
 const logOf = (core: ReturnType<typeof aCore>): number[] => core.entriesFrom(1).map(({ term }) => term);

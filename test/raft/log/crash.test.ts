@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runLogWorkload, withoutFolderSync, withoutSync } from "../../support/raft_log_workload.js";
+import { runLogWorkload, withoutFolderSync, withoutSync } from "../../support/raft-log-workload.js";
 
 const seeds = 150;
 const lives = 12;

@@ -7,7 +7,7 @@ import { ConfChangeKind } from "../../src/gen/skep/raft/v1/raft.js";
 import { openSealer, RaftMember, type RaftOptions, type Transport } from "../../src/raft/index.js";
 import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
 import { Life } from "../../src/sim/raft/life.js";
-import { Lines, line } from "./raft_member.js";
+import { Lines, line } from "./raft-member.js";
 
 export interface SwarmSetting extends Partial<RaftOptions> {
   /** Each chunk of a snapshot waits for this before it goes through. */

@@ -4,8 +4,8 @@
 import { describe, expect, test } from "vitest";
 import { InvariantError } from "../../src/base/index.js";
 import { UnknownOutcomeError } from "../../src/raft/index.js";
-import { Lines, line } from "../support/raft_member.js";
-import { aSwarm, type Swarm } from "../support/raft_swarm.js";
+import { Lines, line } from "../support/raft-member.js";
+import { aSwarm, type Swarm } from "../support/raft-swarm.js";
 
 const outcomeOf = (write: Promise<void>): Promise<unknown> =>
   write.then(

@@ -6,7 +6,7 @@ import { openDisk, systemClock, systemRandom } from "../../../src/base/host/inde
 import { silentLog, silentMetrics } from "../../../src/base/index.js";
 import { aesSealer, nextTurn } from "../../../src/raft/host/index.js";
 import { RaftMember } from "../../../src/raft/index.js";
-import { Lines, line } from "../../support/raft_member.js";
+import { Lines, line } from "../../support/raft-member.js";
 
 const root = fs.mkdtempSync(path.join(os.tmpdir(), "skep-raft-"));
 afterEach(() => fs.rmSync(root, { recursive: true, force: true }));

@@ -3,7 +3,7 @@ import os from "node:os";
 import path from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { openDisk } from "../../src/base/host/index.js";
-import { diskContract } from "../support/disk_contract.js";
+import { diskContract } from "../support/disk-contract.js";
 
 const roots: string[] = [];
 afterEach(() => {
