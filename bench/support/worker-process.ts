@@ -6,7 +6,7 @@ import net from "node:net";
 import { join } from "node:path";
 import { openDisk, systemClock, systemRandom } from "../../src/base/host/index.js";
 import { silentLog, silentMetrics } from "../../src/base/index.js";
-import { Connector } from "../../src/daemon/connector.js";
+import { Connector } from "../../src/daemon/connection/connector.js";
 import { joinSwarm } from "../../src/daemon/identity/index.js";
 import { EmbeddedEngine } from "../../src/engine/embedded/index.js";
 import type { TlsInfo } from "../../src/gen/skep/v1/objects.js";

@@ -22,13 +22,13 @@ import {
   type VolumeFiles,
   Worker,
 } from "../worker/index.js";
-import { hostOf } from "./address.js";
-import type { Connector } from "./connector.js";
+import { hostOf } from "./connection/address.js";
+import type { Connector } from "./connection/connector.js";
 import { type Issuers, type NodeIdentity, RootFollower } from "./identity/index.js";
+import { RoleWish } from "./identity/role-renewal.js";
 import type { ManagerPart } from "./managing/index.js";
-import type { MembershipRecord } from "./record.js";
-import { RoleWish } from "./role-wish.js";
-import type { SwarmMembership } from "./state.js";
+import type { MembershipRecord } from "./storage/membership-record.js";
+import type { SwarmMembership } from "./storage/state.js";
 import { settledWithin } from "./within.js";
 
 /** How long a goodbye waits for the leader. */

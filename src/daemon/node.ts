@@ -16,12 +16,12 @@ import { type Clock, LastingTrouble, type Log, messageOf, SwarmError, sleep } fr
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { Execs, NetworkAttacher, NodeVolumes, Quorum, VolumeArchives, VolumeMoves } from "../model/index.js";
-import { hostOf } from "./address.js";
+import { hostOf } from "./connection/address.js";
+import { LeaderPath } from "./connection/leader-path.js";
 import { NodeLockedError } from "./keys/index.js";
-import { LeaderPath } from "./leader-path.js";
 import type { Member } from "./member.js";
 import type { MemberStarter } from "./start.js";
-import type { State, SwarmMembership } from "./state.js";
+import type { State, SwarmMembership } from "./storage/state.js";
 
 /** How long a request to join waits, as in Docker. After that the node continues in the background. */
 const joinWaitMs = 20_000;

@@ -17,22 +17,22 @@ import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddre
 import { createPki } from "../manager/ca/host/index.js";
 import { HostVolumeFiles, openHostNetwork, RealFiles, remoteFiles } from "../worker/host/index.js";
 import { memoryVolumeFiles } from "../worker/index.js";
-import { findApiSocket } from "./api-socket.js";
+import { type Api, serveApi } from "./api/serve.js";
+import { findApiSocket } from "./api/socket-path.js";
+import { untilPlaced } from "./api/startup-wait.js";
 import { type DaemonOptions, parseDaemonFlags, UsageExit } from "./flags.js";
-import { type HealthResult, serveHealth } from "./health.js";
-import { inheritedSockets } from "./inherited.js";
-import { type LoopLag, lagMaxMs, watchLoopLag } from "./lag.js";
 import { LocalNode } from "./node.js";
-import { machineIsStopping, notifySystemd } from "./notify.js";
 import { deferOptimizer, nodeRuntime } from "./optimizer.js";
-import { openPayloadFolder } from "./payload-folder.js";
-import { writePidfile } from "./pidfile.js";
-import { untilPlaced } from "./placed.js";
-import { makePrivate } from "./private.js";
-import { onceThereIsRoom } from "./room.js";
-import { type Api, serveApi } from "./serve-api.js";
+import { type HealthResult, serveHealth } from "./process/health.js";
+import { type LoopLag, lagMaxMs, watchLoopLag } from "./process/loop-lag.js";
+import { writePidfile } from "./process/pidfile.js";
+import { inheritedSockets } from "./process/socket-activation.js";
+import { machineIsStopping, notifySystemd } from "./process/systemd.js";
 import { MemberStarter } from "./start.js";
-import { openState, type State } from "./state.js";
+import { onceThereIsRoom } from "./storage/free-space.js";
+import { openPayloadFolder } from "./storage/payload-folder.js";
+import { makePrivate } from "./storage/permissions.js";
+import { openState, type State } from "./storage/state.js";
 
 declare const SKEP_VERSION: string;
 

@@ -17,16 +17,16 @@ import { type Pki, parseUnlockKey } from "../manager/ca/index.js";
 import type { ForwardHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
 import type { ApiSocket, HostFiles, HostNetwork, PayloadFolder } from "../worker/index.js";
-import { hostOf } from "./address.js";
-import { Connector } from "./connector.js";
-import { sha256 } from "./digest.js";
+import { hostOf } from "./connection/address.js";
+import { Connector } from "./connection/connector.js";
+import { LeaderNews } from "./connection/leader-news.js";
 import { adopt, joinSwarm, loadIdentity, type NodeIdentity } from "./identity/index.js";
 import { KeyRing, sealerFor } from "./keys/index.js";
-import { LeaderNews } from "./leader-news.js";
 import { type Beginning, ManagerPart, newRaftId } from "./managing/index.js";
 import { isManager, Member } from "./member.js";
-import { MembershipRecord, moved } from "./record.js";
-import { folders, type State, type SwarmMembership } from "./state.js";
+import { sha256 } from "./storage/digest.js";
+import { MembershipRecord, moved } from "./storage/membership-record.js";
+import { folders, type State, type SwarmMembership } from "./storage/state.js";
 import { settledWithin } from "./within.js";
 
 /** A new swarm must have a leader and a ready first node within this time. */

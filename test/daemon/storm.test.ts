@@ -4,7 +4,7 @@
 
 import { describe, expect, test } from "vitest";
 import { backoffMs, sleep } from "../../src/base/index.js";
-import { Connector } from "../../src/daemon/connector.js";
+import { Connector } from "../../src/daemon/connection/connector.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
 import { NotTheLeader, type SessionStream } from "../../src/rpc/index.js";
 import { Handshakes } from "../../src/rpc/server/handshakes.js";

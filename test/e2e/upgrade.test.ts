@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../src/base/host/index.js";
-import { sha256 } from "../../src/daemon/digest.js";
+import { sha256 } from "../../src/daemon/storage/digest.js";
 import type { Swarm, VolumeRecord } from "../../src/docker/index.js";
 import { readBackup } from "../../src/manager/index.js";
 import { newestLevel, type Store, type TableName } from "../../src/store/index.js";

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { silentLog, silentMetrics, wallTime } from "../../src/base/index.js";
-import { sha256 } from "../../src/daemon/digest.js";
 import { sealerFor } from "../../src/daemon/keys/index.js";
+import { sha256 } from "../../src/daemon/storage/digest.js";
 import { BackupHeader } from "../../src/gen/skep/v1/backup.js";
 import { Cluster } from "../../src/gen/skep/v1/objects.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";

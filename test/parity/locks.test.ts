@@ -2,12 +2,12 @@
 
 import { describe, expect, test } from "vitest";
 import { httpStatusOf, SwarmError, silentLog, silentMetrics, wallTime } from "../../src/base/index.js";
-import { sha256 } from "../../src/daemon/digest.js";
 import { loadPems, storePems } from "../../src/daemon/identity/files.js";
 import { KeyKeeper, KeyRing, NodeKeys, sealerFor } from "../../src/daemon/keys/index.js";
 import { LocalNode } from "../../src/daemon/node.js";
 import { MemberStarter } from "../../src/daemon/start.js";
-import type { State, SwarmMembership } from "../../src/daemon/state.js";
+import { sha256 } from "../../src/daemon/storage/digest.js";
+import type { State, SwarmMembership } from "../../src/daemon/storage/state.js";
 import { openEngine, parseEngineAddress } from "../../src/engine/index.js";
 import { Cluster } from "../../src/gen/skep/v1/objects.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";

@@ -9,7 +9,7 @@ import { openDisk, systemClock, systemRandom } from "../../src/base/host/index.j
 import { type Disk, type Log, silentLog, silentMetrics } from "../../src/base/index.js";
 import { LocalNode } from "../../src/daemon/node.js";
 import { MemberStarter } from "../../src/daemon/start.js";
-import { openState, type State } from "../../src/daemon/state.js";
+import { openState, type State } from "../../src/daemon/storage/state.js";
 import { openEngine, parseEngineAddress } from "../../src/engine/index.js";
 import { NodeAvailability } from "../../src/gen/skep/v1/specs.js";
 import type { Pki } from "../../src/manager/ca/index.js";

@@ -25,11 +25,11 @@ import {
   raftBinding,
 } from "../../rpc/index.js";
 import { newestLevel } from "../../store/index.js";
-import { splitAddress } from "../address.js";
+import { splitAddress } from "../connection/address.js";
+import type { LeaderNews } from "../connection/leader-news.js";
 import type { NodeIdentity } from "../identity/index.js";
 import { KeyKeeper, type NodeKeys } from "../keys/index.js";
-import type { LeaderNews } from "../leader-news.js";
-import { begun, forced, type MembershipRecord } from "../record.js";
+import { begun, forced, type MembershipRecord } from "../storage/membership-record.js";
 import { announce, type Standing } from "./announce.js";
 import { LeaderLinks } from "./leader-links.js";
 import { keepRecorded } from "./recorded.js";

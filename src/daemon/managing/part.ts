@@ -12,10 +12,10 @@ import {
   sleep,
   Wake,
 } from "../../base/index.js";
-import { addressTowards, joinAddress, splitAddress } from "../address.js";
+import { addressTowards, joinAddress, splitAddress } from "../connection/address.js";
 import type { KeyRing } from "../keys/index.js";
-import { withoutManager } from "../record.js";
-import type { State } from "../state.js";
+import { withoutManager } from "../storage/membership-record.js";
+import type { State } from "../storage/state.js";
 import type { Beginning, Managing, ManagingModules } from "./managing.js";
 
 /** The bound for finding this node's address towards a manager. */

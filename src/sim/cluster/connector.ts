@@ -1,4 +1,4 @@
-// Chooses the manager that a simulated agent dials, by the rules of daemon/connector.ts. That is its own manager while
+// Chooses the manager that a simulated agent dials, by the rules of daemon/connection/connector.ts. That is its own manager while
 // it leads, otherwise the known leader, otherwise the others in turn. One that does not answer soon goes to the end of
 // the list.
 

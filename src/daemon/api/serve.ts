@@ -1,0 +1,91 @@
+// Serves the API of this node on its sockets, and connects it to the node, its engine and its status.
+
+import { dirname } from "node:path";
+import { type ListenAddress as ApiAddress, type ApiServer, createApiServer } from "../../api/host/index.js";
+import { type MetricsRegistry, systemRandom } from "../../base/host/index.js";
+import { type Clock, type Log, newId } from "../../base/index.js";
+import type { DockerEngine, EmbeddedEngine, EngineAddress } from "../../engine/index.js";
+import { nextTurn } from "../../raft/host/index.js";
+import { type DaemonOptions, defaults, type ListenAddress } from "../flags.js";
+import type { LocalNode } from "../node.js";
+import { makeSocketFolder } from "../storage/permissions.js";
+import { clearSocketPath } from "./sockets.js";
+import { systemStatus } from "./status.js";
+import { readTlsFiles } from "./tls-files.js";
+
+export interface ApiParts {
+  readonly address: EngineAddress;
+  readonly engine: DockerEngine | EmbeddedEngine;
+  readonly node: LocalNode;
+  readonly version: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: MetricsRegistry;
+  /** Requests wait until this resolves. Otherwise a client would see a node that does not know its swarm yet. */
+  readonly placed: Promise<void>;
+}
+
+export type Api = Pick<ApiServer, "answer" | "close">;
+
+/** Listens on every address in the flags, or on none. */
+export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise<Api> {
+  const { address, engine, node, version, clock, log, metrics, placed } = parts;
+  for (const host of options.hosts) {
+    if (host.kind !== "unix") continue;
+    await makeSocketFolder(dirname(host.path), `unix://${host.path}` === defaults.host, log);
+    await clearSocketPath(host.path);
+  }
+  const engineAddress = options.engine;
+  const server = createApiServer(
+    { listen: options.hosts.map(withTlsTexts), version, nodeName: options.name },
+    {
+      node,
+      clock,
+      log,
+      metrics,
+      opened: placed,
+      defaultAdvertiseAddr: options.defaultAdvertiseAddr,
+      engine: await apiEngine(options.engine, address, engine),
+      newId: () => newId(systemRandom),
+      insight: async () => (await import("../on-demand/manager.js")).createInsight(() => new Promise(nextTurn)),
+      status: () =>
+        systemStatus({
+          name: options.name,
+          version,
+          engine,
+          engineAddress,
+          clock,
+          state: () => node.state(),
+          member: () => node.member,
+        }),
+    },
+  );
+  for (const listening of await server.listen()) log.info("API listening", { address: listening });
+  return server;
+}
+
+async function apiEngine(text: string, address: EngineAddress, engine: DockerEngine | EmbeddedEngine) {
+  switch (address.kind) {
+    case "unix":
+      return { kind: "socket", path: address.path } as const;
+    case "tcp":
+      return { kind: "tcp", host: address.host, port: address.port } as const;
+    case "embedded": {
+      const { handleEmbedded } = await import("../on-demand/embedded-engine.js");
+      return {
+        kind: "handler",
+        address: text,
+        handle: (request: Parameters<typeof handleEmbedded>[1]) => handleEmbedded(engine as EmbeddedEngine, request),
+      } as const;
+    }
+    default:
+      return address satisfies never;
+  }
+}
+
+/** Reads the files in the flags, because the API takes their contents. */
+function withTlsTexts(address: ListenAddress): ApiAddress {
+  if (address.kind === "unix") return address;
+  const { tls, ...rest } = address;
+  return tls === undefined ? rest : { ...rest, tls: readTlsFiles(tls) };
+}

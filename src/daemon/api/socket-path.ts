@@ -1,0 +1,30 @@
+// Finds the unix socket of this daemon's API, for tasks that mount Docker's socket.
+
+import { fstatSync, readFileSync, statSync } from "node:fs";
+import { resolve } from "node:path";
+import type { ApiSocket } from "../../worker/index.js";
+import type { DaemonOptions, ListenAddress } from "../flags.js";
+
+/** Call it when the API listens. Undefined: tasks get the engine's socket. */
+export function findApiSocket({ hosts, taskSocket }: DaemonOptions): ApiSocket | undefined {
+  if (taskSocket === "engine") return undefined;
+  const [path] = hosts.flatMap((host) => pathOf(host) ?? []);
+  if (path === undefined) return undefined;
+  const file = statSync(path, { throwIfNoEntry: false });
+  return file && { path, createdAtMs: file.mtimeMs };
+}
+
+function pathOf(host: ListenAddress): string | undefined {
+  if (host.kind === "unix") return resolve(host.path);
+  return host.kind === "fd" ? inheritedPath(host.fd) : undefined;
+}
+
+/** Node does not know the path of an inherited socket. The kernel lists it after the inode, unless /proc is hidden. */
+function inheritedPath(fd: number): string | undefined {
+  try {
+    const row = new RegExp(`^(?:\\S+ +){6}${fstatSync(fd).ino} (/.*)$`, "m");
+    return row.exec(readFileSync("/proc/net/unix", "utf8"))?.[1];
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,215 @@
+// Chooses the manager that an agent dials: its own while that leads, otherwise the known leader, otherwise the others
+// in turn.
+
+import { type Clock, Queue, type Random, SwarmError } from "../../base/index.js";
+import { type AgentMessage, type ManagerPeer, RefusalKind } from "../../gen/skep/v1/dispatcher.js";
+import {
+  type Credentials,
+  type DispatcherCalls,
+  type ExecCalls,
+  type LogsCalls,
+  NotTheLeader,
+  openSession,
+  type PipeCalls,
+} from "../../rpc/index.js";
+import { type Connection, SessionRefused } from "../../worker/index.js";
+import { firstOpen } from "./hedged-dial.js";
+import { watchWelcome } from "./welcome-watch.js";
+
+/** The maximum number of managers remembered; a swarm has a handful. */
+const managersMax = 32;
+/** The maximum number of messages from this node's agent that may wait for its own dispatcher. */
+const localQueueMax = 10_000;
+/** If a manager has not answered by then, the next one is dialled, too: its machine may be gone. */
+const patienceMs = 250;
+
+interface Local {
+  readonly dispatcher: DispatcherCalls;
+  readonly logs: LogsCalls;
+  readonly execs: ExecCalls;
+  readonly transfers: PipeCalls;
+  readonly address: string;
+}
+
+export interface ConnectorModules {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly credentials: () => Credentials;
+  /** The part of this process that serves agents while this node leads, and its address. */
+  readonly local: () => Local | undefined;
+  /** What this node's own manager knows: its address and the leader's; "" for none. */
+  readonly own: () => { readonly addr: string; readonly leaderAddr: string };
+  /** Called when the managers change, so that they are remembered for the next start. */
+  readonly changed: (addrs: readonly string[]) => void;
+  /** Opens a session; `openSession` when absent. */
+  readonly open?: typeof openSession;
+}
+
+export class Connector {
+  readonly #modules: ConnectorModules;
+  #managers: readonly string[];
+  #leader: string | undefined;
+  /** The manager of the last session. */
+  #last: string | undefined;
+
+  constructor(managers: readonly string[], modules: ConnectorModules) {
+    this.#managers = managers;
+    this.#modules = modules;
+  }
+
+  /** The managers in the order in which they would be tried. */
+  get managers(): readonly string[] {
+    return this.#managers;
+  }
+
+  /** The manager of the last session. */
+  get last(): string | undefined {
+    return this.#last;
+  }
+
+  /** The manager that was asked does not lead, and named the leader; "" when it knows none. */
+  leaderIs(addr: string): void {
+    this.#leader = addr === "" ? undefined : addr;
+    if (this.#last !== undefined && addr === "") this.#putLast(this.#last);
+  }
+
+  /**
+   * The leader sent the list of managers. Each node begins its list with a different manager, so that not all nodes ask
+   * the same manager next.
+   */
+  managersAre(peers: readonly ManagerPeer[]): void {
+    const addrs = peers.map(({ addr }) => addr).filter((addr) => addr !== "");
+    if (addrs.length === 0) return;
+    const known = addrs.slice(0, managersMax);
+    const isSame = known.length === this.#managers.length && known.every((addr) => this.#managers.includes(addr));
+    if (isSame) return;
+    const first = Math.floor(this.#modules.random.next() * known.length);
+    this.#managers = [...known.slice(first), ...known.slice(0, first)];
+    this.#modules.changed(this.#managers);
+  }
+
+  /**
+   * Opens a session with the most likely leader that answers. A manager that does not answer, or does not lead, goes to
+   * the end of the list. A slow one gets `patience` times the usual time. Rejects with SessionRefused when managers
+   * answered and knew no leader.
+   */
+  async connect(signal: AbortSignal, patience: number): Promise<Connection> {
+    const { clock, credentials, local } = this.#modules;
+    const own = local();
+    if (own) return localConnection(own, credentials(), signal);
+    // This node may be elected while it dials. No other manager can accept it then, and a frozen one never refuses.
+    const dialling = new AbortController();
+    const look = (): void => {
+      if (local()) dialling.abort(new SwarmError("Unavailable", "this node's own manager leads now"));
+      else next = clock.after(patienceMs, look);
+    };
+    let next = clock.after(patienceMs, look);
+    try {
+      return await this.#dial(AbortSignal.any([signal, dialling.signal]), patience);
+    } catch (error) {
+      const elected = signal.aborted ? undefined : local();
+      if (elected === undefined) throw error;
+      return localConnection(elected, credentials(), signal);
+    } finally {
+      next.cancel();
+    }
+  }
+
+  async #dial(signal: AbortSignal, patience: number): Promise<Connection> {
+    const { clock, credentials, open = openSession } = this.#modules;
+    const addrs = this.#candidates();
+    if (addrs.length === 0) throw new SwarmError("Unavailable", "no other manager of the swarm is known");
+    let isLeaderless = false;
+    const redirect = new AbortController();
+    try {
+      const { addr, opened } = await firstOpen(addrs, {
+        clock,
+        patienceMs: patience * patienceMs,
+        signal: AbortSignal.any([signal, redirect.signal]),
+        open: (each, until) =>
+          open({ addr: each, credentials: credentials() }, { clock, signal: until, present: credentials }),
+        failed: (each, error) => {
+          isLeaderless ||= error instanceof NotTheLeader && error.leaderAddr === "";
+          return this.#failed(each, error);
+        },
+      });
+      this.#last = addr;
+      return watchWelcome(opened, {
+        clock,
+        signal,
+        addr,
+        others: this.#candidates().filter((each) => each !== addr),
+        leaderAt: (other, until) => this.#leaderAt(other, until),
+        end: (reason) => redirect.abort(reason),
+      });
+    } catch (error) {
+      throw isLeaderless && !signal.aborted ? leaderless() : error;
+    }
+  }
+
+  /** The leader according to the manager at `addr`; "" if it knows none, or does not answer. */
+  async #leaderAt(addr: string, signal: AbortSignal): Promise<string> {
+    const { clock, credentials, open = openSession } = this.#modules;
+    try {
+      void (await open({ addr, credentials: credentials() }, { clock, signal })).close();
+      return addr;
+    } catch (error) {
+      return error instanceof NotTheLeader ? error.leaderAddr : "";
+    }
+  }
+
+  /** A manager that does not lead cannot serve its own agent. */
+  #candidates(): readonly string[] {
+    const { addr: ownAddr, leaderAddr } = this.#modules.own();
+    const likely = [leaderAddr, this.#leader ?? "", ...this.#managers];
+    return [...new Set(likely)].filter((addr) => addr !== "" && addr !== ownAddr);
+  }
+
+  /**
+   * Returns the leader that the manager named, "" for none. This node's own manager does not count, because its agent
+   * cannot dial it.
+   */
+  #failed(addr: string, error: unknown): string | undefined {
+    if (this.#leader === addr) this.#leader = undefined;
+    this.#putLast(addr);
+    if (!(error instanceof NotTheLeader)) return undefined;
+    const leaderAddr = error.leaderAddr === this.#modules.own().addr ? "" : error.leaderAddr;
+    if (leaderAddr !== "") this.#leader = leaderAddr;
+    return leaderAddr;
+  }
+
+  #putLast(addr: string): void {
+    if (this.#managers.includes(addr)) this.#managers = [...this.#managers.filter((each) => each !== addr), addr];
+  }
+}
+
+function leaderless(): SessionRefused {
+  return new SessionRefused({
+    kind: RefusalKind.NOT_LEADER,
+    message: "no manager knows who leads the swarm",
+    leaderAddr: "",
+  });
+}
+
+/** The session of a manager with its own agent: the same messages without a network. */
+function localConnection(
+  { dispatcher, logs, execs, transfers, address }: Local,
+  { nodeId, role }: Credentials,
+  signal: AbortSignal,
+): Connection {
+  const toManager = new Queue<AgentMessage>("messages to the local manager", localQueueMax);
+  const over = new AbortController();
+  const end = (reason: unknown): void => {
+    over.abort(reason);
+    toManager.end();
+  };
+  signal.addEventListener("abort", () => end(signal.reason), { once: true, signal: over.signal });
+  return {
+    send: async (message) => toManager.push(message),
+    messages: dispatcher.session({ nodeId, role, address }, toManager, over.signal),
+    publish: (batches, until) => logs.publish(nodeId, batches, AbortSignal.any([until, over.signal])),
+    attach: (reports) => execs.attach(nodeId, reports),
+    pipe: (jobId, outgoing) => transfers.attach(nodeId, jobId, outgoing),
+    close: () => end(new SwarmError("Unavailable", "the session was closed")),
+  };
+}

@@ -1,0 +1,51 @@
+// A leader may freeze after it accepted a connection and before its welcome. The agent would wait for it longer than the
+// next leader waits for the agent (R-710). A slow leader looks the same, so only another manager's word ends the wait.
+
+import { type Clock, sleep } from "../../base/index.js";
+import { RefusalKind } from "../../gen/skep/v1/dispatcher.js";
+import { type Connection, SessionRefused } from "../../worker/index.js";
+
+/** Time between two questions. A new leader gives each node 5 s to find it. */
+const askMs = 1_500;
+
+interface WelcomeWatch {
+  readonly clock: Clock;
+  /** The manager of the connection. */
+  readonly addr: string;
+  /** The managers that are asked, one after the other. */
+  readonly others: readonly string[];
+  /** Resolves with the leader that a manager knows; "" for none. Never rejects. */
+  readonly leaderAt: (addr: string, signal: AbortSignal) => Promise<string>;
+  /** Ends the connection, so that its messages throw `reason`. */
+  readonly end: (reason: SessionRefused) => void;
+  readonly signal: AbortSignal;
+}
+
+/** The same connection. It ends with a redirect if another manager leads before its first message comes. */
+export function watchWelcome(connection: Connection, watch: WelcomeWatch): Connection {
+  if (watch.others.length === 0) return connection;
+  const over = new AbortController();
+  askOthers(watch, AbortSignal.any([watch.signal, over.signal])).catch(() => undefined);
+  async function* messages(): Connection["messages"] {
+    for await (const message of connection.messages) {
+      if (!over.signal.aborted) over.abort();
+      yield message;
+    }
+  }
+  const close = (): void => {
+    over.abort();
+    connection.close();
+  };
+  return { ...connection, messages: messages(), close };
+}
+
+/** Rejects with the signal's reason. */
+async function askOthers({ clock, addr, others, leaderAt, end }: WelcomeWatch, signal: AbortSignal): Promise<never> {
+  for (let at = 0; ; at += 1) {
+    await sleep(clock, askMs, signal);
+    void leaderAt(others[at % others.length] ?? "", signal).then((leaderAddr) => {
+      if (signal.aborted || leaderAddr === "" || leaderAddr === addr) return;
+      end(new SessionRefused({ kind: RefusalKind.NOT_LEADER, message: "another manager leads now", leaderAddr }));
+    });
+  }
+}

@@ -1,0 +1,51 @@
+// Makes a backup of this manager's own store. If there is a leader, the store is brought up to date first.
+
+import { randomBytes } from "node:crypto";
+import { type Clock, type Log, messageOf } from "../../base/index.js";
+import { parseUnlockKey, unlockKeyOf } from "../../manager/ca/index.js";
+import { type Manager, makeBackup } from "../../manager/index.js";
+import { nextTurn } from "../../raft/host/index.js";
+import { sealerFor } from "../keys/index.js";
+import { settledWithin } from "../within.js";
+import { sha256 } from "./digest.js";
+
+/**
+ * How long the leader may take to say what was acknowledged last. Without an answer, the backup has this manager's
+ * current state.
+ */
+const readMs = 3_000;
+
+export interface BackupOptions {
+  readonly nodeId: string;
+  readonly skepVersion: string;
+  /** `SWMKEY-1-…` from the user. It replaces the swarm's unlock key. */
+  readonly key: string | undefined;
+}
+
+export interface BackupModules {
+  readonly manager: Manager;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * As long as there is a leader, the backup includes everything acknowledged before the call. Rejects before the first
+ * byte or not at all.
+ */
+export async function backupOf(options: BackupOptions, modules: BackupModules): Promise<AsyncIterable<Uint8Array>> {
+  const { manager, clock, log } = modules;
+  let isCurrent = false;
+  const read = manager.readIndex().then(
+    () => void (isCurrent = true),
+    (error: unknown) => log.debug("no leader for a backup", { reason: messageOf(error) }),
+  );
+  await settledWithin(clock, readMs, read);
+  if (!isCurrent) log.warn("a backup was made without a leader: it may miss the last writes");
+  const { store } = manager;
+  const ownersKey = options.key === undefined ? unlockKeyOf(store.cluster) : parseUnlockKey(options.key);
+  const hasSecrets = store.table("secret").size + store.table("login").size > 0;
+  const enclosedKey = ownersKey === undefined && hasSecrets ? randomBytes(32) : undefined;
+  const key = ownersKey ?? enclosedKey;
+  const sealer = key && sealerFor("backup", key);
+  return makeBackup({ ...options, enclosedKey, nowMs: clock.now() }, { store, newDigest: sha256, sealer, nextTurn });
+}

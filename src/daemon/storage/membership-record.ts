@@ -1,0 +1,83 @@
+// The record of the present membership. Changes follow one another, and each is on disk before the next.
+
+import { joinAddress, splitAddress } from "../connection/address.js";
+import type { State, SwarmMembership } from "./state.js";
+
+export class MembershipRecord {
+  readonly #state: Pick<State, "setMembership">;
+  #current: SwarmMembership;
+  #written: Promise<void> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(state: Pick<State, "setMembership">, current: SwarmMembership) {
+    this.#state = state;
+    this.#current = current;
+  }
+
+  get current(): SwarmMembership {
+    return this.#current;
+  }
+
+  /** Writes the current record to disk. */
+  write(): Promise<void> {
+    return this.change((membership) => membership);
+  }
+
+  /** Changes the record at once; resolves when it is on disk. After `close` nothing is written any more. */
+  change(changed: (membership: SwarmMembership) => SwarmMembership): Promise<void> {
+    const next = changed(this.#current);
+    this.#current = next;
+    const write = this.#writeAfter(this.#written, next);
+    this.#written = write.catch(() => undefined);
+    return write;
+  }
+
+  async #writeAfter(earlier: Promise<void>, membership: SwarmMembership): Promise<void> {
+    await earlier;
+    if (!this.#isClosed) await this.#state.setMembership(membership);
+  }
+
+  /** Resolves when no write is under way any more. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#written;
+  }
+}
+
+/** For a node that is no longer a manager. If it becomes one again, it is another member of the consensus. */
+export function withoutManager(membership: SwarmMembership): SwarmMembership {
+  const { raftId: _raftId, isJoining: _isJoining, isForcing: _isForcing, peers: _peers, ...worker } = membership;
+  return worker;
+}
+
+/** For a manager whose log has begun. */
+export function begun(membership: SwarmMembership): SwarmMembership {
+  const { isJoining: _isJoining, ...rest } = membership;
+  return rest;
+}
+
+/** For a manager that has led alone: the store has marked every other manager as removed. */
+export function forced(membership: SwarmMembership): SwarmMembership {
+  const { isForcing: _isForcing, ...rest } = membership;
+  return rest;
+}
+
+/** For a node that has moved to `host` (port 0: the current port). Each entry with the old address gets the new one. */
+export function moved(
+  membership: SwarmMembership,
+  to: { readonly host: string; readonly port: number },
+): SwarmMembership {
+  const { advertiseAddr: before, listenAddr, dataPathAddr } = membership;
+  const listens = splitAddress(listenAddr);
+  const old = before === "" ? { host: "", port: listens.port } : splitAddress(before);
+  const port = to.port === 0 ? old.port : to.port;
+  const advertiseAddr = joinAddress(to.host, port);
+  const host = (known: string): string => (known === old.host ? to.host : known);
+  return {
+    ...membership,
+    advertiseAddr,
+    listenAddr: joinAddress(host(listens.host), listens.port === old.port ? port : listens.port),
+    dataPathAddr: host(dataPathAddr),
+    managers: membership.managers.map((addr) => (addr === before ? advertiseAddr : addr)),
+  };
+}

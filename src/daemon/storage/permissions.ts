@@ -1,0 +1,63 @@
+// Makes the data folder private to its owner, even if it existed before. It contains keys, environments and registry
+// logins.
+
+import { chmod, lstat, mkdir, readdir, realpath } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { type Log, messageOf } from "../../base/index.js";
+
+const others = 0o077;
+const othersWrite = 0o022;
+const othersEnter = 0o011;
+/** The maximum number of paths named in the log. */
+const namedMax = 5;
+
+/** Removes all rights of others to the folder, then to its contents. Warns if others could have used these rights. */
+export async function makePrivate(folder: string, log: Log): Promise<void> {
+  const corrected: string[] = [];
+  let rootMode = 0;
+  try {
+    const root = await realpath(folder);
+    rootMode = (await lstat(root)).mode;
+    if (await withhold(root, others)) corrected.push(root);
+    for (const entry of await readdir(root, { recursive: true, withFileTypes: true })) {
+      const path = join(entry.parentPath, entry.name);
+      if (await withhold(path, others)) corrected.push(path);
+    }
+  } catch (error) {
+    log.error("the data folder cannot be made private: others on this host may read it", { error: messageOf(error) });
+  }
+  if (corrected.length === 0) return;
+  const fields = { folder, count: corrected.length, paths: corrected.slice(0, namedMax).join(" ") };
+  // The modes inside matter only if others could enter the folder. The names in the folder are no secret.
+  const wasOpen = (rootMode & othersEnter) !== 0 && (corrected.length > 1 || (rootMode & othersWrite) !== 0);
+  if (wasOpen) log.warn("the data folder was open to others on this host: its modes are corrected", fields);
+  else log.debug("modes in the data folder are corrected", fields);
+}
+
+/**
+ * Makes the folder of a socket. Everybody may pass through it to reach the socket. If the folder is Skep's own, nobody
+ * else may write to it.
+ */
+export async function makeSocketFolder(folder: string, isOurs: boolean, log: Log): Promise<void> {
+  const first = await mkdir(folder, { recursive: true });
+  // By default all folders of this process are private.
+  for (let path = folder; first !== undefined && path.length >= first.length; path = dirname(path)) {
+    await chmod(path, 0o711);
+  }
+  if (!isOurs || !(await withhold(folder, othersWrite))) return;
+  log.warn("others on this host could replace the socket: the mode of its folder is corrected", { folder });
+}
+
+/** Returns whether the mode was changed. The target of a link is left alone, and a missing path needs nothing. */
+async function withhold(path: string, bits: number): Promise<boolean> {
+  try {
+    const { mode } = await lstat(path);
+    const isLink = (mode & 0o170000) === 0o120000;
+    if (isLink || (mode & bits) === 0) return false;
+    await chmod(path, mode & 0o7777 & ~bits);
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
+    throw error;
+  }
+}

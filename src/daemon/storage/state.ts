@@ -1,0 +1,145 @@
+// The record that a node keeps between starts, and the lock that keeps a second daemon out of the same folder.
+
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { Level } from "level";
+import { SwarmError } from "../../base/index.js";
+
+/** This node's membership in a swarm; absent when it is in none. */
+export interface SwarmMembership {
+  readonly format: 1;
+  readonly clusterId: string;
+  readonly nodeId: string;
+  /** A manager's id in the consensus. It is new each time the node becomes a manager. */
+  readonly raftId?: number;
+  /** Whether its log is still empty: the leader of the swarm that it joins will fill it. */
+  readonly isJoining?: boolean;
+  /** Whether it must continue as the only manager, and has not led since. */
+  readonly isForcing?: boolean;
+  /** The other members of the consensus, from the answer to its join. They count until its log names the members. */
+  readonly peers?: readonly ConsensusPeer[];
+  /** The host:port on which the node listens. */
+  readonly listenAddr: string;
+  /** The host:port at which other nodes reach it. */
+  readonly advertiseAddr: string;
+  readonly dataPathAddr: string;
+  /** The managers known at the last session, the most recent first; empty on the first manager. */
+  readonly managers: readonly string[];
+}
+
+/** A member of the consensus, and its address. */
+export interface ConsensusPeer {
+  readonly raftId: number;
+  readonly nodeId: string;
+  /** host:port */
+  readonly addr: string;
+}
+
+/** The folder of one daemon, locked as long as it is open. */
+export interface State {
+  readonly dataDir: string;
+  membership(): Promise<SwarmMembership | undefined>;
+  setMembership(membership: SwarmMembership): Promise<void>;
+  /** Removes the log and its key, because the node is no longer a manager, or becomes another member. */
+  removeManager(): Promise<void>;
+  /** Forgets the swarm: certificates, log and tasks. If a crash cuts this short, the next start finishes it. */
+  clear(): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** The parts of the data folder that belong to the membership. */
+export const folders = {
+  certificates: "certificates",
+  raft: "raft",
+  /** A file with the key that encrypts the log and the snapshots. */
+  raftKey: "raft.key",
+  /** A crash may leave this file behind while the key is written. */
+  raftKeyBeside: "raft.key.tmp",
+  worker: "worker",
+} as const;
+
+const membershipKey = "membership";
+const format = 1;
+
+/**
+ * Opens and locks a data folder (created with mode 0700). Fails with FailedPrecondition and names the process when
+ * another daemon uses it.
+ */
+export async function openState(dataDir: string, pid: number): Promise<State> {
+  await mkdir(dataDir, { recursive: true, mode: 0o700 });
+  const db = new Level<string, string>(join(dataDir, "node"));
+  const holderFile = join(dataDir, "daemon.holder");
+  try {
+    await db.open();
+  } catch (error) {
+    throw await lockError(dataDir, holderFile, error);
+  }
+  try {
+    await writeFile(holderFile, `${pid}\n`, { mode: 0o600 });
+    return await stateOf(dataDir, db, holderFile);
+  } catch (error) {
+    await db.close();
+    throw error;
+  }
+}
+
+async function stateOf(dataDir: string, db: Level<string, string>, holderFile: string): Promise<State> {
+  let clearing: Promise<void> = Promise.resolve();
+  const clear = async (): Promise<void> => {
+    await db.del(membershipKey, { sync: true } as object);
+    await removeRemnants(dataDir);
+  };
+  const state: State = {
+    dataDir,
+    membership: async () => parseMembership(await db.get(membershipKey)),
+    setMembership: (membership) => db.put(membershipKey, JSON.stringify(membership), { sync: true } as object),
+    removeManager: () => remove(dataDir, [folders.raft, folders.raftKey, folders.raftKeyBeside]),
+    clear() {
+      // One after the other, because a failed join and a leave may both call this.
+      clearing = clearing.then(clear, clear);
+      return clearing;
+    },
+    async close() {
+      await rm(holderFile, { force: true });
+      await db.close();
+    },
+  };
+  if ((await state.membership()) === undefined) await removeRemnants(dataDir);
+  return state;
+}
+
+/** Removes the remains of an init, join or leave that was cut off. */
+function removeRemnants(dataDir: string): Promise<void> {
+  return remove(dataDir, Object.values(folders));
+}
+
+async function remove(dataDir: string, paths: readonly string[]): Promise<void> {
+  for (const path of paths) await rm(join(dataDir, path), { recursive: true, force: true });
+}
+
+function parseMembership(text: string | undefined): SwarmMembership | undefined {
+  if (text === undefined) return undefined;
+  const membership = JSON.parse(text) as { format: number };
+  if (membership.format > format) {
+    throw new SwarmError(
+      "FailedPrecondition",
+      `the node's state has format ${membership.format}, this Skep reads up to ${format}: run a newer Skep on this node`,
+    );
+  }
+  return membership as SwarmMembership;
+}
+
+async function lockError(dataDir: string, holderFile: string, error: unknown): Promise<SwarmError> {
+  const cause = error instanceof Error ? error.cause : undefined;
+  const locked = (cause as { code?: string } | undefined)?.code === "LEVEL_LOCKED";
+  if (!locked) {
+    const why = cause instanceof Error ? cause.message : String(error);
+    return new SwarmError("Unknown", `cannot open the node's state in ${dataDir}: ${why}`, { cause: error });
+  }
+  const holder = await readFile(holderFile, "utf8").catch(() => "");
+  const who = holder.trim() === "" ? "another daemon" : `the daemon with process id ${holder.trim()}`;
+  return new SwarmError(
+    "FailedPrecondition",
+    `${dataDir} is in use by ${who}: stop it first, or use another --data-dir`,
+  );
+}

@@ -1,0 +1,45 @@
+import { expect, test } from "vitest";
+import { leftoverTexts, noSessionText } from "../../../src/daemon/api/warnings.js";
+import { TaskState } from "../../../src/gen/skep/v1/objects.js";
+import { Bench } from "../../worker/bench.js";
+import { anAssignment } from "../../worker/support.js";
+
+const signal = new AbortController().signal;
+const said = async ({ tasks }: Bench) =>
+  noSessionText(await tasks.standing(signal)).replace("This node has no session with a manager. ", "");
+
+test("the warning says that containers run only when the engine runs them", async () => {
+  const bench = await Bench.start();
+  expect(await said(bench)).toBe("It runs no tasks.");
+  await bench.assign(anAssignment(), anAssignment({ id: "t2", slot: 2 }));
+  await bench.until(TaskState.RUNNING, "t1", "t2");
+  expect(await said(bench)).toBe("Its containers keep running.");
+  await bench.end();
+  for (const { id } of bench.engine.machines) bench.engine.killProcess(id);
+  const { clock, engine, state } = bench;
+  const rebooted = await Bench.start({ clock, engine, state, tasks: { bootId: "boot2" } });
+  expect(await said(rebooted)).toBe("It runs 0 of 2 tasks: web.1 starts again soon, web.2 starts again soon.");
+  await clock.runUntil(() => rebooted.containers("running").length === 2, 10_000, "both run again");
+  expect(await said(rebooted)).toBe("Its containers keep running.");
+  engine.killProcess("web.2.t2");
+  await rebooted.until(TaskState.FAILED, "t2");
+  expect(await said(rebooted)).toBe("It runs 1 of 2 tasks: web.2 has ended.");
+});
+
+test("a silent engine gives no promise, and a long list is cut", () => {
+  expect(noSessionText(undefined)).toContain("Its engine does not say which containers run.");
+  const notRunning = Array.from({ length: 12 }, (_, n) => ({ id: `t${n}`, name: `web.${n}`, reason: "has ended" }));
+  expect(noSessionText({ running: 0, notRunning })).toMatch(/0 of 12 tasks: web\.0 has ended, .* and 2 more\.$/);
+});
+
+test("containers of another node or swarm are named with the way to stop them", () => {
+  const leftovers = [
+    { name: "db.1.a", nodeId: "n1" },
+    { name: "web.1.b", nodeId: undefined },
+    { name: "db.2.c", nodeId: "n1" },
+  ];
+  expect(leftoverTexts(leftovers)).toEqual([
+    expect.stringMatching(/of node n1, which is not ready: db\.1\.a, db\.2\.c\. .* skep node rm --force n1$/),
+    expect.stringMatching(/of another swarm: web\.1\.b\. .*docker stop/),
+  ]);
+});

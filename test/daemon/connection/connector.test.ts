@@ -1,0 +1,206 @@
+import { describe, expect, test } from "vitest";
+import { type Random, sleep } from "../../../src/base/index.js";
+import { Connector } from "../../../src/daemon/connection/connector.js";
+import { RefusalKind } from "../../../src/gen/skep/v1/dispatcher.js";
+import { NodeRole } from "../../../src/gen/skep/v1/specs.js";
+import { NotTheLeader } from "../../../src/rpc/index.js";
+import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
+import { SessionRefused } from "../../../src/worker/index.js";
+
+const credentials = { root: "", certificate: "", key: "", nodeId: "n", clusterId: "c", role: NodeRole.MANAGER };
+
+function aConnector(
+  managers: readonly string[],
+  own = { addr: "", leaderAddr: "" },
+  random: Random = new SeededRandom(1),
+) {
+  const clock = new VirtualClock();
+  const dialled: string[] = [];
+  const down = new Set<string>();
+  /** Managers that do not lead, and the leader that each of them names. */
+  const following = new Map<string, string>();
+  const failures: unknown[] = [];
+  const remembered: (readonly string[])[] = [];
+  const connector = new Connector(managers, {
+    clock,
+    random,
+    credentials: () => credentials,
+    local: () => undefined,
+    own: () => own,
+    changed: (addrs) => remembered.push(addrs),
+    open: ({ addr }) => {
+      dialled.push(addr);
+      if (down.has(addr)) return Promise.reject(new Error(`${addr} is down`));
+      const leaderAddr = following.get(addr);
+      if (leaderAddr !== undefined) return Promise.reject(new NotTheLeader(leaderAddr));
+      const done = (): Promise<void> => Promise.resolve();
+      return Promise.resolve({ send: done, messages: (async function* () {})(), publish: done, close: done });
+    },
+  });
+  const connect = async (): Promise<readonly string[]> => {
+    dialled.length = 0;
+    await connector.connect(new AbortController().signal, 1).catch((error: unknown) => failures.push(error));
+    return [...dialled];
+  };
+  return { connector, connect, down, following, failures, remembered };
+}
+
+describe("an agent looks for its leader", () => {
+  test("among the managers it knows, until one answers; who failed is asked last from then on", async () => {
+    const { connector, connect, down } = aConnector(["a", "b", "c"]);
+    down.add("a");
+    expect(await connect()).toEqual(["a", "b"]);
+    expect(connector.managers).toEqual(["b", "c", "a"]);
+    expect(await connect()).toEqual(["b"]);
+  });
+
+  test("where it is sent, and elsewhere when that one is gone", async () => {
+    const { connector, connect, down } = aConnector(["a", "b", "c"]);
+    await connect();
+    connector.leaderIs("c");
+    expect(await connect()).toEqual(["c"]);
+    down.add("c");
+    expect(await connect()).toEqual(["c", "a"]);
+    expect(await connect()).toEqual(["a"]);
+  });
+
+  test("at the next manager, when one knows no leader", async () => {
+    const { connector, connect } = aConnector(["a", "b"]);
+    expect(await connect()).toEqual(["a"]);
+    connector.leaderIs("");
+    expect(await connect()).toEqual(["b"]);
+  });
+
+  test("where a manager that does not lead sends it, in the same breath", async () => {
+    const { connect, following, failures } = aConnector(["a", "b", "c"]);
+    following.set("a", "c");
+    expect(await connect()).toEqual(["a", "c"]);
+    expect(await connect()).toEqual(["c"]);
+    expect(failures).toEqual([]);
+  });
+
+  test("and learns when those that answer know none: an election is under way", async () => {
+    const { connect, down, following, failures } = aConnector(["a", "b", "c"]);
+    down.add("a");
+    for (const addr of ["b", "c"]) following.set(addr, "");
+    expect(await connect()).toEqual(["a", "b", "c"]);
+    expect(failures).toHaveLength(1);
+    expect(failures[0]).toBeInstanceOf(SessionRefused);
+    expect(failures[0]).toMatchObject({ refusal: { kind: RefusalKind.NOT_LEADER, leaderAddr: "" } });
+  });
+
+  test("not at its own manager, though another names that", async () => {
+    const { connect, following } = aConnector(["me", "b", "c"], { addr: "me", leaderAddr: "" });
+    following.set("b", "me");
+    following.set("c", "me");
+    expect(await connect()).toEqual(["b", "c"]);
+  });
+
+  test("where its own manager says, and never at its own manager that does not lead", async () => {
+    const { connect } = aConnector(["me", "b", "c"], { addr: "me", leaderAddr: "c" });
+    expect(await connect()).toEqual(["c"]);
+    const alone = aConnector(["me"], { addr: "me", leaderAddr: "me" });
+    expect(await alone.connect()).toEqual([]);
+  });
+
+  test("and remembers the managers a leader tells", async () => {
+    const { connector, connect, remembered } = aConnector(["a"]);
+    connector.managersAre([{ nodeId: "1", addr: "b" }]);
+    connector.managersAre([{ nodeId: "1", addr: "b" }]);
+    expect(remembered).toEqual([["b"]]);
+    expect(await connect()).toEqual(["b"]);
+  });
+
+  test("each beginning with another one, so that not all ask the same", () => {
+    const random = new SeededRandom(1);
+    const first = Array.from({ length: 300 }, () => {
+      const { connector } = aConnector([], undefined, random);
+      connector.managersAre(["a", "b", "c"].map((addr) => ({ nodeId: addr, addr })));
+      return connector.managers.join("");
+    });
+    const count = (order: string): number => first.filter((each) => each === order).length;
+    for (const order of ["abc", "bca", "cab"]) expect(count(order)).toBeGreaterThan(70);
+  });
+});
+
+describe("the leader is frozen, and the other managers name it until they have elected another (R-710)", () => {
+  /** The time from the election until the agent on `host` has a connection. A new leader waits 5 s for it. */
+  async function foundAfterMs(host: string, electedMs: number, patience: number): Promise<number> {
+    const clock = new VirtualClock();
+    const leader = (): string => (clock.monotonic() < electedMs ? "frozen" : "elected");
+    const dispatcher = { session: async function* () {} };
+    const connector = new Connector(["frozen", "follower", "elected"], {
+      clock,
+      random: new SeededRandom(1),
+      credentials: () => credentials,
+      local: () => (host === leader() ? ({ dispatcher } as never) : undefined),
+      own: () => (host === "worker" ? { addr: "", leaderAddr: "" } : { addr: host, leaderAddr: leader() }),
+      changed: () => {},
+      open: async ({ addr }, { signal }) => {
+        if (addr === "frozen") await sleep(clock, 10_000, signal);
+        signal.throwIfAborted();
+        if (addr === "frozen") throw new Error("it did not answer within 10 s");
+        if (addr !== leader()) throw new NotTheLeader(leader());
+        const done = (): Promise<void> => Promise.resolve();
+        return { send: done, messages: (async function* () {})(), publish: done, close: done };
+      },
+    });
+    const connect = (): Promise<unknown> => connector.connect(new AbortController().signal, patience);
+    await clock.finish(connect().catch(connect), 60_000, "a connection");
+    return clock.monotonic() - electedMs;
+  }
+
+  /** A connection with a leader that accepts it at once, and sends its welcome after `welcomeMs`. */
+  async function accepted(welcomeMs: number, electedMs: number) {
+    const clock = new VirtualClock();
+    const leader = (): string => (clock.monotonic() < electedMs ? "first" : "elected");
+    const asked: number[] = [];
+    const connector = new Connector(["first", "follower", "elected"], {
+      clock,
+      random: new SeededRandom(1),
+      credentials: () => credentials,
+      local: () => undefined,
+      own: () => ({ addr: "", leaderAddr: "" }),
+      changed: () => {},
+      open: async ({ addr }, { signal }) => {
+        asked.push(clock.monotonic());
+        if (addr !== leader()) throw new NotTheLeader(leader());
+        async function* messages() {
+          await sleep(clock, welcomeMs, signal);
+          yield { message: undefined };
+          await sleep(clock, 20_000, signal);
+        }
+        const done = (): Promise<void> => Promise.resolve();
+        return { send: done, messages: messages(), publish: done, close: done };
+      },
+    });
+    const read = async (): Promise<void> => {
+      for await (const _ of (await connector.connect(new AbortController().signal, 1)).messages);
+    };
+    const caught = read().catch((error: unknown) => error);
+    return { end: await clock.finish(caught, 60_000, "the session's end"), endMs: clock.monotonic(), asked };
+  }
+
+  test.each([100, 1_600, 3_100])("an agent that waits for its welcome is sent on: election at %i ms", async (ms) => {
+    const { end, endMs } = await accepted(30_000, ms);
+    expect(end).toMatchObject({ refusal: { kind: RefusalKind.NOT_LEADER, leaderAddr: "elected" } });
+    expect(endMs - ms).toBeLessThanOrEqual(1_500);
+  });
+
+  test("a leader that is only slow keeps its agent, and nobody is asked after the welcome", async () => {
+    const { end, asked } = await accepted(4_000, Number.POSITIVE_INFINITY);
+    expect(end).toBeUndefined();
+    expect(Math.max(...asked)).toBeLessThan(4_000);
+  });
+
+  test.each([
+    { host: "elected", withinMs: 250 },
+    { host: "follower", withinMs: 3_000 },
+    { host: "worker", withinMs: 3_000 },
+  ])("the agent on the $host connects within $withinMs ms of the election", async ({ host, withinMs }) => {
+    for (let electedMs = 100; electedMs < 9_000; electedMs += 400) {
+      for (const patience of [1, 2])
+        expect(await foundAfterMs(host, electedMs, patience), `elected at ${electedMs}`).toBeLessThanOrEqual(withinMs);
+    }
+  });
+});

@@ -1,0 +1,72 @@
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { type LogFields, silentLog } from "../../../src/base/index.js";
+import { makePrivate, makeSocketFolder } from "../../../src/daemon/storage/permissions.js";
+
+let root: string;
+let lines: (LogFields | undefined)[];
+const log = { ...silentLog, warn: (_message: string, fields?: LogFields) => void lines.push(fields) };
+const modeOf = (path: string): string => (statSync(path).mode & 0o777).toString(8);
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "skep-private-"));
+  lines = [];
+});
+afterEach(() => rmSync(root, { recursive: true }));
+
+/** A folder that others can read, as a package or a person may have made it, with files of an earlier daemon. */
+function openFolder(): string {
+  const data = join(root, "data");
+  mkdirSync(join(data, "worker"), { recursive: true });
+  writeFileSync(join(data, "worker", "000003.log"), "environments and registry logins");
+  writeFileSync(join(root, "not-ours"), "");
+  symlinkSync(join(root, "not-ours"), join(data, "link"));
+  for (const path of [data, join(data, "worker")]) chmodSync(path, 0o755);
+  for (const path of [join(data, "worker", "000003.log"), join(root, "not-ours")]) chmodSync(path, 0o644);
+  return data;
+}
+
+test("a data folder that was open to others is its owner's alone afterwards, files included; the log says so, once", async () => {
+  const data = openFolder();
+  await makePrivate(data, log);
+  expect([data, join(data, "worker"), join(data, "worker", "000003.log")].map(modeOf)).toEqual(["700", "700", "600"]);
+  expect(modeOf(join(root, "not-ours"))).toBe("644");
+  expect(lines).toEqual([expect.objectContaining({ folder: data, count: 3 })]);
+  await makePrivate(data, log);
+  expect(lines).toHaveLength(1);
+});
+
+test.each(["700", "744"])("open files in a folder with mode %s were not open to others", async (mode) => {
+  const data = openFolder();
+  chmodSync(data, mode);
+  await makePrivate(data, log);
+  expect([data, join(data, "worker", "000003.log")].map(modeOf)).toEqual(["700", "600"]);
+  expect(lines).toEqual([]);
+});
+
+test.each([
+  ["755", 0],
+  ["777", 1],
+])(
+  "a folder that a user made with mode %s, and that has only private files, gives %i warnings",
+  async (mode, count) => {
+    writeFileSync(join(root, "daemon.holder"), "", { mode: 0o600 });
+    chmodSync(root, mode);
+    await makePrivate(root, log);
+    expect([modeOf(root), lines.length]).toEqual(["700", count]);
+  },
+);
+
+test("a socket's folder lets everybody pass; of the one that is ours nobody else may write", async () => {
+  const made = join(root, "run", "skep");
+  await makeSocketFolder(made, true, log);
+  expect([join(root, "run"), made].map(modeOf)).toEqual(["711", "711"]);
+  chmodSync(made, 0o777);
+  await makeSocketFolder(made, false, log);
+  expect(modeOf(made)).toBe("777");
+  await makeSocketFolder(made, true, log);
+  expect(modeOf(made)).toBe("755");
+  expect(lines).toEqual([{ folder: made }]);
+});
