@@ -43,8 +43,8 @@ async function running(wish: Wish, nodes: readonly NodeOptions[] = [{}, {}, {}])
   });
   await c.control.services.create(c.request(), specOf(wish));
   const scope = new Scope(silentLog, (_, error) => expect.fail(String(error)));
-  for (const [name, Part] of Object.entries({ Orchestrator, Allocator, Scheduler })) {
-    scope.start(name, (signal) => new Part({}, c).run(signal));
+  for (const loop of [new Orchestrator({}, c), new Allocator(c), new Scheduler(c)]) {
+    scope.start(loop.constructor.name, (signal) => loop.run(signal));
   }
   await c.clock.settle();
   await c.writer.update((tx) => {
@@ -246,8 +246,8 @@ test("the plan and what then happens are the same", async () => {
     plain,
   );
   const scope = new Scope(silentLog, () => undefined);
-  for (const [name, Part] of Object.entries({ Orchestrator, Allocator, Scheduler })) {
-    scope.start(name, (signal) => new Part({}, c).run(signal));
+  for (const loop of [new Orchestrator({}, c), new Allocator(c), new Scheduler(c)]) {
+    scope.start(loop.constructor.name, (signal) => loop.run(signal));
   }
   let least = Number.POSITIVE_INFINITY;
   const old = new Set([...c.store.table("task").all()].map(({ id }) => id));
