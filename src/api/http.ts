@@ -20,8 +20,6 @@ export interface ApiRequest {
   readonly needsOwnStream?: true;
   /** Aborts when the client is gone. */
   closed(): AbortSignal;
-  /** Calls `fn` when the client is gone. It is cheaper than a signal. Returns a function that stops this. */
-  whenClosed?(fn: (reason: unknown) => void): () => void;
 }
 
 export interface ApiResponse {

@@ -1,6 +1,6 @@
 // The interfaces through which the API reaches this node, its engine and the managers.
 
-import type { Clock, Ending, Log, Metrics } from "../base/index.js";
+import type { Clock, Log, Metrics } from "../base/index.js";
 import type {
   DrainPlan,
   Explanation,
@@ -212,10 +212,10 @@ export interface LeaderProxy {
   readonly key?: string;
   /**
    * Forwards a request unchanged, with its id. A refusal of the leader is an answer. Rejects with SwarmError when no
-   * answer came, because the leader is gone or does not lead (any more). It ends with the reason of `over`; without
-   * `over`, when `request.closed()` aborts.
+   * answer came, because the leader is gone or does not lead (any more). Rejects with the signal's reason when
+   * `request.closed()` aborts.
    */
-  forward(request: ApiRequest, over?: Ending): Promise<ApiResponse>;
+  forward(request: ApiRequest): Promise<ApiResponse>;
 }
 
 /**

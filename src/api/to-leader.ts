@@ -2,7 +2,7 @@
 // leader goes away meanwhile, the next one gets the request with the same id. So a write happens once and has one
 // answer.
 
-import { Ending, rpcError, SwarmError } from "../base/index.js";
+import { childController, rpcError, SwarmError } from "../base/index.js";
 import { lostLeadership } from "../manager/control/index.js";
 import type { Answer, Call, Handler } from "./call.js";
 import { askedAtHeader, askedByHeader, noteChange } from "./changes.js";
@@ -49,7 +49,7 @@ export async function callLeader(call: Call, handler: LeaderHandler): Promise<An
     known = undefined;
     if (reached === undefined) return withoutLeader(call, handler, failure);
     try {
-      return reached.at === "here" ? await answerHere(call, handler, reached) : await handOn(call, reached, endMs);
+      return reached.at === "here" ? await answerHere(call, handler, reached) : await forward(call, reached, endMs);
     } catch (error) {
       if (!isUnanswered(error, reached)) throw error;
       // Time spent on the first leader does not count as waiting for one.
@@ -150,67 +150,37 @@ async function answerHere(
  * Ends when another manager leads, or when there has been no leader for a while. An answer of the old one would be
  * missing or unreliable.
  */
-function handOn(
+async function forward(
   { request, shared }: Call,
-  { leader, ...reached }: Reached & { readonly at: "elsewhere" },
+  target: Reached & { readonly at: "elsewhere" },
   endMs: number,
 ): Promise<ApiResponse> {
-  const { clock } = shared.modules;
-  // Abort signals are made only on demand: they took a quarter of the time of forwarding.
-  const over = new Ending();
-  const stopListening = whenClosed(request, (reason) => over.end(reason));
-  const look = overtaking(shared.modules, { leader, ...reached });
-  const stopLooking = shared.handedOn.keepLooking(() => {
-    const reason = look() ?? (clock.monotonic() >= endMs ? tooLate() : undefined);
-    if (reason !== undefined) over.end(reason);
+  const { clock, node } = shared.modules;
+  const cancel = childController(request.closed());
+  const superseded = watchLeadership(shared.modules, target);
+  const stopWatching = shared.handedOn.keepLooking(() => {
+    const reason = superseded() ?? (clock.monotonic() >= endMs ? tooLate() : undefined);
+    if (reason !== undefined) cancel.abort(reason);
   });
-  return new Promise<ApiResponse>((resolve, reject) => {
-    const fail = (reason: unknown): void => {
-      stopLooking();
-      stopListening();
-      reject(reason as Error);
-    };
-    over.listen(fail);
-    leader.forward(askedOn(request, over, shared.modules.node), over).then((answer) => {
-      stopLooking();
-      over.unlisten(fail);
-      // A stream keeps listening until its reader ends.
-      if (answer.body.kind !== "stream") stopListening();
-      resolve(answer);
-    }, fail);
-  });
+  try {
+    return await target.leader.forward(requestForLeader(request, cancel.signal, node));
+  } finally {
+    stopWatching();
+  }
 }
 
-function askedOn(request: ApiRequest, over: Ending, node: SwarmNode): ApiRequest {
-  const { id, method, path, query, headers, body, needsOwnStream } = request;
-  const state = headers[askedByHeader] !== undefined && node.state();
-  const askedAt = state && "nodeId" in state ? { [askedAtHeader]: state.nodeId } : undefined;
-  return {
-    id,
-    method,
-    path: leaderPath(path, node),
-    query,
-    headers: askedAt ? { ...headers, ...askedAt } : headers,
-    body,
-    ...(needsOwnStream && { needsOwnStream }),
-    closed: () => over.signal,
-  };
-}
-
-function whenClosed(request: ApiRequest, fn: (reason: unknown) => void): () => void {
-  if (request.whenClosed) return request.whenClosed(fn);
-  const signal = request.closed();
-  const onAbort = (): void => fn(signal.reason);
-  if (signal.aborted) onAbort();
-  else signal.addEventListener("abort", onAbort, { once: true });
-  return () => signal.removeEventListener("abort", onAbort);
+function requestForLeader(request: ApiRequest, signal: AbortSignal, node: SwarmNode): ApiRequest {
+  const state = request.headers[askedByHeader] !== undefined && node.state();
+  const headers = state && "nodeId" in state ? { ...request.headers, [askedAtHeader]: state.nodeId } : request.headers;
+  return { ...request, path: leaderPath(request.path, node), headers, closed: () => signal };
 }
 
 function tooLate(): SwarmError {
   return rpcError("DeadlineExceeded", "context deadline exceeded");
 }
 
-function overtaking(
+/** Returns a check that gives an error once the asked leader is replaced or lost. */
+function watchLeadership(
   { node, clock }: Pick<Call["shared"]["modules"], "node" | "clock">,
   asked: Reached,
 ): () => SwarmError | undefined {

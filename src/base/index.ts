@@ -9,7 +9,6 @@ export * from "./clock.js";
 export * from "./component.js";
 export * from "./decode-text.js";
 export * from "./disk.js";
-export * from "./ending.js";
 export * from "./errors.js";
 export * from "./escape.js";
 export * from "./go-quote.js";

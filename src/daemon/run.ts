@@ -179,7 +179,7 @@ class Daemon {
           pki: createPki(),
           askCredentialHelper: credentialHelpers(systemClock),
           random: systemRandom,
-          answer: (request, over) => api.answer({ ...request, closed: () => over.signal }),
+          answer: (request, signal) => api.answer({ ...request, closed: () => signal }),
         },
       );
       const node = new LocalNode({ state, starter, version, clock, log });

@@ -3,7 +3,7 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemClock } from "../../src/base/host/index.js";
-import { Ending, silentLog } from "../../src/base/index.js";
+import { silentLog } from "../../src/base/index.js";
 import { NodeRole, type NodeSpec } from "../../src/gen/skep/v1/specs.js";
 import { issueAlone } from "../../src/manager/ca/index.js";
 import { LeaderLink } from "../../src/rpc/index.js";
@@ -122,6 +122,8 @@ test("a manager that was removed while it was off gets nothing, not even with a 
     log: silentLog,
   });
   const request = { id: "", method: "GET", path: "/nodes", query: "", headers: {}, body: new Uint8Array(0) };
-  await expect(link.forward(leads()?.addr ?? "", request, new Ending())).rejects.toThrow(/Permission denied/);
+  await expect(link.forward(leads()?.addr ?? "", request, new AbortController().signal)).rejects.toThrow(
+    /Permission denied/,
+  );
   link.close();
 });

@@ -6,7 +6,7 @@ import { duplexPair } from "node:stream";
 import { createServer, type TLSSocket } from "node:tls";
 import { afterEach, beforeAll, describe, expect, test } from "vitest";
 import { systemClock } from "../../src/base/host/index.js";
-import { Ending, silentLog } from "../../src/base/index.js";
+import { silentLog } from "../../src/base/index.js";
 import {
   ForwardedAnswers,
   ForwardedRequests,
@@ -38,7 +38,9 @@ let swarm: TestSwarm;
 let manager: Credentials;
 let other: Credentials;
 const open: { close(): unknown }[] = [];
-const forever = new Ending();
+const onAbort = (signal: AbortSignal, fn: (reason: unknown) => void): void =>
+  signal.addEventListener("abort", () => fn(signal.reason));
+const forever = new AbortController().signal;
 const isWorker = (nodeId: string): boolean => nodeId === "demoted";
 setMaxListeners(1_000);
 
@@ -178,14 +180,14 @@ describe("short requests of one manager", () => {
   });
 
   test("one that fails, one at a manager that does not lead, and one whose client left disturb no other", async () => {
-    const left = new Ending();
+    const left = new AbortController();
     let isTold = false;
     const handle: ForwardHandler = ({ id }, over) => {
       if (id === "fails") return Promise.reject(new Error("secret detail"));
       if (id === "elsewhere") return Promise.resolve({ notLeading: true });
       if (id === "good") return Promise.resolve(whole("good"));
       return new Promise((_resolve, reject) =>
-        over.listen((reason) => {
+        onAbort(over, (reason) => {
           isTold = true;
           reject(reason as Error);
         }),
@@ -194,10 +196,10 @@ describe("short requests of one manager", () => {
     const { addr } = await serve(handle, "10.0.0.9:2377");
     const shared = link();
     const ask = (id: string, over = forever): Promise<ForwardAnswer> => shared.forward(addr, request({ id }), over);
-    const gone = ask("leaves", left);
+    const gone = ask("leaves", left.signal);
     const outcomes = Promise.allSettled([ask("fails"), ask("elsewhere"), ask("good"), gone]);
     await ask("good");
-    left.end(new Error("the client left"));
+    left.abort(new Error("the client left"));
     const [fails, elsewhere, good, leaves] = await outcomes;
     expect(fails).toMatchObject({ reason: { kind: "Unavailable", message: expect.not.stringContaining("secret") } });
     expect(elsewhere).toMatchObject({ reason: { leaderAddr: "10.0.0.9:2377" } });
@@ -226,7 +228,7 @@ describe("short requests of one manager", () => {
   test("an answer that comes when it comes is let go and asked for again on a stream of its own", async () => {
     const ended: boolean[] = [];
     const { addr } = await serve(async (_request, over) => {
-      over.listen(() => ended.push(true));
+      onAbort(over, () => ended.push(true));
       const stream = (async function* () {
         yield Buffer.from("first");
       })();
@@ -325,12 +327,12 @@ describe("who does not read", () => {
     await expect.poll(() => sockets.length).toBe(1);
     for (let round = 0; round < 50; round += 1) {
       const leaving = Array.from({ length: 20 }, () => {
-        const over = new Ending();
-        return { over, asked: shared.forward(addr, request({ body }), over) };
+        const over = new AbortController();
+        return { over, asked: shared.forward(addr, request({ body }), over.signal) };
       });
       const outcomes = Promise.allSettled(leaving.map(({ asked }) => asked));
       await clock.settle();
-      for (const { over } of leaving) over.end(new Error("the client left"));
+      for (const { over } of leaving) over.abort(new Error("the client left"));
       await outcomes;
     }
     let bytesTotal = 0;
@@ -425,7 +427,7 @@ describe("an answer", () => {
     const ended = deferred();
     const events = pipe();
     const { addr } = await serve(async (_, over) => {
-      over.listen(ended.resolve);
+      onAbort(over, ended.resolve);
       return { status: 200, headers: {}, body: { kind: "stream", stream: events.read() } };
     });
     const answer = await link().forward(addr, request(), forever);
@@ -511,17 +513,17 @@ describe("no answer", () => {
     const [began, ended] = [deferred(), deferred()];
     const { addr } = await serve(async (_, over) => {
       began.resolve();
-      over.listen(ended.resolve);
+      onAbort(over, ended.resolve);
       return new Promise(() => undefined);
     });
-    const client = new Ending();
-    const waiting = link().forward(addr, request(), client);
+    const client = new AbortController();
+    const waiting = link().forward(addr, request(), client.signal);
     await began.promise;
     const reason = new Error("the client has gone");
-    client.end(reason);
+    client.abort(reason);
     await expect(waiting).rejects.toBe(reason);
     await ended.promise;
-    await expect(link().forward(addr, request(), client)).rejects.toBe(reason);
+    await expect(link().forward(addr, request(), client.signal)).rejects.toBe(reason);
   });
 
   test.each([

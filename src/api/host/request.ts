@@ -53,22 +53,13 @@ export function apiRequest(
     method,
     path: target.path,
     query: target.query,
-    headers: isRead ? headers : withAsker(headers, message.socket),
+    headers: isRead ? headers : { ...headers, [askedByHeader]: askerOf(message.socket), [askedAtHeader]: undefined },
     body,
     closed: () => {
       closed ??= signalOfClose(response);
       return closed;
     },
-    whenClosed: (fn) => onClose(response, fn),
   };
-}
-
-/** A spread that adds keys is many times slower, because V8 gives each result a new shape. */
-function withAsker(headers: ApiRequest["headers"], socket: Socket): ApiRequest["headers"] {
-  const all: Record<string, string | undefined> = Object.assign({}, headers);
-  all[askedByHeader] = askerOf(socket);
-  all[askedAtHeader] = undefined;
-  return all;
 }
 
 /**
@@ -84,20 +75,15 @@ function askerOf(socket: Socket): string {
 /** All reads share one id: they change nothing, so they need not be told apart. */
 const idOfReads = "read";
 
+/** Aborts if the client leaves before the whole answer was sent. */
 function signalOfClose(response: ServerResponse): AbortSignal {
   const controller = new AbortController();
-  onClose(response, (reason) => controller.abort(reason));
-  return controller.signal;
-}
-
-/** Calls `fn` if the client leaves before the whole answer was sent. Returns a function that stops listening. */
-function onClose(response: ServerResponse, fn: (reason: Error) => void): () => void {
-  const listener = (): void => {
-    if (!response.writableFinished) fn(new Error("the client has gone"));
+  const onClose = (): void => {
+    if (!response.writableFinished) controller.abort(new Error("the client has gone"));
   };
-  if (response.closed) listener();
-  else response.once("close", listener);
-  return () => response.off("close", listener);
+  if (response.closed) onClose();
+  else response.once("close", onClose);
+  return controller.signal;
 }
 
 export const noBody = new Uint8Array(0);

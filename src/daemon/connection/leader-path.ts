@@ -1,7 +1,6 @@
 // Finds the connection for forwarding API requests while another manager leads.
 
 import type { LeaderProxy } from "../../api/index.js";
-import { Ending } from "../../base/index.js";
 import type { Managing } from "../managing/index.js";
 
 export class LeaderPath {
@@ -28,7 +27,7 @@ export class LeaderPath {
     const link = managing.leaderLinks.to(addr);
     this.#leader = {
       key: `${addr} ${term}`,
-      forward: (request, over = Ending.of(request.closed())) => link.forward(addr, request, over),
+      forward: (request) => link.forward(addr, request, request.closed()),
     };
     return this.#leader;
   }

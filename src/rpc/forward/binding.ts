@@ -2,7 +2,7 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
-import { Ending, type Log } from "../../base/index.js";
+import type { Log } from "../../base/index.js";
 import type { ForwardedAnswer, ForwardedRequest } from "../../gen/skep/v1/forward.js";
 import { ForwardService } from "../../gen/skep/v1/forward_service.js";
 import { NotTheLeader } from "../connection/status.js";
@@ -36,7 +36,7 @@ async function* answer(
   calls: ForwardCalls,
 ): AsyncGenerator<ForwardedAnswer, void, void> {
   refuseWorker(peer.node?.nodeId ?? "", calls);
-  const answered = await calls.handle(await requestOf(incoming), Ending.of(signal));
+  const answered = await calls.handle(await requestOf(incoming), signal);
   if ("notLeading" in answered) throw new NotTheLeader(calls.leaderAddr());
   const { status, headers, body } = answered;
   const live = body.kind === "stream";

@@ -1,13 +1,13 @@
 // The part of a manager that answers forwarded requests.
 
-import { type Ending, SwarmError } from "../../base/index.js";
+import { SwarmError } from "../../base/index.js";
 import type { ForwardAnswer, ForwardRequest, NotLeadingAnswer } from "./message.js";
 
 /** Answers one request. It is never forwarded again: `notLeading` tells the caller to ask another manager. */
 export type ForwardHandler = (
   request: ForwardRequest,
-  /** Ends when nobody waits for the answer any more. */
-  over: Ending,
+  /** Aborts when the caller stops waiting for the answer. */
+  signal: AbortSignal,
 ) => Promise<ForwardAnswer | NotLeadingAnswer>;
 
 export interface ForwardCalls {

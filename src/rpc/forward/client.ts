@@ -1,7 +1,7 @@
 // Forwards requests to the leader. Short requests share a line, and each of the others has a gRPC stream.
 
 import { type ClientDuplexStream, Metadata, type ServiceError } from "@grpc/grpc-js";
-import { type Clock, type Ending, type Log, SwarmError } from "../../base/index.js";
+import { type Clock, type Log, SwarmError } from "../../base/index.js";
 import type { ForwardedAnswer, ForwardedRequest } from "../../gen/skep/v1/forward.js";
 import { ForwardClient } from "../../gen/skep/v1/forward_service.js";
 import type { Credentials } from "../connection/credentials.js";
@@ -37,13 +37,13 @@ export class LeaderLink {
 
   /**
    * Resolves with the leader's answer, which may be a refusal. A short answer is complete by then: if the leader dies
-   * while it sends, the call fails instead of giving half an answer. Rejects with the reason of `over`, with
-   * NotTheLeader, or with a SwarmError that says why no answer came. If `over` ends later, it ends a streamed body.
+   * while it sends, the call fails instead of giving half an answer. Rejects with the reason of `signal`, with
+   * NotTheLeader, or with a SwarmError that says why no answer came. A later abort ends a streamed body.
    */
-  async forward(addr: string, request: ForwardRequest, over: Ending): Promise<ForwardAnswer> {
-    over.throwIfCome();
+  async forward(addr: string, request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer> {
+    signal.throwIfAborted();
     const channel = this.#channelTo(addr);
-    return (await this.#exchanged(channel, request, over)) ?? (await this.#askAlone(channel, request, over.signal));
+    return (await this.#askOnLine(channel, request, signal)) ?? (await this.#askOnStream(channel, request, signal));
   }
 
   /** Calls under way may end; a later call makes a new connection. */
@@ -52,21 +52,21 @@ export class LeaderLink {
   }
 
   /** Sends the request on the shared line; undefined if it needs a stream of its own. */
-  async #exchanged(channel: Channel, request: ForwardRequest, over: Ending): Promise<ForwardAnswer | undefined> {
+  async #askOnLine(channel: Channel, request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer | undefined> {
     const { exchange } = channel;
     if (!exchange.takes(request)) return undefined;
     channel.callBegan();
     try {
-      return await exchange.ask(request, over);
+      return await exchange.ask(request, signal);
     } catch (error) {
       if (exchange.isOver) this.#drop(channel);
-      throw error instanceof SwarmError && !over.hasCome ? asUnanswered(error) : error;
+      throw error instanceof SwarmError && !signal.aborted ? asUnanswered(error) : error;
     } finally {
       channel.callEnded();
     }
   }
 
-  async #askAlone(channel: Channel, request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer> {
+  async #askOnStream(channel: Channel, request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer> {
     const { addr } = channel;
     const stream: Stream = channel.client.ask(new Metadata());
     channel.callBegan();
@@ -212,9 +212,9 @@ function joined(chunks: readonly Uint8Array[]): Uint8Array {
 
 /** A refusal of the leader is an answer. So any error of the call itself means that there was no answer. */
 function asUnanswered(error: SwarmError): SwarmError {
-  const isSaid =
+  const isExplicit =
     error instanceof NotTheLeader || error.kind === "PermissionDenied" || error.kind === "ResourceExhausted";
-  return isSaid || error.kind === "Unavailable"
+  return isExplicit || error.kind === "Unavailable"
     ? error
     : new SwarmError("Unavailable", error.message, { cause: error });
 }

@@ -1,7 +1,7 @@
 // The leader's end of the line for short requests. Each request is answered as soon as possible, in any order. It uses
 // events, because iterators took a third of the time of a forwarded request.
 
-import { Ending, type Log, messageOf, SwarmError } from "../../base/index.js";
+import { type Log, messageOf, SwarmError } from "../../base/index.js";
 import {
   ForwardedAnswers,
   ForwardedRequests,
@@ -35,7 +35,7 @@ class AnsweringExchange {
   readonly #calls: ForwardCalls;
   readonly #log: Log;
   readonly #closing: AbortSignal;
-  readonly #open = new Map<number, Ending>();
+  readonly #open = new Map<number, AbortController>();
   #ready: NumberedAnswer[] = [];
   /** Bytes of the bodies in these answers. */
   #readyBytes = 0;
@@ -63,7 +63,7 @@ class AnsweringExchange {
       this.#fail(error);
     }
     return {
-      message: (bytes) => this.#taken(bytes),
+      message: (bytes) => this.#onMessage(bytes),
       drained: () => {
         this.#isFull = false;
         this.#flush();
@@ -72,17 +72,17 @@ class AnsweringExchange {
     };
   }
 
-  #taken(bytes: Uint8Array): void {
+  #onMessage(bytes: Uint8Array): void {
     let requests: readonly NumberedRequest[];
     try {
       ({ requests } = ForwardedRequests.decode(bytes));
     } catch (error) {
       return this.#fail(new SwarmError("InvalidArgument", `malformed requests: ${messageOf(error)}`));
     }
-    for (const request of requests) this.#take(request);
+    for (const request of requests) this.#onRequest(request);
   }
 
-  #take({ number, what }: NumberedRequest): void {
+  #onRequest({ number, what }: NumberedRequest): void {
     if (what === undefined || this.#isOver) return;
     if (what.$case === "cancelled") {
       return this.#cancel(number);
@@ -96,37 +96,37 @@ class AnsweringExchange {
     if (this.#open.has(number)) {
       return this.#fail(new SwarmError("InvalidArgument", `malformed requests: number ${number} is taken`));
     }
-    const over = new Ending();
-    this.#open.set(number, over);
-    void this.#answerTo(number, what.value, over);
+    const call = new AbortController();
+    this.#open.set(number, call);
+    void this.#answerTo(number, what.value, call);
   }
 
   #cancel(number: number): void {
-    const over = this.#open.get(number);
-    if (over === undefined) return this.#unsay(number);
-    over.end(gone);
+    const call = this.#open.get(number);
+    if (call === undefined) return this.#dropAnswer(number);
+    call.abort(gone);
     this.#open.delete(number);
   }
 
   /** Never rejects. */
-  async #answerTo(number: number, request: Parameters<typeof requestFrom>[0], over: Ending): Promise<void> {
+  async #answerTo(number: number, request: Parameters<typeof requestFrom>[0], call: AbortController): Promise<void> {
     let answer: What;
     try {
       refuseWorker(this.#nodeId, this.#calls);
-      const answered = await this.#calls.handle(requestFrom(request, []), over);
+      const answered = await this.#calls.handle(requestFrom(request, []), call.signal);
       answer = "notLeading" in answered ? { $case: "notLeading", value: this.#calls.leaderAddr() } : answerOf(answered);
     } catch (error) {
       answer = { $case: "failed", value: statusOf(error, this.#log).details };
     }
     // If this request was cancelled, its number may belong to another one by now.
-    const isWanted = this.#open.get(number) === over && this.#open.delete(number);
+    const isWanted = this.#open.get(number) === call && this.#open.delete(number);
     if (this.#readyBytes + bytesOf(answer) > unreadBytesMax) answer = { $case: "needsOwnStream", value: true };
     // Ends the resources behind an answer that is not sent.
-    if (answer.$case === "needsOwnStream") over.end(gone);
-    if (isWanted) this.#say(number, answer);
+    if (answer.$case === "needsOwnStream") call.abort(gone);
+    if (isWanted) this.#queueAnswer(number, answer);
   }
 
-  #unsay(number: number): void {
+  #dropAnswer(number: number): void {
     this.#ready = this.#ready.filter((answer) => {
       if (answer.number !== number) return true;
       this.#readyBytes -= bytesOf(answer.what);
@@ -134,7 +134,7 @@ class AnsweringExchange {
     });
   }
 
-  #say(number: number, what: What): void {
+  #queueAnswer(number: number, what: What): void {
     if (this.#isOver) return;
     this.#ready.push({ number, what });
     this.#readyBytes += bytesOf(what);
@@ -183,7 +183,7 @@ class AnsweringExchange {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#closing.removeEventListener("abort", this.#onClosing);
-    for (const over of this.#open.values()) over.end(gone);
+    for (const call of this.#open.values()) call.abort(gone);
     this.#open.clear();
     this.#ready = [];
     this.#readyBytes = 0;

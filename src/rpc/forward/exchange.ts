@@ -1,6 +1,7 @@
-// Sends many short requests to the leader on one line. A stream for each would cost both ends far more.
+// Sends many short requests to the leader on one line. A gRPC stream for each needs twice the processor time,
+// and misses the target for writes (docs/decisions.md).
 
-import { type Clock, type Ending, messageOf, SwarmError, type Timer } from "../../base/index.js";
+import { type Clock, messageOf, SwarmError, type Timer } from "../../base/index.js";
 import {
   ForwardedAnswers,
   ForwardedRequests,
@@ -24,18 +25,17 @@ const pongMs = 10_000;
 /** While a message is unanswered, further requests gather, but no longer than this. */
 const gatherMs = 1;
 
-interface Waiting {
+interface Queued {
   readonly message: NumberedRequest;
   /** The size that `requestBytes` computes. */
   readonly bytes: number;
 }
 
-interface Open {
+interface PendingCall {
   readonly resolve: (answer: ForwardAnswer | undefined) => void;
   readonly reject: (reason: unknown) => void;
-  /** Ends when the caller no longer waits. */
-  readonly over: Ending;
-  readonly left: (reason: unknown) => void;
+  /** Stops listening to the caller's signal. */
+  readonly release: () => void;
 }
 
 export interface ExchangeOptions {
@@ -48,8 +48,8 @@ export class Exchange {
   readonly #addr: string;
   readonly #line: Line;
   readonly #late: Timer;
-  readonly #open = new Map<number, Open>();
-  #queue: Waiting[] = [];
+  readonly #open = new Map<number, PendingCall>();
+  #queue: Queued[] = [];
   #lastNumber = 0;
   #isFlushAsked = false;
   #gathering: NodeJS.Timeout | undefined;
@@ -86,20 +86,20 @@ export class Exchange {
   }
 
   /**
-   * Resolves with the leader's answer; undefined if that needs a stream of its own. Rejects with the reason of `over`,
+   * Resolves with the leader's answer; undefined if that needs a stream of its own. Rejects with the reason of `signal`,
    * with NotTheLeader, or with the reason why no answer came.
    */
-  ask(request: ForwardRequest, over: Ending): Promise<ForwardAnswer | undefined> {
+  ask(request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer | undefined> {
     this.#lastNumber += 1;
     const number = this.#lastNumber;
     return new Promise((resolve, reject) => {
-      const left = (reason: unknown): void => {
+      const onAbort = (): void => {
         this.#open.delete(number);
         this.#cancel(number);
-        reject(reason as Error);
+        reject(signal.reason as Error);
       };
-      this.#open.set(number, { resolve, reject, over, left });
-      over.listen(left);
+      this.#open.set(number, { resolve, reject, release: () => signal.removeEventListener("abort", onAbort) });
+      signal.addEventListener("abort", onAbort, { once: true });
       this.#send({ number, what: { $case: "request", value: wholeRequest(request) } }, requestBytes(request));
     });
   }
@@ -171,7 +171,7 @@ export class Exchange {
     const open = this.#open.get(number);
     if (open === undefined || what === undefined) return;
     this.#open.delete(number);
-    open.over.unlisten(open.left);
+    open.release();
     switch (what.$case) {
       case "answer": {
         const { status, headers, body } = what.value;
@@ -196,7 +196,7 @@ export class Exchange {
     clearTimeout(this.#gathering);
     for (const [number, open] of [...this.#open]) {
       this.#open.delete(number);
-      open.over.unlisten(open.left);
+      open.release();
       open.reject(error);
     }
   }
