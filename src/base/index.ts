@@ -14,6 +14,7 @@ export * from "./escape.js";
 export * from "./go-quote.js";
 export * from "./ids.js";
 export * from "./invariant.js";
+export * from "./ip.js";
 export * from "./lasting-trouble.js";
 export * from "./log.js";
 export * from "./merged-stream.js";

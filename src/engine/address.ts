@@ -1,6 +1,6 @@
 // Reads the engine's address from `--engine` or DOCKER_HOST: unix:///path, tcp://loopback:port, embedded:?options.
 
-import { SwarmError } from "../base/index.js";
+import { joinAddress, SwarmError } from "../base/index.js";
 import { type EmbeddedOptions, parseEmbeddedOptions } from "./embedded/options.js";
 
 export type EngineAddress =
@@ -29,7 +29,7 @@ export function parseEngineAddress(text: string): EngineAddress {
 /** The address as a user wrote it, for messages. */
 export function engineAddressText(address: SocketAddress): string {
   if (address.kind === "unix") return `unix://${address.path}`;
-  return `tcp://${address.host.includes(":") ? `[${address.host}]` : address.host}:${address.port}`;
+  return `tcp://${joinAddress(address.host, address.port)}`;
 }
 
 function unixAddress(text: string): EngineAddress {

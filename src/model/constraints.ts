@@ -1,9 +1,8 @@
 // Placement constraints, `key==value` and `key!=value`: parses them and compares them with a node (R-505).
 
-import { SwarmError } from "../base/index.js";
+import { parseRange, SwarmError, startsIn } from "../base/index.js";
 import type { Node } from "../gen/skep/v1/objects.js";
 import { NodeRole, type ServiceSpec } from "../gen/skep/v1/specs.js";
-import { addressMatches } from "./address.js";
 
 export interface Constraint {
   /** The key as the user wrote it. */
@@ -96,7 +95,8 @@ function matcherOfOne({ key, equal, value }: Constraint): (node: Node) => boolea
   if (read === undefined) return () => false;
   if (key.toLowerCase() === "node.ip") {
     // Compares with an address or a CIDR. Any other value never matches, not even with `!=`.
-    return (node) => addressMatches(read(node), value) === equal;
+    const range = parseRange(value);
+    return (node) => range !== undefined && startsIn(parseRange(read(node)), range) === equal;
   }
   const wanted = value.toLowerCase();
   return (node) => {

@@ -4,7 +4,7 @@
  * task.ts.
  */
 
-export { isAddress } from "./address.js";
+export { ipv4Text, ipv6Text, parseIpv4 } from "../base/index.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
 export * from "./attachments.js";
 export * from "./cluster-defaults.js";

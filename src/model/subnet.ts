@@ -1,30 +1,24 @@
 // IPv4 subnets as numbers, for overlay networks.
 
+import { ipv4Text, parseCidr, parseIpv4 } from "../base/index.js";
+
 export interface Subnet {
   /** The first address, as a number of 32 bits. */
   readonly first: number;
   readonly prefix: number;
 }
 
-/** "10.0.1.9" as a number of 32 bits; undefined for other text. */
-export function parseIpv4(text: string): number | undefined {
-  const parts = text.split(".");
-  if (parts.length !== 4 || !parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) <= 255)) return undefined;
-  return parts.reduce((value, part) => value * 256 + Number(part), 0);
-}
+/** Earlier releases accepted and stored addresses such as 10.0.1.09. */
+const leadingZeros = /\b0+(?=\d)/g;
 
-export function ipv4Text(address: number): string {
-  return [24, 16, 8, 0].map((shift) => (address >>> shift) & 255).join(".");
+export function parseStoredIpv4(text: string): number | undefined {
+  return parseIpv4(text.replace(leadingZeros, ""));
 }
 
 /** "10.0.1.0/24"; host bits are dropped. Undefined for other text. */
 export function parseSubnet(text: string): Subnet | undefined {
-  const [address = "", prefixText = "", ...rest] = text.split("/");
-  const value = parseIpv4(address);
-  const prefix = /^\d{1,2}$/.test(prefixText) ? Number(prefixText) : 33;
-  if (value === undefined || prefix > 32 || rest.length > 0) return undefined;
-  const size = 2 ** (32 - prefix);
-  return { first: Math.floor(value / size) * size, prefix };
+  const cidr = parseCidr(text.replace(leadingZeros, ""));
+  return cidr?.bits === 32 ? { first: Number(cidr.first), prefix: cidr.prefix } : undefined;
 }
 
 export function subnetText({ first, prefix }: Subnet): string {

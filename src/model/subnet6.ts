@@ -1,13 +1,8 @@
 // IPv6 in overlay networks. A container has the same host number in both subnets, so IPv6 addresses need no rows.
 
+import { type Cidr, ipv4Text, ipv6Text, parseCidr, parseIpv4, parseIpv6, startsIn } from "../base/index.js";
 import type { IpamConfig, NetworkSpec } from "../gen/skep/v1/specs.js";
-import { parseV6 } from "./address.js";
-import { ipv4Text, parseIpv4, parseSubnet, subnetSize } from "./subnet.js";
-
-export interface Subnet6 {
-  readonly first: bigint;
-  readonly prefix: number;
-}
+import { parseSubnet, subnetSize } from "./subnet.js";
 
 export interface DualSubnet {
   readonly subnet: string;
@@ -23,36 +18,24 @@ export function ipv6Of({ subnet, subnet6 }: DualSubnet, ip: string): string | un
 
 /** The reverse of `ipv6Of`. Undefined: no container can have this address. */
 export function ipv4Behind({ subnet, subnet6 = "" }: DualSubnet, ip6: string): string | undefined {
-  const [four, six, address] = [parseSubnet(subnet), parseSubnet6(subnet6), parseV6(ip6)];
+  const [four, six, address] = [parseSubnet(subnet), parseSubnet6(subnet6), parseIpv6(ip6)];
   if (!four || !six || address === undefined) return undefined;
   const host = address - six.first;
   return host >= 0n && host < subnetSize(four) ? ipv4Text(four.first + Number(host)) : undefined;
 }
 
 /** "fd00::/64"; host bits are dropped. Undefined for other text. */
-export function parseSubnet6(text: string): Subnet6 | undefined {
-  const [, address = "", prefixText] = /^([^/]+)\/(\d{1,3})$/.exec(text) ?? [];
-  const [value, prefix] = [parseV6(address), Number(prefixText)];
-  if (value === undefined || prefix > 128) return undefined;
-  const hostBits = BigInt(128 - prefix);
-  return { first: (value >> hostBits) << hostBits, prefix };
+export function parseSubnet6(text: string): Cidr | undefined {
+  return text.includes(":") ? parseCidr(text) : undefined;
 }
 
-export function subnet6Text({ first, prefix }: Subnet6): string {
+export function subnet6Text({ first, prefix }: Pick<Cidr, "first" | "prefix">): string {
   return `${ipv6Text(first)}/${prefix}`;
 }
 
 export function subnets6Overlap(a: string, b: string): boolean {
   const [one, other] = [parseSubnet6(a), parseSubnet6(b)];
-  if (!one || !other) return false;
-  const hostBits = BigInt(128 - Math.min(one.prefix, other.prefix));
-  return one.first >> hostBits === other.first >> hostBits;
-}
-
-/** The shortest form, as the kernel's tools print it. */
-export function ipv6Text(address: bigint): string {
-  const groups = BigInt.asUintN(128, address).toString(16).padStart(32, "0").match(/.{4}/g) ?? [];
-  return new URL(`http://[${groups.join(":")}]`).hostname.slice(1, -1);
+  return one !== undefined && other !== undefined && (startsIn(one, other) || startsIn(other, one));
 }
 
 /** The subnet that the user chose, otherwise a private /64 that follows from the network's random id. */

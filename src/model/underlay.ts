@@ -1,8 +1,9 @@
 // The nodes' part in overlay networks: their addresses, and whether they can take part.
 
+import { parseIpv4 } from "../base/index.js";
 import type { Network, Node } from "../gen/skep/v1/objects.js";
 import type { NetworkSpec } from "../gen/skep/v1/specs.js";
-import { isInSubnet, parseIpv4, type Subnet } from "./subnet.js";
+import { isInSubnet, type Subnet } from "./subnet.js";
 
 /** Bytes that VXLAN adds before a packet, including the IP header. */
 const overheadIpv4 = 50;

@@ -55,6 +55,7 @@ const purePackages: Readonly<Record<string, readonly string[]>> = {
   long: ["gen"],
   "protobufjs/minimal.js": ["gen"],
   yaml: ["*"],
+  "ipaddr.js": ["base"],
   "dns-packet": ["*"],
 };
 

@@ -123,8 +123,8 @@ test.each([
   ["--security-opt seccomp=missing.json", "open missing.json: no such file"],
   ["--security-opt seccomp=broken.json", "broken.json is not JSON"],
   ["-p mode=host,target=80,host_ip=localhost", "invalid IP address: localhost"],
-  ["-p mode=host,target=80,host_ip=127.0.0.01", "is not an IP address"],
-  ["-p 127.0.0.256:80:80", "is not an IP address"],
+  ["-p mode=host,target=80,host_ip=127.0.0.01", "invalid IP address: 127.0.0.01"],
+  ["-p 127.0.0.256:80:80", "invalid IP address: 127.0.0.256"],
   ["-p [::1]:80:80", "publish this port in host mode"],
 ])("%s is refused", async (flags, text) => {
   await expect(create(flags)).rejects.toThrow(text);

@@ -1,8 +1,8 @@
 // Reads and changes the bodies of `containers/create` and `networks/connect` for overlay networks. Pure.
 
-import { SwarmError } from "../../base/index.js";
+import { isAddress, SwarmError } from "../../base/index.js";
 import { JsonObject, objectAt, Reader, withFields } from "../../docker/index.js";
-import { type AddressRequest, isAddress, type Reservation } from "../../model/index.js";
+import { type AddressRequest, type Reservation } from "../../model/index.js";
 import { printable } from "../decode/body.js";
 
 /** The maximum number of characters of all aliases in one network. */

@@ -1,6 +1,5 @@
 // Checks single entries of list flags; errors have docker's texts.
-import { isIP } from "node:net";
-import { splitCommand } from "../../base/index.js";
+import { isAddress, splitCommand } from "../../base/index.js";
 import type { Ulimit } from "../../docker/index.js";
 import { parseInt64 } from "./basic.js";
 import { type Flag, type FlagType, flag } from "./flag.js";
@@ -17,7 +16,7 @@ export function checkLabel(value: string): string {
 
 export function checkIp(value: string): string {
   const ip = value.trim();
-  if (isIP(ip) === 0) throw new Error(`IP address is not correctly formatted: ${value}`);
+  if (!isAddress(ip)) throw new Error(`IP address is not correctly formatted: ${value}`);
   return ip;
 }
 
@@ -37,7 +36,7 @@ export function checkHost(value: string): string {
   const [, name, address] = /^([^:=]+)[:=](.+)$/s.exec(value) ?? [];
   if (name === undefined || address === undefined) throw new Error(`bad format for add-host: ${JSON.stringify(value)}`);
   const ip = address.replace(/^\[(.*)\]$/, "$1");
-  if (ip !== "host-gateway" && isIP(ip) === 0)
+  if (ip !== "host-gateway" && !isAddress(ip))
     throw new Error(`invalid IP address in add-host: ${JSON.stringify(address)}`);
   return `${name}:${ip}`;
 }

@@ -1,4 +1,5 @@
 // `--publish [IP:]8080:80/udp`, port ranges, or `published=8080,target=80,mode=host,host_ip=IP`.
+import { isAddress } from "../../base/index.js";
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
 import { parseUint } from "./basic.js";
 import { type Flag, flag } from "./flag.js";
@@ -90,7 +91,7 @@ function splitShort(text: string): { readonly ip: string; readonly host: string;
 }
 
 function hostIp(text: string): string {
-  if (/^\d{1,3}(\.\d{1,3}){3}$/.test(text) || /^[0-9a-fA-F:.]*:[0-9a-fA-F:.]*$/.test(text)) return text;
+  if (isAddress(text)) return text;
   throw new Error(`invalid IP address: ${text}`);
 }
 

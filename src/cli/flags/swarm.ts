@@ -1,5 +1,5 @@
 // The types of flags that only `swarm` has: listen addresses, address pools, external CAs.
-import { isIP } from "node:net";
+import { ipv4Text, parseCidr } from "../../base/index.js";
 import { type Flag, flag } from "./flag.js";
 import { csvFields } from "./pairs.js";
 
@@ -31,22 +31,11 @@ export function addressPools(usage: string): Flag<readonly string[]> {
   return flag({ label: "ipNetSlice", parse }, usage, { shown: "[]" });
 }
 
-function parsePool(text: string): string {
-  const [ip = "", length = "", ...more] = text.trim().split("/");
-  const family = isIP(ip);
-  const isPool =
-    family !== 0 && more.length === 0 && /^\d{1,3}$/.test(length) && Number(length) <= (family === 4 ? 32 : 128);
-  if (!isPool) throw new Error(`invalid string being converted to CIDR: ${text}`);
-  return family === 4 ? networkAddress(ip, Number(length)) : `${ip}/${length}`;
-}
-
 /** Turns 10.1.2.3/16 into 10.1.0.0/16. */
-function networkAddress(ip: string, length: number): string {
-  const bits = ip.split(".").reduce((number, part) => number * 256 + Number(part), 0);
-  const size = 2 ** (32 - length);
-  const base = Math.floor(bits / size) * size;
-  const parts = [24, 16, 8, 0].map((shift) => Math.floor(base / 2 ** shift) % 256);
-  return `${parts.join(".")}/${length}`;
+function parsePool(text: string): string {
+  const pool = parseCidr(text.trim());
+  if (!pool) throw new Error(`invalid string being converted to CIDR: ${text}`);
+  return pool.bits === 32 ? `${ipv4Text(Number(pool.first))}/${pool.prefix}` : text.trim();
 }
 
 export interface ExternalCaFlag {

@@ -1,5 +1,5 @@
 // Every key of a service in the Compose specification.
-import { isAddress } from "../../model/index.js";
+import { isAddress } from "../../base/index.js";
 import { quoted, refuse } from "../messages.js";
 import { resolvePath } from "../paths.js";
 import { entriesOf, list, scalar, textAt, textOf, treeOf } from "../tree.js";

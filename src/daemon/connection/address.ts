@@ -14,10 +14,6 @@ export function hostOf(address: string): string {
   return splitAddress(address).host;
 }
 
-export function joinAddress(host: string, port: number): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-}
-
 /**
  * The address of this machine's end of a connection to `remote` (host:port). The remote host can reach this machine
  * there.

@@ -5,6 +5,7 @@ import {
   backoffMs,
   type Disk,
   InvariantError,
+  joinAddress,
   LastingTrouble,
   messageOf,
   type Random,
@@ -12,7 +13,7 @@ import {
   sleep,
   Wake,
 } from "../../base/index.js";
-import { addressTowards, joinAddress, splitAddress } from "../connection/address.js";
+import { addressTowards, splitAddress } from "../connection/address.js";
 import type { KeyRing } from "../keys/index.js";
 import { withoutManager } from "../storage/membership-record.js";
 import type { State } from "../storage/state.js";

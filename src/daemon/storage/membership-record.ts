@@ -1,6 +1,7 @@
 // The record of the present membership. Changes follow one another, and each is on disk before the next.
 
-import { joinAddress, splitAddress } from "../connection/address.js";
+import { joinAddress } from "../../base/index.js";
+import { splitAddress } from "../connection/address.js";
 import type { State, SwarmMembership } from "./state.js";
 
 export class MembershipRecord {

@@ -6,7 +6,6 @@ import {
   deepEqual,
   ipv4Behind,
   ipv4Config,
-  ipv4Text,
   networkLack,
   notAttachable,
   parseIpv4,
@@ -101,7 +100,7 @@ function askedAddress(view: View, network: Network, spec: AttachmentSpec): strin
     return new SwarmError("InvalidArgument", `invalid address ${spec.ip6}: ${rule}`);
   }
   const address = parseIpv4(ip) ?? 0;
-  if (address <= subnet.first || address >= subnetLast(subnet) || ipv4Text(address) !== ip) {
+  if (address <= subnet.first || address >= subnetLast(subnet)) {
     return new SwarmError(
       "InvalidArgument",
       `invalid address ${ip}: network ${name} has the subnet ${allocation.subnet}`,

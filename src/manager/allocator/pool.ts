@@ -2,7 +2,7 @@
 
 import { invariant } from "../../base/index.js";
 import type { Network } from "../../gen/skep/v1/objects.js";
-import { ipv4Config, isInSubnet, parseIpv4, parseSubnet, subnetLast, subnetSize } from "../../model/index.js";
+import { ipv4Config, isInSubnet, parseStoredIpv4, parseSubnet, subnetLast, subnetSize } from "../../model/index.js";
 
 const wordBits = 32;
 const fullWord = 0xffffffff;
@@ -26,8 +26,8 @@ export class AddressPool {
     this.#free = this.#size;
     this.#taken = new Uint32Array(Math.ceil(this.#size / wordBits));
     this.#last = range.first;
-    const kept = [allocation?.gateway ?? "", ...Object.values(asked?.auxiliaryAddresses ?? {})].map(parseIpv4);
-    for (const address of [subnet.first, subnetLast(subnet), ...kept]) {
+    const kept = [allocation?.gateway ?? "", ...Object.values(asked?.auxiliaryAddresses ?? {})];
+    for (const address of [subnet.first, subnetLast(subnet), ...kept.map(parseStoredIpv4)]) {
       if (address !== undefined && isInSubnet(address, range)) this.#set(address, true);
     }
   }

@@ -9,6 +9,7 @@ import {
   newId,
   type Random,
   SwarmError,
+  splitHostPort,
   ToldOnce,
   type Wake,
 } from "../../base/index.js";
@@ -209,7 +210,8 @@ export class Sessions {
   /** First stores what the agent says of its node, then counts the node as present. Its grace begins again then. */
   async #welcome(session: Session, peer: SessionPeer, open: AgentOpen): Promise<void> {
     const { rows, liveness, clock, store } = this.#modules;
-    const addr = open.advertiseAddr === "" ? peer.address : hostOf(open.advertiseAddr);
+    const addr =
+      open.advertiseAddr === "" ? peer.address : (splitHostPort(open.advertiseAddr, 0)?.host ?? open.advertiseAddr);
     try {
       const isNode = await rows.write(session.nodeId, { description: open.description, addr });
       if (!isNode) this.endRemoved(session.nodeId);
@@ -298,14 +300,6 @@ export class Sessions {
     await rows.write(session.nodeId);
     session.finish();
   }
-}
-
-/** "10.0.0.1:2377" and "[fd00::1]:2377" without the port; a bare address as it is. */
-function hostOf(addr: string): string {
-  const bracketed = /^\[([^\]]*)\](?::\d+)?$/.exec(addr);
-  if (bracketed) return bracketed[1] ?? addr;
-  const parts = addr.split(":");
-  return parts.length === 2 ? (parts[0] ?? addr) : addr;
 }
 
 function tooMany(): SwarmError {

@@ -1,8 +1,7 @@
 // Checks the ports of one service by themselves, without other services.
 
-import { rpcError } from "../../base/index.js";
+import { isAddress, rpcError } from "../../base/index.js";
 import { EndpointMode, type EndpointSpec, type PortConfig, PublishMode } from "../../gen/skep/v1/specs.js";
-import { isAddress } from "../address.js";
 import { portKey } from "../port-conflicts.js";
 
 const portMax = 65_535;
@@ -30,7 +29,7 @@ function validatePort(port: PortConfig, mode: EndpointMode): void {
 /** An engine cannot read a zone or a leading zero. Older engines then open the port on all addresses. */
 function validateHostIp(ip: string, mode: PublishMode): void {
   const isV6 = ip.includes(":");
-  if (!isAddress(ip) || (isV6 ? ip.includes("%") : /\b0\d/.test(ip))) {
+  if (!isAddress(ip) || (isV6 && /[%.]/.test(ip))) {
     throw invalid(`HostIP "${ip}" is not an IP address like 127.0.0.1`);
   }
   if (isV6 && mode === PublishMode.INGRESS) {

@@ -1,9 +1,9 @@
 // Checks the IPv6 part of an overlay network.
 
+import { ipv6Text, parseIpv4, parseIpv6 } from "../../base/index.js";
 import type { NetworkSpec } from "../../gen/skep/v1/specs.js";
-import { parseV6 } from "../address.js";
-import { parseIpv4, parseSubnet } from "../subnet.js";
-import { ipv4Config, ipv6Config, ipv6Text, parseSubnet6, subnet6Text, subnets6Overlap } from "../subnet6.js";
+import { parseSubnet } from "../subnet.js";
+import { ipv4Config, ipv6Config, parseSubnet6, subnet6Text, subnets6Overlap } from "../subnet6.js";
 
 /** The smallest packet size that IPv6 allows. */
 export const ipv6MtuMin = 1_280;
@@ -17,7 +17,7 @@ export function ipv6Problem(spec: NetworkSpec, poolPrefix: number): string | und
   const subnet = parseSubnet6(config.subnet);
   if (!spec.ipv6) return "IPv6 has not been enabled for this network";
   if (subnet === undefined) return "invalid CIDR block notation";
-  if (parseV6(config.subnet.replace(/\/.*/, "")) !== subnet.first) return `it should be ${subnet6Text(subnet)}`;
+  if (parseIpv6(config.subnet.replace(/\/.*/, "")) !== subnet.first) return `it should be ${subnet6Text(subnet)}`;
   const taken = reserved.find((each) => subnets6Overlap(each, config.subnet));
   if (taken) return `${taken} is reserved`;
   const { prefix, gatewayHost } = ipv4Shape(spec, poolPrefix);
@@ -26,7 +26,7 @@ export function ipv6Problem(spec: NetworkSpec, poolPrefix: number): string | und
     return "set ip-range and aux-address for the IPv4 subnet, and IPv6 addresses follow";
   }
   const gateway = subnet.first + BigInt(gatewayHost);
-  if (config.gateway === "" || parseV6(config.gateway) === gateway) return undefined;
+  if (config.gateway === "" || parseIpv6(config.gateway) === gateway) return undefined;
   return `its gateway must be ${ipv6Text(gateway)}, with the host number of the IPv4 gateway`;
 }
 

@@ -1,11 +1,10 @@
 // Checks the spec of a swarm network, with Docker's texts. Whether it fits beside other networks is checked in the
 // store.
 
-import { rpcError, SwarmError } from "../../base/index.js";
+import { isAddress, parseIpv4, rpcError, SwarmError } from "../../base/index.js";
 import type { IpamConfig, NetworkSpec } from "../../gen/skep/v1/specs.js";
-import { isAddress } from "../address.js";
 import { validateName } from "../names.js";
-import { isInSubnet, parseIpv4, parseSubnet, type Subnet, subnetLast, subnetsOverlap, subnetText } from "../subnet.js";
+import { isInSubnet, parseSubnet, type Subnet, subnetLast, subnetsOverlap, subnetText } from "../subnet.js";
 import { ipv6Config, isIpv6Config, parseSubnet6 } from "../subnet6.js";
 import { ipv6MtuMin, ipv6Problem } from "./network-ipv6.js";
 

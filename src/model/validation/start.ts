@@ -1,10 +1,9 @@
 // Refuses settings with which no task of a service could start on any node. So the user learns of it, and no node has
 // to try.
 
-import { messageOf, rpcError } from "../../base/index.js";
+import { isAddress, messageOf, rpcError } from "../../base/index.js";
 import type { ContainerSpec, ServiceSpec, Ulimit } from "../../gen/skep/v1/specs.js";
 import { Budget } from "../../gotemplate/index.js";
-import { isAddress } from "../address.js";
 import { validateMount } from "../mounts.js";
 import { isSignal } from "../signals.js";
 import { expandContainer, expanderOf, type TemplateFacts } from "../templates.js";

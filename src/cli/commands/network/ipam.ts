@@ -1,5 +1,5 @@
 // Matches each subnet with its range, gateway and other addresses, as docker does.
-import { BlockList, isIP } from "node:net";
+import { parseCidr, parseRange, startsIn } from "../../../base/index.js";
 import { CliError } from "../../errors.js";
 
 export interface IpamFlags {
@@ -62,20 +62,8 @@ function matching(configs: readonly Config[], text: string, what: string): reado
 
 /** Whether an address, or the first one of a subnet, lies in the subnet. */
 function contains(subnet: string, text: string): boolean {
-  const [address, prefix] = parsed(subnet);
-  if (address === undefined) throw new CliError(`invalid subnet: invalid CIDR address: ${subnet}`);
-  const [other] = text.includes("/") ? parsed(text) : [text];
-  if (other === undefined) throw new CliError(`invalid CIDR address: ${text}`);
-  if (isIP(other) !== isIP(address)) return false;
-  const family = isIP(address) === 6 ? "ipv6" : "ipv4";
-  const block = new BlockList();
-  block.addSubnet(address, prefix, family);
-  return block.check(other, family);
-}
-
-function parsed(cidr: string): readonly [address: string | undefined, prefix: number] {
-  const [address = "", prefixText = ""] = cidr.split("/");
-  const family = isIP(address);
-  const prefix = /^\d{1,3}$/.test(prefixText) ? Number(prefixText) : 999;
-  return family !== 0 && prefix <= (family === 6 ? 128 : 32) ? [address, prefix] : [undefined, 0];
+  const [outer, inner] = [parseCidr(subnet), parseRange(text)];
+  if (!outer) throw new CliError(`invalid subnet: invalid CIDR address: ${subnet}`);
+  if (!inner && text.includes("/")) throw new CliError(`invalid CIDR address: ${text}`);
+  return startsIn(parseRange(text.replace(/\/.*/, "")), outer);
 }
