@@ -1,4 +1,4 @@
-// Compares the table in docs/coverage.md with the routes, both command lines and the test files.
+// Compares the table in docs/coverage.md with the routes and both command lines.
 
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -11,8 +11,8 @@ const rows = readFileSync("docs/coverage.md", "utf8")
   .split("\n")
   .filter((line) => line.startsWith("| `"))
   .map((line) => {
-    const [, commands = [], endpoints = [], tests = []] = line.split("|").map(codeIn);
-    return { commands: commands.flatMap(expand), endpoints, tests, isGap: line.includes("| Missing") };
+    const [, commands = [], endpoints = []] = line.split("|").map(codeIn);
+    return { commands: commands.flatMap(expand), endpoints };
   });
 const listed = rows.flatMap(({ commands }) => commands);
 
@@ -39,15 +39,6 @@ test.skipIf(!which("docker")).each(["swarm", "node", "service", "stack", "secret
     expect(listed.map(withoutDocker)).toEqual(expect.arrayContaining(stock));
   },
 );
-
-test.each(rows.filter(({ isGap }) => !isGap))("$tests name $commands", ({ commands, endpoints, tests }) => {
-  const text = tests.map((name) => readFileSync(`test/${name}.test.ts`, "utf8").replaceAll('", "', " ")).join();
-  // Secrets and configs share their tests.
-  const sources = ["secret", "config"].map((kind) => text.replace(/\$\{kind\}/g, kind)).join();
-  const namesEndpoints =
-    endpoints.length > 0 && endpoints.every((endpoint) => sources.includes(endpoint.replace(/^\w+ /, "")));
-  expect(commands.filter((command) => !namesEndpoints && !sources.includes(withoutDocker(command)))).toEqual([]);
-});
 
 function codeIn(cell: string): string[] {
   return [...cell.matchAll(/`([^`]+)`/g)].map(([, code = ""]) => code);

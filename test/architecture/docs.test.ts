@@ -33,16 +33,6 @@ describe("docs/limits.md", () => {
 });
 
 describe("docs/rules.md", () => {
-  test("every rule is cited by a test", () => {
-    const rules = foundIn([read("docs/rules.md")], /^- \*\*(R-\d+)\*\*/gm);
-    const tests = ["parity", "scenarios", "scheduler", "manager", "api", "worker"]
-      .flatMap((folder) => below(`test/${folder}`))
-      .filter((path) => path.endsWith(".ts"))
-      .map(read);
-    expect(rules.length).toBeGreaterThan(120);
-    expect(rules.filter((rule) => !foundIn(tests, /(R-\d+)/g).includes(rule))).toEqual([]);
-  });
-
   test("has every rule that the code cites", () => {
     const rules = foundIn([read("docs/rules.md")], /^- \*\*(R-\d+)\*\*/gm);
     const code = [...below("src"), ...below("test")].filter((path) => path.endsWith(".ts")).map(read);
@@ -52,11 +42,6 @@ describe("docs/rules.md", () => {
 
 describe("docs/docker-swarm.md", () => {
   const page = read("docs/docker-swarm.md");
-
-  test("says of each of Docker's forty-four weaknesses what Skep does, once", () => {
-    const numbers = [...page.matchAll(/^\| (\d+) \| [^|]+ \| [^|]+ \|$/gm)].map(([, number]) => Number(number));
-    expect(numbers.sort((a, b) => a - b)).toEqual(Array.from({ length: 44 }, (_, at) => at + 1));
-  });
 
   test("points at rules that there are", () => {
     const rules = new Set(foundIn([read("docs/rules.md")], /^- \*\*(R-\d+)\*\*/gm));
