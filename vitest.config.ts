@@ -19,9 +19,16 @@ const simulation = [
 ];
 
 /** These tests on real hosts build dist/ again or measure short times, so nothing runs beside them. */
-const alone = ["test/e2e/{compose,demo,failover,hosts,pack,passthrough,systemd,ui}.test.ts"];
+const alone = ["test/e2e/{demo,failover,hosts,pack,passthrough,systemd,ui}.test.ts"];
+
+/** Only `npm run test:long` runs these tests on real hosts. */
+const long = ["test/e2e/**/*.long.test.ts"];
+const longAlone = ["test/e2e/{compose,demo}.long.test.ts"];
 
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000 };
+/** Tests on real hosts wait for half of their time, so three of them keep two cores busy. */
+const sideBySide = { ...onHosts, maxWorkers: 3, sequence: { groupOrder: 1 } };
+const oneByOne = { ...onHosts, maxWorkers: 1, sequence: { groupOrder: 2 } };
 
 const inProcess = {
   // Files share a worker's modules, because loading them for each file takes longer than most tests do.
@@ -58,17 +65,10 @@ export default defineConfig({
       },
       { test: { ...inProcess, name: "simulation", include: simulation } },
       { test: { ...inProcess, name: "integration", include: integration } },
-      {
-        test: {
-          ...onHosts,
-          name: "e2e",
-          include: ["test/e2e/**/*.test.ts"],
-          exclude: alone,
-          maxWorkers: 2,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      { test: { ...onHosts, name: "e2e-alone", include: alone, maxWorkers: 1, sequence: { groupOrder: 2 } } },
+      { test: { ...sideBySide, name: "e2e", include: ["test/e2e/**/*.test.ts"], exclude: [...alone, ...long] } },
+      { test: { ...oneByOne, name: "e2e-alone", include: alone } },
+      { test: { ...sideBySide, name: "long", include: long, exclude: longAlone } },
+      { test: { ...oneByOne, name: "long-alone", include: longAlone } },
     ],
   },
 });

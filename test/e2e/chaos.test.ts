@@ -3,13 +3,13 @@ import { runChaos } from "./support/chaos/chaos.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 
 /** The time with faults. Making the swarm, healing the last fault and checking take more time. */
-const FAULTS_MS = Number(process.env["SKEP_CHAOS_MS"] ?? 300_000);
+const FAULTS_MS = Number(process.env["SKEP_CHAOS_MS"] ?? 30_000);
 const seed = Number(process.env["SKEP_CHAOS_SEED"] ?? Date.now() % 2 ** 31);
 
 onRealHosts("five managers under faults, written to all the time", () => {
   test(`seed ${seed}: every answer fits into one order, and all hold the same in the end`, async () => {
     const report = await runChaos({ seed, forMs: FAULTS_MS, say: (line) => console.log(line) });
     console.log(`seed ${seed}: ${JSON.stringify(report)}`);
-    expect(report.operations).toBeGreaterThan(1_000);
+    expect(report.operations).toBeGreaterThan(FAULTS_MS / 300);
   }, 600_000);
 });

@@ -1,0 +1,126 @@
+// Runs the README's demo like a user, and finds what it leaves behind.
+
+import { type ChildProcess, spawn } from "node:child_process";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, afterEach, beforeAll, beforeEach, expect } from "vitest";
+import { Dockerd } from "../../support/dockerd.js";
+import { eventually } from "./eventually.js";
+
+export const storyMs = 120_000;
+export const noEngine = "unix:///nonexistent/docker.sock";
+
+let folder: string;
+
+/** Gives each test of the file a temporary folder for its demo. */
+export function useDemoFolder(): void {
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), "skep-demo-test-"));
+  });
+  afterEach(() => {
+    // Ends the processes that a failed test left, by their ids.
+    for (const { pid } of processesOf(folder)) process.kill(pid, "SIGKILL");
+    rmSync(folder, { recursive: true });
+  });
+}
+
+/** Starts an engine for the tests of a suite. It runs one container that the demo must leave alone. */
+export function useEngine() {
+  let engine: Dockerd;
+  let other: string;
+  beforeAll(async () => {
+    engine = await Dockerd.start();
+    other = engine.cli("run", "-d", "busybox", "sleep", "1000").trim();
+  });
+  afterAll(() => engine.close());
+  const containers = () => engine.cli("ps", "-aq", "--no-trunc").split("\n").filter(Boolean);
+  return {
+    address: () => engine.address,
+    containers,
+    expectOnlyOtherContainer: () => expect(containers()).toEqual([other]),
+  };
+}
+
+/** Checks that no process and no file of the demo is left. All of its files are below its temporary folder. */
+export function nothingIsLeft(): void {
+  expect(readdirSync(folder)).toEqual([]);
+  expect(processesOf(folder)).toEqual([]);
+}
+
+export function onlyLogsAreLeft(output: string): void {
+  const kept = /the logs stay in (\S+)/.exec(output)?.[1] ?? "";
+  expect(readdirSync(kept).sort()).toEqual(["m1", "m2", "m3", "w1", "w2", "w3"].map((host) => `${host}.log`));
+  rmSync(kept, { recursive: true });
+  nothingIsLeft();
+}
+
+export function pidOf(host: string): number | undefined {
+  return processesOf(folder).find(({ command }) => command.includes(`daemon --name ${host} `))?.pid;
+}
+
+export function kill(host: string): void {
+  const pid = pidOf(host);
+  if (pid === undefined) throw new Error(`no daemon of ${host} runs`);
+  process.kill(pid, "SIGKILL");
+}
+
+/**
+ * The processes with the folder in their command line. Ended processes that still wait for their parent do not count.
+ */
+function processesOf(named: string): readonly { readonly pid: number; readonly command: string }[] {
+  return readdirSync("/proc")
+    .filter((entry) => /^\d+$/.test(entry))
+    .map((entry) => ({ pid: Number(entry), command: commandOf(entry) }))
+    .filter(({ command }) => command.includes(named));
+}
+
+function commandOf(pid: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
+  } catch {
+    return "";
+  }
+}
+
+/** Runs `npm run demo` in its own process group, as in a terminal. */
+export class Demo {
+  output = "";
+  readonly #child: ChildProcess;
+  readonly #exit: Promise<number | null>;
+
+  constructor(dockerHost: string, args: readonly string[]) {
+    this.#child = spawn("npm", ["run", "demo", "--", ...args], {
+      detached: true,
+      env: { ...process.env, DOCKER_HOST: dockerHost, TMPDIR: folder },
+      stdio: ["ignore", "pipe", "pipe"],
+    });
+    for (const stream of [this.#child.stdout, this.#child.stderr]) {
+      stream?.setEncoding("utf8").on("data", (text: string) => {
+        this.output += text;
+      });
+    }
+    this.#exit = new Promise((resolve) => this.#child.once("close", resolve));
+  }
+
+  async said(text: string, withinMs: number): Promise<void> {
+    await eventually(() => this.output.includes(text) || this.#child.exitCode !== null, {
+      what: `the demo says "${text}"`,
+      withinMs,
+      everyMs: 10,
+    });
+    expect(this.output).toContain(text);
+  }
+
+  /** Acts like Ctrl-C: the terminal signals every process of the group. */
+  interrupt(): void {
+    process.kill(-(this.#child.pid ?? 0), "SIGINT");
+  }
+
+  async ended(withinMs: number): Promise<number | null> {
+    const timer = setTimeout(() => process.kill(-(this.#child.pid ?? 0), "SIGKILL"), withinMs);
+    const code = await this.#exit;
+    clearTimeout(timer);
+    return code;
+  }
+}
