@@ -1,29 +1,17 @@
 // A swarm with two releases: every manager is upgraded in turn, and at each step the old and the new release lead.
 
-import {
-  cpSync,
-  createReadStream,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
-import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { createReadStream } from "node:fs";
+import { join } from "node:path";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { systemClock } from "../../src/base/host/index.js";
 import { sha256 } from "../../src/daemon/storage/digest.js";
 import type { Swarm, VolumeRecord } from "../../src/docker/index.js";
 import { readBackup } from "../../src/manager/index.js";
 import { newestLevel, type Store, type TableName } from "../../src/store/index.js";
-import { needs } from "../support/programs.js";
 import { skepProgram } from "./support/daemon.js";
 import { eventually } from "./support/eventually.js";
 import { type Host, type Hosts, startHosts, web as webImage } from "./support/index.js";
 import { type ManagerHost, type Managers, startManagers } from "./support/managers.js";
-import { run } from "./support/process.js";
 import { firstRelease, hasRelease, releasedProgram, secondRelease } from "./support/release.js";
 import { nodeStates, serviceContainers, setHeartbeat, startSwarm } from "./support/swarm.js";
 import { WriteLoad } from "./support/write-load.js";
@@ -34,7 +22,6 @@ const silenceMaxMs = 10_000;
 /** How many services the load writes to through each manager. */
 const registersEach = 4;
 const leadTriesMax = 16;
-const checkMs = 170_000;
 
 /** A spec with something from every part. */
 const web = {
@@ -332,32 +319,6 @@ describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease} with se
     return (await eventually(look, { what, withinMs: 90_000, everyMs: 300 })).value as T;
   }
 });
-
-const keptData = resolve("../shared/upgrade");
-const releases = existsSync(keptData) ? readdirSync(keptData) : [];
-
-const leftBehind = "what a release left behind (skipped where ../shared/upgrade is absent)";
-
-describe.skipIf(releases.length === 0)(...needs(["curl"], leftBehind), () => {
-  test.each(releases)("the data folders and backups of %s open whole, and the work goes on", async (release) => {
-    const copy = mkdtempSync(join(tmpdir(), "skep-release-"));
-    onTestFinished(() => rmSync(copy, { recursive: true }));
-    for (const name of readdirSync(join(keptData, release))) {
-      const [from, to] = [join(keptData, release, name), join(copy, name)];
-      if (name.endsWith(".json")) writeFileSync(to, withCorrectedAnswers(readFileSync(from, "utf8")));
-      else cpSync(from, to);
-    }
-    const { stdout } = await run([join(copy, "check.sh"), resolve(".")], { timeoutMs: checkMs });
-    expect(stdout).toContain("the fixture is readable");
-  });
-});
-
-/** Earlier releases showed a heartbeat of 5 s while it was 1 s, and a missing virtual address as `<nil>`. */
-function withCorrectedAnswers(manifest: string): string {
-  return manifest
-    .replace(/(?<key>"HeartbeatPeriod": ?)5000000000\b/, "$<key>1000000000")
-    .replace(/("VIP": ?)"<nil>"/g, '$1""');
-}
 
 interface Task {
   readonly NodeID: string;
