@@ -1,9 +1,11 @@
-// Stacks from public repositories, compared with what the stock CLI makes of them.
+// Whole stack files, compared with what the stock CLI makes of them. scripts/record-stacks.mjs records our own files.
+import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { ServiceSpec } from "../../src/docker/index.js";
 import {
   compact,
   hasPublicStacks,
+  load,
   loadReal,
   publicNames,
   publicStacks,
@@ -31,23 +33,23 @@ const notInStock = [
 const byName = (objects: readonly object[]): unknown =>
   compact(Object.fromEntries(objects.map((each) => [(each as { Name: string }).Name, each])), notInStock);
 
+test.each(["blog", "monitoring"])(
+  "%s.yml gives the requests of the stock CLI, and so does its printed form",
+  async (name) => {
+    const read = (file: string) => readFileSync(`test/compose/stacks/${file}`, "utf8");
+    const files = { "blog.env": read("blog.env") };
+    const loaded = await load({ ...files, "compose.yaml": read(`${name}.yml`) });
+    await expectRequests(loaded, read(`${name}.json`));
+    await expectRequests(await load({ ...files, "compose.yaml": loaded.yaml() }), read(`${name}.json`));
+  },
+);
+
 describe.skipIf(!hasPublicStacks)(`real stacks ${whereAbsent}`, () => {
   test("there are 40", () => expect(realNames).toHaveLength(40));
 
   test.each(recorded)("%s gives the requests of the stock CLI, and so does its printed form", async (name) => {
     const loaded = await loadReal(name);
-    const { services, networks, payloads } = await loaded.stack();
-    const stock = JSON.parse(stockText(`${name}.api-28.2.2.json`)) as Record<
-      "networks" | "secrets" | "configs",
-      object[]
-    > & { services: ServiceSpec[] };
-    expect(byName(services.map(({ spec }) => comparable(spec)))).toEqual(byName(stock.services.map(comparable)));
-    expect(byName(networks.flatMap(({ request }) => (request ? { ...request, Scope: "" } : [])))).toEqual(
-      byName(stock.networks),
-    );
-    expect(byName(payloads.flatMap(({ name: Name, spec }) => (spec ? { Name, ...spec } : [])))).toEqual(
-      byName([...stock.secrets, ...stock.configs]),
-    );
+    await expectRequests(loaded, stockText(`${name}.api-28.2.2.json`));
     expect((await loadReal(name, { printed: loaded.yaml() }, "printed")).model).toEqual(loaded.model);
   });
 
@@ -93,6 +95,20 @@ describe.skipIf(!hasPublicStacks)(`real stacks ${whereAbsent}`, () => {
     await expect(loadReal("mail-geek")).rejects.toThrow(/^mail-geek.yml:33: invalid YAML: .*Check the indentation/);
   });
 });
+
+async function expectRequests(loaded: Awaited<ReturnType<typeof load>>, recording: string): Promise<void> {
+  const { services, networks, payloads } = await loaded.stack();
+  const stock = JSON.parse(recording) as Record<"networks" | "secrets" | "configs", object[]> & {
+    services: ServiceSpec[];
+  };
+  expect(byName(services.map(({ spec }) => comparable(spec)))).toEqual(byName(stock.services.map(comparable)));
+  expect(byName(networks.flatMap(({ request }) => (request ? { ...request, Scope: "" } : [])))).toEqual(
+    byName(stock.networks),
+  );
+  expect(byName(payloads.flatMap(({ name: Name, spec }) => (spec ? { Name, ...spec } : [])))).toEqual(
+    byName([...stock.secrets, ...stock.configs]),
+  );
+}
 
 /** Without the default protocol, and without the mounts of the key `tmpfs`, which the stock CLI loses. */
 function comparable(spec: ServiceSpec): object {
