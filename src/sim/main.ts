@@ -1,13 +1,17 @@
 // npm run sim -- [raft|cluster] --seeds A..B …: chooses the simulation and reads its options.
 
-import { clusterMain, clusterThread } from "./cluster/main.js";
+import { clusterSimulator, replay } from "./cluster/main.js";
+import { type Plan } from "./cluster/plan.js";
+import { runSeeds, serveSeeds } from "./host/seeds.js";
 import { terminal } from "./host/terminal.js";
 import { isMainThread } from "./host/threads.js";
-import { raftMain, raftThread } from "./raft/main.js";
+import { raftSimulator } from "./raft/main.js";
 
 const usage = `usage: npm run sim -- [raft] --seeds A..B [--jobs N] [--seconds S] [--stack]
        npm run sim -- cluster --seeds A..B [--jobs N] [--seconds S] [--steps N] [--trace] [--stack]
        npm run sim -- cluster --plan JSON [--trace] [--stack]`;
+
+const simulator = terminal.args()[0] === "cluster" ? clusterSimulator : raftSimulator;
 
 async function main(args: readonly string[]): Promise<void> {
   const after = (flag: string): string | undefined => (args.includes(flag) ? args[args.indexOf(flag) + 1] : undefined);
@@ -21,14 +25,14 @@ async function main(args: readonly string[]): Promise<void> {
   const [first, last] = [Number(from), Number(to ?? from)];
   const steps = after("--steps");
   const [jobs, seconds] = [Number(after("--jobs") ?? 1), Number(after("--seconds") ?? Number.POSITIVE_INFINITY)];
-  const seeds = { first, last, jobs, seconds, isStackShown: has("--stack") };
-  const program = new URL(import.meta.url);
-  if (args[0] !== "cluster") return raftMain(seeds, program);
-  const ofCluster = { steps: steps === undefined ? undefined : Number(steps), isTraced: has("--trace"), plan };
-  return clusterMain({ ...seeds, ...ofCluster }, program);
+  const shown = { isStackShown: has("--stack"), isTraced: has("--trace") };
+  const seeds = { first, last, jobs, seconds, steps: steps === undefined ? undefined : Number(steps), ...shown };
+  if (plan !== undefined) return replay(JSON.parse(plan) as Plan, seeds);
+  return runSeeds(simulator, seeds, new URL(import.meta.url));
 }
 
+// Programs throw many errors, and few are ever read. So stacks are left out.
+if (!terminal.args().includes("--stack")) Error.stackTraceLimit = 0;
 terminal.allowManyListeners();
 if (isMainThread) await main(terminal.args());
-else if (terminal.args()[0] === "cluster") clusterThread();
-else raftThread();
+else serveSeeds(simulator);

@@ -1,5 +1,6 @@
 // Spreads work over threads of this process. Each thread runs the same program and handles one task at a time.
 
+import { once } from "node:events";
 import { isMainThread, parentPort, Worker } from "node:worker_threads";
 
 /** Most objects of a simulation die young. */
@@ -32,22 +33,13 @@ export async function inThreads<Task, Result>(
     const thread = new Worker(program, { argv: [...args], resourceLimits });
     try {
       for (let next = tasks.next(); next.done !== true; next = tasks.next()) {
-        await onResult(await ask<Task, Result>(thread, next.value));
+        thread.postMessage(next.value);
+        const [result] = await once(thread, "message");
+        await onResult(result as Result);
       }
     } finally {
       await thread.terminate();
     }
   };
   await Promise.all(Array.from({ length: count }, one));
-}
-
-function ask<Task, Result>(thread: Worker, task: Task): Promise<Result> {
-  return new Promise((resolve, reject) => {
-    thread.once("error", reject);
-    thread.once("message", (result: Result) => {
-      thread.off("error", reject);
-      resolve(result);
-    });
-    thread.postMessage(task);
-  });
 }

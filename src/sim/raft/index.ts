@@ -7,5 +7,5 @@ export { CheckFailed, Checks, type Visible } from "./checks.js";
 export { drawPlan, type Fault, type FaultKind, type Plan } from "./plan.js";
 export type { Plants } from "./plants.js";
 export { type RaftRun, type RunCounts, runPlan, runRaftSeed } from "./run.js";
-export { type Shrunk, shrink } from "./shrink.js";
+export { shrink } from "./shrink.js";
 export { Totals } from "./totals.js";
