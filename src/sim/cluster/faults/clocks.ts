@@ -3,24 +3,23 @@
 import type { SeededRandom } from "../../random.js";
 import type { SimCluster } from "../cluster.js";
 import type { SimHost } from "../host.js";
-import { type Fault, type Faults, onHost } from "./fault.js";
+import { type Fault, type Faults, onHost, type Target } from "./fault.js";
 
 export const clockFaults: Faults = {
-  "skew clock": [2, skewClock],
+  "skew clock": [2, onHost(skewClock)],
   "jump clocks": [1, jumpClocks],
-  "tick skew": [3, skewTicks],
-  "leap clock": [1, leapClock],
+  "tick skew": [3, onAnyOrLeader(skewTicks)],
+  "leap clock": [1, onAnyOrLeader(leapClock)],
 };
 
 /** The longest leap, as a power of ten. */
 const leapPowers = 6;
 
 /** A difference that healthy clocks may have. */
-function skewClock(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, ({ name, clock }) => {
-    clock.wallOffsetMs = random.int(8_000) - 4_000;
-    return { what: `the wall clock of ${name} is off by ${clock.wallOffsetMs} ms` };
-  });
+function skewClock({ host, random }: Target): ReturnType<Fault> {
+  const { name, clock } = host;
+  clock.wallOffsetMs = random.int(8_000) - 4_000;
+  return { what: `the wall clock of ${name} is off by ${clock.wallOffsetMs} ms` };
 }
 
 /** Somebody sets the wall clock, which all hosts share. */
@@ -31,40 +30,31 @@ function jumpClocks(cluster: SimCluster, random: SeededRandom): ReturnType<Fault
 }
 
 /** The clock of a machine runs too fast or too slow, for its engine, daemon and manager. */
-function skewTicks(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onAnyOrLeader(cluster, random, (host) => {
-    const rate = random.pick([0.3, 0.7, 1.5, 3]) ?? 1;
+function skewTicks({ host, cluster, random }: Target): ReturnType<Fault> {
+  const rate = random.pick([0.3, 0.7, 1.5, 3]) ?? 1;
+  disturb(cluster, host);
+  host.skew(rate);
+  const end = (): void => {
     disturb(cluster, host);
-    host.skew(rate);
-    const end = (): void => {
-      disturb(cluster, host);
-      host.skew(1);
-    };
-    return { what: `the clock of ${host.name} takes ${rate} ms for one`, end };
-  });
+    host.skew(1);
+  };
+  return { what: `the clock of ${host.name} takes ${rate} ms for one`, end };
 }
 
 /** Like a virtual machine that was suspended: every program finds itself late. */
-function leapClock(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onAnyOrLeader(cluster, random, (host) => {
-    const byMs = Math.round(random.next() * 10 ** random.int(leapPowers));
-    disturb(cluster, host);
-    host.clock.leap(byMs);
-    return { what: `the clock of ${host.name} leaps by ${byMs} ms` };
-  });
+function leapClock({ host, cluster, random }: Target): ReturnType<Fault> {
+  const byMs = Math.round(random.next() * 10 ** random.int(leapPowers));
+  disturb(cluster, host);
+  host.clock.leap(byMs);
+  return { what: `the clock of ${host.name} leaps by ${byMs} ms` };
 }
 
-function onAnyOrLeader(
-  cluster: SimCluster,
-  random: SeededRandom,
-  fault: (host: SimHost) => ReturnType<Fault>,
-): ReturnType<Fault> {
-  const { leader } = cluster.managers;
-  const isAtLeader = random.chance(0.5);
-  return onHost(cluster, random, (any) => {
-    const led = leader && cluster.members.find(({ name }) => name === leader.name);
-    return fault(isAtLeader && led ? led : any);
-  });
+function onAnyOrLeader(fault: (target: Target) => ReturnType<Fault>): Fault {
+  return (cluster, random) => {
+    const isAtLeader = random.chance(0.5);
+    const leader = isAtLeader && cluster.members.find(({ name }) => name === cluster.managers.leader?.name);
+    return onHost((target) => fault(leader ? { ...target, host: leader } : target))(cluster, random);
+  };
 }
 
 /** A manager's fault may affect all hosts. */

@@ -14,13 +14,18 @@ export type Fault = (
 
 export type Faults = Readonly<Record<string, readonly [weight: number, fault: Fault]>>;
 
-export function onHost(
-  cluster: SimCluster,
-  random: SeededRandom,
-  fault: (host: SimHost) => ReturnType<Fault>,
-): ReturnType<Fault> {
-  const host = random.pick(cluster.members);
-  return host && fault(host);
+export interface Target {
+  readonly host: SimHost;
+  readonly cluster: SimCluster;
+  readonly random: SeededRandom;
+}
+
+/** Strikes a random member. */
+export function onHost(fault: (target: Target) => ReturnType<Fault>): Fault {
+  return (cluster, random) => {
+    const host = random.pick(cluster.members);
+    return host && fault({ host, cluster, random });
+  };
 }
 
 /** Without power there is nothing to repair on a host, because it comes back healthy. */

@@ -2,19 +2,19 @@
 
 import type { SeededRandom } from "../../random.js";
 import type { SimCluster } from "../cluster.js";
-import { type Fault, type Faults, ifPowered, onHost } from "./fault.js";
+import { type Fault, type Faults, ifPowered, onHost, type Target } from "./fault.js";
 
 export const hostFaults: Faults = {
   "kill container": [6, killContainer],
-  "kill daemon": [3, killDaemon],
-  "stop daemon": [3, stopDaemon],
-  "pause daemon": [2, pauseDaemon],
-  "power off": [3, powerOff],
-  "cut line": [4, cutLine],
-  "reset line": [2, resetLine],
-  "freeze engine": [3, freezeEngine],
-  "crash engine": [3, crashEngine],
-  "lose answers": [3, loseAnswers],
+  "kill daemon": [3, onHost(killDaemon)],
+  "stop daemon": [3, onHost(stopDaemon)],
+  "pause daemon": [2, onHost(pauseDaemon)],
+  "power off": [3, onHost(powerOff)],
+  "cut line": [4, onHost(cutLine)],
+  "reset line": [2, onHost(resetLine)],
+  "freeze engine": [3, onHost(freezeEngine)],
+  "crash engine": [3, onHost(crashEngine)],
+  "lose answers": [3, onHost(loseAnswers)],
   "fail pulls": [2, failPulls],
 };
 
@@ -25,80 +25,64 @@ function killContainer(cluster: SimCluster, random: SeededRandom): ReturnType<Fa
   return { what: `a container of ${victim.serviceName} on ${victim.host} is killed` };
 }
 
-function killDaemon(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    if (!host.isDaemonUp) return undefined;
+export function killDaemon({ host }: Target): ReturnType<Fault> {
+  if (!host.isDaemonUp) return undefined;
+  host.killDaemon();
+  return { what: `the daemon of ${host.name} is killed`, end: () => host.startDaemon() };
+}
+
+export function stopDaemon({ host, random }: Target, mayLeave = true): ReturnType<Fault> {
+  if (!host.isDaemonUp) return undefined;
+  const reason = !mayLeave || random.chance(0.8) ? "restarting" : "leaving";
+  // The goodbye is not awaited. Whatever happens to this daemon, the next one starts when the fault ends.
+  void host.stopDaemon(reason);
+  const end = (): void => {
+    if (!host.isPowered || !host.isMember) return;
     host.killDaemon();
-    return { what: `the daemon of ${host.name} is killed`, end: () => host.startDaemon() };
-  });
+    host.startDaemon();
+  };
+  return { what: `the daemon of ${host.name} is told to stop, ${reason}`, end };
 }
 
-function stopDaemon(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    if (!host.isDaemonUp) return undefined;
-    const reason = random.chance(0.8) ? "restarting" : "leaving";
-    // The goodbye is not awaited. Whatever happens to this daemon, the next one starts when the fault ends.
-    void host.stopDaemon(reason);
-    const end = (): void => {
-      if (!host.isPowered || !host.isMember) return;
-      host.killDaemon();
-      host.startDaemon();
-    };
-    return { what: `the daemon of ${host.name} is told to stop, ${reason}`, end };
-  });
+export function powerOff({ host }: Target): ReturnType<Fault> {
+  if (!host.isPowered) return undefined;
+  host.powerOff();
+  return { what: `${host.name} loses its power`, end: () => host.powerOn() };
 }
 
-function powerOff(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    if (!host.isPowered) return undefined;
-    host.powerOff();
-    return { what: `${host.name} loses its power`, end: () => host.powerOn() };
-  });
+function cutLine({ host }: Target): ReturnType<Fault> {
+  if (host.link.isCut || !host.isPowered) return undefined;
+  host.cutLine();
+  return { what: `the line of ${host.name} is cut`, end: ifPowered(host, () => host.healLine()) };
 }
 
-function cutLine(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    if (host.link.isCut || !host.isPowered) return undefined;
-    host.cutLine();
-    return { what: `the line of ${host.name} is cut`, end: ifPowered(host, () => host.healLine()) };
-  });
+function resetLine({ host }: Target): ReturnType<Fault> {
+  host.disturb();
+  host.link.reset();
+  return { what: `the connections of ${host.name} are reset` };
 }
 
-function resetLine(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    host.disturb();
-    host.link.reset();
-    return { what: `the connections of ${host.name} are reset` };
-  });
+function freezeEngine({ host }: Target): ReturnType<Fault> {
+  if (!host.isPowered) return undefined;
+  host.freezeEngine();
+  return { what: `the engine of ${host.name} freezes`, end: ifPowered(host, () => host.recoverEngine()) };
 }
 
-function freezeEngine(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    if (!host.isPowered) return undefined;
-    host.freezeEngine();
-    return { what: `the engine of ${host.name} freezes`, end: ifPowered(host, () => host.recoverEngine()) };
-  });
+function crashEngine({ host, random }: Target): ReturnType<Fault> {
+  if (!host.isPowered) return undefined;
+  const killed = random.chance(0.5);
+  host.crashEngine();
+  return {
+    what: `the engine of ${host.name} crashes${killed ? " with its containers" : ""}`,
+    end: ifPowered(host, () => host.recoverEngine({ killed })),
+  };
 }
 
-function crashEngine(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    if (!host.isPowered) return undefined;
-    const killed = random.chance(0.5);
-    host.crashEngine();
-    return {
-      what: `the engine of ${host.name} crashes${killed ? " with its containers" : ""}`,
-      end: ifPowered(host, () => host.recoverEngine({ killed })),
-    };
-  });
-}
-
-function loseAnswers(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    const count = 1 + random.int(3);
-    host.disturb();
-    host.engine.loseAnswers(count);
-    return { what: `${count} answers of the engine of ${host.name} get lost` };
-  });
+function loseAnswers({ host, random }: Target): ReturnType<Fault> {
+  const count = 1 + random.int(3);
+  host.disturb();
+  host.engine.loseAnswers(count);
+  return { what: `${count} answers of the engine of ${host.name} get lost` };
 }
 
 function failPulls(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
@@ -113,15 +97,13 @@ function failPulls(cluster: SimCluster, random: SeededRandom): ReturnType<Fault>
   };
 }
 
-function pauseDaemon(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    if (!host.isDaemonUp) return undefined;
+export function pauseDaemon({ host, cluster }: Target): ReturnType<Fault> {
+  if (!host.isDaemonUp) return undefined;
+  cluster.disturb();
+  host.pauseDaemon();
+  const end = (): void => {
     cluster.disturb();
-    host.pauseDaemon();
-    const end = (): void => {
-      cluster.disturb();
-      host.resumeDaemon();
-    };
-    return { what: `the daemon of ${host.name} stands still`, end };
-  });
+    host.resumeDaemon();
+  };
+  return { what: `the daemon of ${host.name} stands still`, end };
 }

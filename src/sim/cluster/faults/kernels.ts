@@ -1,57 +1,47 @@
 // Faults of a host's kernel and its bridges: they are slow, refuse changes, or somebody else alters them.
 
-import type { SeededRandom } from "../../random.js";
-import type { SimCluster } from "../cluster.js";
-import { type Fault, type Faults, onHost } from "./fault.js";
+import { type Fault, type Faults, onHost, type Target } from "./fault.js";
 
 /** The time that each change then takes. */
 const slowMs = 400;
 
 export const kernelFaults: Faults = {
-  "slow kernel": [1, slowKernel],
-  "kernel refuses": [2, refuse],
-  "alter tables": [3, alterTables],
-  "remove bridge": [1, removeBridge],
+  "slow kernel": [1, onHost(slowKernel)],
+  "kernel refuses": [2, onHost(refuse)],
+  "alter tables": [3, onHost(alterTables)],
+  "remove bridge": [1, onHost(removeBridge)],
 };
 
-function slowKernel(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
+function slowKernel({ host }: Target): ReturnType<Fault> {
+  host.disturb();
+  host.kernel.slowDown(slowMs);
+  const end = (): void => {
     host.disturb();
-    host.kernel.slowDown(slowMs);
-    const end = (): void => {
-      host.disturb();
-      host.kernel.slowDown(0);
-    };
-    return { what: `the kernel of ${host.name} takes ${slowMs} ms for each change`, end };
-  });
+    host.kernel.slowDown(0);
+  };
+  return { what: `the kernel of ${host.name} takes ${slowMs} ms for each change`, end };
 }
 
-function refuse(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    const count = 1 + random.int(6);
-    host.disturb();
-    host.kernel.refuse(count);
-    return { what: `the kernel of ${host.name} refuses ${count} changes` };
-  });
+function refuse({ host, random }: Target): ReturnType<Fault> {
+  const count = 1 + random.int(6);
+  host.disturb();
+  host.kernel.refuse(count);
+  return { what: `the kernel of ${host.name} refuses ${count} changes` };
 }
 
-function alterTables(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    const what = random.pick(["rules", "port", "entries", "balancer", "leg"] as const) ?? "rules";
-    if (!host.kernel.alter(what)) return undefined;
-    host.disturb();
-    return { what: `somebody removes ${what} of the overlay networks of ${host.name}` };
-  });
+function alterTables({ host, random }: Target): ReturnType<Fault> {
+  const what = random.pick(["rules", "port", "entries", "balancer", "leg"] as const) ?? "rules";
+  if (!host.kernel.alter(what)) return undefined;
+  host.disturb();
+  return { what: `somebody removes ${what} of the overlay networks of ${host.name}` };
 }
 
 /** `docker network rm`, which is refused while a container runs in the network. */
-function removeBridge(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onHost(cluster, random, (host) => {
-    const bridge = random.pick(host.engine.localNetworks);
-    if (!bridge || !host.isPowered) return undefined;
-    host.disturb();
-    host.kernel.wasAltered();
-    host.engine.removeNetwork(bridge.id, new AbortController().signal).catch(() => undefined);
-    return { what: `somebody removes the bridge of network ${bridge.name} of ${host.name}` };
-  });
+function removeBridge({ host, random }: Target): ReturnType<Fault> {
+  const bridge = random.pick(host.engine.localNetworks);
+  if (!bridge || !host.isPowered) return undefined;
+  host.disturb();
+  host.kernel.wasAltered();
+  host.engine.removeNetwork(bridge.id, new AbortController().signal).catch(() => undefined);
+  return { what: `somebody removes the bridge of network ${bridge.name} of ${host.name}` };
 }

@@ -1,55 +1,26 @@
 // Faults of managers. Half of them strike the leader, because that has the largest effect.
 
 import { graceTimeouts } from "../../../raft/index.js";
-import type { SeededRandom } from "../../random.js";
 import type { SimCluster } from "../cluster.js";
 import type { SimHost } from "../host.js";
 import { diskMs, electionMs, type SimManager } from "../manager.js";
-import type { Fault, Faults } from "./fault.js";
+import { type Fault, type Faults, type Target } from "./fault.js";
+import { killDaemon, pauseDaemon, powerOff, stopDaemon } from "./hosts.js";
 
 export const managerFaults: Faults = {
-  "manager dies": [4, managerDies],
-  "manager restarts": [2, managerRestarts],
-  "manager loses power": [4, managerLosesPower],
+  "manager dies": [4, onManager(killDaemon)],
+  "manager restarts": [2, onManager((target) => stopDaemon(target, false))],
+  "manager loses power": [4, onManager(powerOff)],
   outage: [1, outage],
-  "manager pauses": [2, managerPauses],
-  "manager dies at its disk": [3, diesWithin],
-  "slow disk": [2, slowDisk],
-  "full disk": [2, fullDisk],
-  "failed disk": [2, failedDisk],
-  "wiped manager": [2, wiped],
-  "flipped bit": [2, flippedBit],
+  "manager pauses": [2, onManager(managerPauses)],
+  "manager dies at its disk": [3, onManager(diesWithin)],
+  "slow disk": [2, onManager(slowDisk)],
+  "full disk": [2, onManager(fullDisk)],
+  "failed disk": [2, onManager(failedDisk)],
+  "wiped manager": [2, onManager(wiped)],
+  "flipped bit": [2, onManager(flippedBit)],
   "hand over": [2, handOver],
 };
-
-function managerDies(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onManager(cluster, random, (_manager, host) => {
-    if (!host.isDaemonUp) return undefined;
-    host.killDaemon();
-    return { what: `manager ${host.name} dies`, end: () => host.startDaemon() };
-  });
-}
-
-function managerRestarts(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onManager(cluster, random, (_manager, host) => {
-    if (!host.isDaemonUp) return undefined;
-    void host.stopDaemon("restarting");
-    const end = (): void => {
-      if (!host.isPowered || !host.isMember) return;
-      host.killDaemon();
-      host.startDaemon();
-    };
-    return { what: `manager ${host.name} is told to restart`, end };
-  });
-}
-
-function managerLosesPower(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onManager(cluster, random, (_manager, host) => {
-    if (!host.isPowered) return undefined;
-    host.powerOff();
-    return { what: `manager ${host.name} loses its power`, end: () => host.powerOn() };
-  });
-}
 
 function outage(cluster: SimCluster): ReturnType<Fault> {
   cluster.disturb();
@@ -62,82 +33,58 @@ function outage(cluster: SimCluster): ReturnType<Fault> {
   return { what: "all managers lose their power", end };
 }
 
-function managerPauses(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onManager(cluster, random, (manager, host) => {
-    if (!manager.isUp) return undefined;
-    cluster.disturb();
-    host.pauseDaemon();
-    const end = (): void => {
-      cluster.disturb();
-      host.resumeDaemon();
-    };
-    // A paused leader looks busy, and gets more time. Half of the pauses also use up that time.
-    return {
-      what: `manager ${host.name} stands still`,
-      end,
-      extraMs: random.chance(0.5) ? graceTimeouts * electionMs : 0,
-    };
-  });
+function managerPauses(target: ManagerTarget): ReturnType<Fault> {
+  const pause = target.manager.isUp ? pauseDaemon(target) : undefined;
+  // A paused leader looks busy, and gets more time. Half of the pauses also use up that time.
+  return pause && { ...pause, extraMs: target.random.chance(0.5) ? graceTimeouts * electionMs : 0 };
 }
 
 /** Dies in the middle of a write, after a number of disk operations. */
-function diesWithin(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onManager(cluster, random, (manager, host) => {
-    if (!manager.isUp) return undefined;
-    const operations = 1 + random.int(12);
-    manager.disk.crashAfter(operations);
-    const end = (): void => {
-      if (host.isPowered && manager.disk.isDead) host.powerOff();
-      manager.disk.crashAfter(Number.POSITIVE_INFINITY);
-      host.powerOn();
-    };
-    return { what: `the machine of manager ${host.name} dies within the ${operations}th operation of its disk`, end };
-  });
+function diesWithin({ manager, host, random }: ManagerTarget): ReturnType<Fault> {
+  if (!manager.isUp) return undefined;
+  const operations = 1 + random.int(12);
+  manager.disk.crashAfter(operations);
+  const end = (): void => {
+    if (host.isPowered && manager.disk.isDead) host.powerOff();
+    manager.disk.crashAfter(Number.POSITIVE_INFINITY);
+    host.powerOn();
+  };
+  return { what: `the machine of manager ${host.name} dies within the ${operations}th operation of its disk`, end };
 }
 
-function slowDisk(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onManager(cluster, random, (manager) => {
-    const ms = random.pick([5, 30, 150, 600]) ?? diskMs;
-    cluster.disturb();
-    manager.disk.delayMs.sync = ms;
-    return { what: `each sync of manager ${manager.name} takes ${ms} ms`, end: () => mend(cluster, manager) };
-  });
+function slowDisk({ manager, cluster, random }: ManagerTarget): ReturnType<Fault> {
+  const ms = random.pick([5, 30, 150, 600]) ?? diskMs;
+  cluster.disturb();
+  manager.disk.delayMs.sync = ms;
+  return { what: `each sync of manager ${manager.name} takes ${ms} ms`, end: () => mend(cluster, manager) };
 }
 
-function fullDisk(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onManager(cluster, random, (manager) => {
-    cluster.disturb();
-    manager.disk.capacityBytes = 0;
-    return { what: `the disk of manager ${manager.name} is full`, end: () => mend(cluster, manager) };
-  });
+function fullDisk({ manager, cluster }: ManagerTarget): ReturnType<Fault> {
+  cluster.disturb();
+  manager.disk.capacityBytes = 0;
+  return { what: `the disk of manager ${manager.name} is full`, end: () => mend(cluster, manager) };
 }
 
-function failedDisk(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onManager(cluster, random, (manager) => {
-    const kind = random.pick(["sync", "write", "syncFolder", "rename"] as const) ?? "sync";
-    cluster.disturb();
-    manager.disk.failNext = kind;
-    return { what: `the next ${kind} of manager ${manager.name} fails`, end: () => mend(cluster, manager) };
-  });
+function failedDisk({ manager, cluster, random }: ManagerTarget): ReturnType<Fault> {
+  const kind = random.pick(["sync", "write", "syncFolder", "rename"] as const) ?? "sync";
+  cluster.disturb();
+  manager.disk.failNext = kind;
+  return { what: `the next ${kind} of manager ${manager.name} fails`, end: () => mend(cluster, manager) };
 }
 
 /** The manager forgets its promises. So this strikes only one at a time, while the others do not need it. */
-function wiped(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onManager(cluster, random, (manager, host) => {
-    if (!cluster.managers.mayLose(manager) || !host.isDaemonUp) return undefined;
-    manager.wipe();
-    void manager.restart();
-    return { what: `manager ${host.name} loses its log` };
-  });
+function wiped({ manager, host, cluster }: ManagerTarget): ReturnType<Fault> {
+  if (!cluster.managers.mayLose(manager) || !host.isDaemonUp) return undefined;
+  manager.wipe();
+  void manager.restart();
+  return { what: `manager ${host.name} loses its log` };
 }
 
 /** The manager must notice the flipped bit and refuse to start. Another member then replaces it. */
-function flippedBit(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  return onManager(cluster, random, (manager, host) => {
-    if (!cluster.managers.mayLose(manager) || !host.isDaemonUp) return undefined;
-    const isFlipped = manager.flip(random.next());
-    return { what: `${isFlipped ? "a bit turns over on the disk of" : "nothing is to be lost by"} ${host.name}` };
-  });
+function flippedBit({ manager, host, cluster, random }: ManagerTarget): ReturnType<Fault> {
+  if (!cluster.managers.mayLose(manager) || !host.isDaemonUp) return undefined;
+  const isFlipped = manager.flip(random.next());
+  return { what: `${isFlipped ? "a bit turns over on the disk of" : "nothing is to be lost by"} ${host.name}` };
 }
 
 function handOver(cluster: SimCluster): ReturnType<Fault> {
@@ -156,15 +103,17 @@ function hostsOf(cluster: SimCluster): readonly SimHost[] {
   return cluster.members.filter(({ name }) => cluster.managers.get(name));
 }
 
-function onManager(
-  cluster: SimCluster,
-  random: SeededRandom,
-  fault: (manager: SimManager, host: SimHost) => ReturnType<Fault>,
-): ReturnType<Fault> {
-  const { leader } = cluster.managers;
-  const isAtLeader = random.chance(0.5);
-  const any = random.pick(hostsOf(cluster));
-  const host = isAtLeader && leader ? cluster.members.find(({ name }) => name === leader.name) : any;
-  const manager = host && cluster.managers.get(host.name);
-  return manager && fault(manager, host);
+interface ManagerTarget extends Target {
+  readonly manager: SimManager;
+}
+
+function onManager(fault: (target: ManagerTarget) => ReturnType<Fault>): Fault {
+  return (cluster, random) => {
+    const { leader } = cluster.managers;
+    const isAtLeader = random.chance(0.5);
+    const any = random.pick(hostsOf(cluster));
+    const host = isAtLeader && leader ? cluster.members.find(({ name }) => name === leader.name) : any;
+    const manager = host && cluster.managers.get(host.name);
+    return manager && fault({ manager, host, cluster, random });
+  };
 }
