@@ -2,6 +2,7 @@
 
 import type { Clock, Log, Metrics } from "../base/index.js";
 import type {
+  Convergence,
   DrainPlan,
   Explanation,
   OverviewChange,
@@ -12,6 +13,7 @@ import type {
   UsageHistory,
 } from "../docker/index.js";
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
+import type { Service } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
 import type { Control, ServiceWish, View } from "../manager/control/index.js";
 import type {
@@ -60,6 +62,7 @@ export interface NetworkInterface {
 
 /** Explains why a service is not as asked, and what a change would do. It only reads the applied state. */
 export interface Insight {
+  convergence(view: View, service: Service, nowMs: number): Convergence;
   /** `service`: id, name or id prefix. `nowMs`: wall time. */
   explain(view: View, service: string, nowMs: number): Explanation;
   /** Never rejects: an output says why its lines are missing. */

@@ -22,6 +22,9 @@ export class DaemonError extends CliError {
   }
 }
 
+/** The daemon does not listen, or the connection broke. */
+export class ConnectionError extends CliError {}
+
 /** A flag that is wrong: exit code 125 and the usage lines, as in docker 28. */
 export class FlagError extends CliError {
   override readonly name: string = "FlagError";

@@ -1,5 +1,5 @@
 // Chooses the daemon for a command, and makes the error when it does not answer.
-import { CliError } from "./errors.js";
+import { CliError, ConnectionError } from "./errors.js";
 import type { Address, TlsFiles } from "./world.js";
 
 export const apiVersionMax = "1.50";
@@ -57,9 +57,9 @@ export function cannotConnect(host: string, error: unknown): CliError {
     );
   }
   if (code === "ENOENT" || code === "ECONNREFUSED") {
-    return new CliError(`Cannot connect to the Skep daemon at ${host}. Is the skep daemon running?`, 1, error);
+    return new ConnectionError(`Cannot connect to the Skep daemon at ${host}. Is the skep daemon running?`, 1, error);
   }
-  return new CliError(`error during connect: ${why} (${host})`, 1, error);
+  return new ConnectionError(`error during connect: ${why} (${host})`, 1, error);
 }
 
 /** Sorts `1.9` before `1.41`. */

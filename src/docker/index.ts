@@ -16,6 +16,7 @@ export { forClient, keepCluster, keepService, withoutCleared } from "./client-ve
 export * from "./cluster.js";
 export type * from "./common.js";
 export type * from "./container.js";
+export * from "./convergence.js";
 export { differences } from "./differences.js";
 export type { Labels } from "./fields.js";
 export type * from "./host-access.js";

@@ -1,6 +1,7 @@
 // The answers of `skep service explain` and `skep service plan`. Docker has no such calls.
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import type { Verdict } from "./convergence.js";
 import type { TaskState } from "./task.js";
 import type { VolumeRecord } from "./volume.js";
 
@@ -13,6 +14,8 @@ export interface Explanation {
   readonly ID: string;
   readonly Name: string;
   readonly Mode: ServiceModeWord;
+  /** Absent in the answer of an earlier release. */
+  readonly Verdict?: Verdict;
   readonly Running: number;
   /** The number of tasks asked for; in a job, of completions. */
   readonly Desired: number;

@@ -1,18 +1,21 @@
-// Offers the task counts and the update state of each service to Prometheus. Only the leader offers them, so that a
+// Offers the task counts, the update state and the verdict of each service to Prometheus. Only the leader offers them, so that a
 // sum over all managers counts each service once.
 
-import { type Collect, type Metrics, Wake } from "../base/index.js";
+import { type Clock, type Collect, type Metrics, Wake } from "../base/index.js";
 import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
 import { specOf, type View } from "../store/index.js";
 import { countTasks } from "./control/index.js";
+import { convergenceOf } from "./insight/index.js";
 
 export class ServiceMetrics {
   readonly #view: View;
   readonly #metrics: Metrics;
+  readonly #clock: Clock;
 
-  constructor({ store, metrics }: { readonly store: View; readonly metrics: Metrics }) {
+  constructor({ store, metrics, clock }: { readonly store: View; readonly metrics: Metrics; readonly clock: Clock }) {
     this.#view = store;
     this.#metrics = metrics;
+    this.#clock = clock;
   }
 
   /** The series end with the leadership. Each scrape counts again, so nothing runs in between. */
@@ -39,6 +42,14 @@ export class ServiceMetrics {
       "skep_service_update_state",
       "1 for the state of a service's last update.",
       each(({ updateStatus }) => [[1, { state: stateWord(updateStatus?.state) }]]),
+    );
+    metrics.collected(
+      "skep_service_convergence",
+      "1 for the state of a service's convergence, with the reason why tasks do not run.",
+      each((service) => {
+        const { State, Reason = "none" } = convergenceOf(view, service, this.#clock.now());
+        return [[1, { state: State, reason: Reason }]];
+      }),
     );
     await new Wake().wait(signal);
   }

@@ -50,7 +50,7 @@ export { dynamicPorts, ingressPortsOf, type PortHolder, portKey, refusePortConfl
 export type { Quorum, QuorumManager } from "./quorum.js";
 export { withRemovedNode } from "./removed.js";
 export * from "./resources.js";
-export { backoffMaxMs, mayRestart, recordAfterEnd } from "./restarts.js";
+export { backoffMaxMs, mayRestart, ranLong, recordAfterEnd } from "./restarts.js";
 export { certificatesIn, trustedRoots } from "./roots.js";
 export type { SessionPeer } from "./session-peer.js";
 export { specWarnings } from "./spec-warnings.js";

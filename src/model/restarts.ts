@@ -52,7 +52,8 @@ function grown(policy: EffectiveRestart, delay: number): number {
   return Math.max(policy.delayMs, Math.min(backoffMaxMs, Math.max(backoffFirstMs, delay * 2)));
 }
 
-function ranLong(task: Task): boolean {
+/** Whether the task ran for so long that earlier failures no longer count. */
+export function ranLong(task: Task): boolean {
   const since = task.restart?.runningSince;
   return since !== undefined && statusAtMs(task) - millis(since) >= healthyMs;
 }

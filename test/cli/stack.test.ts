@@ -4,9 +4,9 @@ import { SwarmError } from "../../src/base/index.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { commandLineOf } from "./support/cluster.js";
 
-async function start() {
+async function start(options = {}) {
   const cluster = await SimCluster.start({ hosts: 2 });
-  const skep = commandLineOf(cluster);
+  const skep = commandLineOf(cluster, options);
   const withFile =
     (verb: string) =>
     (file: string, ...flags: readonly string[]) =>
@@ -25,6 +25,47 @@ const shop = `${fileOf(
   "migrate: {image: tool, command: sleep 1, depends_on: {db: {condition: service_healthy}}}",
   "db: {image: db, volumes: [/srv:/data], healthcheck: {test: 'true', interval: 2s}}",
 )}secrets: {key: {content: hunter2}}`;
+
+describe.each([false, true])("waiting, with an older leader: %s", (isOlderLeader) => {
+  test.each([
+    ["--replicas 2 a", 0, "verify: Service ID converged"],
+    ["--mode global a", 0, "verify: Service ID converged"],
+    ["--mode replicated-job --replicas 2 a true", 0, "job complete"],
+    ["--restart-condition none a true", 0, "verify: Service ID completed"],
+    ["--restart-condition none a false", 1, "starts no more tasks: task: non-zero exit (1)"],
+    ["a false", 1, "has made no progress for 5 minutes"],
+    ["a true", 1, "has made no progress for 5 minutes"],
+    ["--constraint node.labels.disk==ssd a", 1, "has made no progress for 5 minutes"],
+  ])("service create %s exits with %i", async (flags, code, text) => {
+    const { skep } = await start({ isOlderLeader });
+    const { exit, out, err } = await skep(`service create --no-resolve-image --name web ${flags}`);
+    expect(`${out}${err}`).toContain(text.replace("ID", out.split("\n")[0] ?? ""));
+    expect(exit).toBe(code);
+  });
+
+  test("a deploy follows the conditions, and fails at a rollback", async () => {
+    const { deploy, containersOf } = await start({ isOlderLeader });
+    const file = shop.replace(
+      "scale: 2",
+      "scale: 2, command: serve, deploy: {update_config: {failure_action: rollback}}",
+    );
+    expect(await deploy(file.replace("sleep 1", "'false'"))).toMatchObject(failure("shop_web: not created yet"));
+    expect(await deploy(file)).toMatchObject(success);
+    expect(containersOf("web")).toHaveLength(2);
+    expect(await deploy(file.replace("serve,", "'false',"))).toMatchObject(failure("was rolled back"));
+  });
+});
+
+test("explain shows the verdict that ends a wait", async () => {
+  const { cluster, skep } = await start();
+  await skep("service create -d --no-resolve-image --name web --constraint node.labels.disk==ssd a");
+  await cluster.advance(1000);
+  const verdict = "service explain --format {{.Verdict.State}},{{.Verdict.Reason}} web";
+  expect((await skep(verdict)).out).toBe("progressing,unschedulable\n");
+  await cluster.advance(6 * 60_000);
+  expect((await skep(verdict)).out).toBe("stalled,unschedulable\n");
+  expect((await skep("service explain web")).out).toContain("1 waiting. It is stalled.");
+});
 
 describe("deploy", () => {
   test("follows the conditions, and changes nothing the second time", async () => {
@@ -139,7 +180,7 @@ describe("deploy", () => {
   test.each([
     ["command: 'false'", "--timeout=15s", "shop_web: 0/1 running (task: non-zero exit (1))"],
     ["command: 'true'", "--timeout=8s", 'to run it once, set restart: "no"'],
-    ["privileged: true", "--quiet", "made no progress for 2 minutes"],
+    ["privileged: true", "--quiet", "made no progress for 5 minutes"],
     ["privileged: true, deploy: {mode: global}", "--timeout=15s", "--allow privileged"],
   ])("says why a service with %s does not run", async (keys, flag, reason) => {
     const { deploy } = await start();

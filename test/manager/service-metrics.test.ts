@@ -3,7 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { openMetrics } from "../../src/base/host/index.js";
+import { openMetrics, systemClock } from "../../src/base/host/index.js";
 import { UpdateState, UpdateStatus } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
 import { ServiceMetrics } from "../../src/manager/service-metrics.js";
@@ -20,7 +20,7 @@ async function leading() {
     for (const slot of [1, 2]) tx.put("task", aTask({ serviceId: "web", slot, nodeId: `h${slot}`, state: "RUNNING" }));
   });
   const [metrics, leadership] = [openMetrics(), new AbortController()];
-  new ServiceMetrics({ store, metrics }).run(leadership.signal).catch(() => {});
+  new ServiceMetrics({ store, metrics, clock: systemClock }).run(leadership.signal).catch(() => {});
   const series = async () => (await metrics.render()).split("\n").filter((line) => line.startsWith("skep_"));
   return { writer, leadership, series };
 }
@@ -28,6 +28,8 @@ async function leading() {
 test("a service has its desired and running tasks, and a task on a node that is down does not run", async () => {
   const { series } = await leading();
   expect((await series()).sort()).toEqual([
+    'skep_service_convergence{service="agent",mode="global",state="stalled",reason="tasks-missing"} 1',
+    'skep_service_convergence{service="web",mode="replicated",state="stalled",reason="tasks-missing"} 1',
     'skep_service_tasks_desired{service="agent",mode="global"} 0',
     'skep_service_tasks_desired{service="web",mode="replicated"} 3',
     'skep_service_tasks_running{service="agent",mode="global"} 0',

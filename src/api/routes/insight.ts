@@ -9,6 +9,7 @@ import {
   keepService,
   type Plan,
   Reader,
+  stackLabel,
   toJson,
   withoutCleared,
 } from "../../docker/index.js";
@@ -20,6 +21,7 @@ import { readBody } from "../decode/body.js";
 import { type ApiResponse, jsonText } from "../http.js";
 
 export const insightRoutes: readonly RouteSpec[] = [
+  atLeader("GET", "/skep/v1/convergence", convergence),
   atLeader("GET", "/skep/v1/services/{id}/explain", explain),
   atLeader("POST", "/skep/v1/services/plan", plan),
   atLeader("GET", "/skep/v1/nodes/{id}/drain-plan", planDrain),
@@ -27,6 +29,17 @@ export const insightRoutes: readonly RouteSpec[] = [
     planNode(call, decodeNodeSpec(readBody(call.request, "NodeSpec"))),
   ),
 ];
+
+/** The verdicts on `?service=`, on the services of `?stack=`, or on all services. */
+async function convergence({ control: { view }, query, shared }: LeaderCall): Promise<ApiResponse> {
+  const insight = await shared.insight();
+  const [input, stack] = [query.get("service"), query.get("stack")];
+  const services = (input === "" ? [...view.table("service").all()] : [findService(view, input)]).filter(
+    (service) => stack === "" || specOf(view, service).annotations?.labels[stackLabel] === stack,
+  );
+  const nowMs = shared.modules.clock.now();
+  return jsonText(toJson(services.map((service) => insight.convergence(view, service, nowMs))));
+}
 
 async function explain({ control, id, shared, query, request }: LeaderCall): Promise<ApiResponse> {
   const { clock, node } = shared.modules;

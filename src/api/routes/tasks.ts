@@ -3,8 +3,8 @@
 import { SwarmError } from "../../base/index.js";
 import { shownDesiredState } from "../../docker/index.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { findNode, findService, findTask, revisionId, specOf, type View } from "../../manager/control/index.js";
-import { isDirty, stateText, taskName } from "../../model/index.js";
+import { findNode, findService, findTask, isUpToDate, revisionId, type View } from "../../manager/control/index.js";
+import { stateText, taskName } from "../../model/index.js";
 import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
 import { printable } from "../decode/body.js";
 import { Filters } from "../filters.js";
@@ -75,13 +75,4 @@ function annotationsOf(view: View, task: Task) {
 
 function nameOf(view: View, task: Task): string {
   return taskName(annotationsOf(view, task)?.name ?? task.serviceId, task);
-}
-
-function isUpToDate(view: View, task: Task): boolean {
-  const service = view.table("service").get(task.serviceId);
-  const made = view.table("revision").get(revisionId(task.serviceId, task.revision))?.spec;
-  if (service === undefined || made === undefined) return false;
-  const node = view.table("node").get(task.nodeId);
-  const network = (id: string) => view.table("network").get(id);
-  return !isDirty({ task, made, revision: service.revision, current: specOf(view, service), node, network });
 }

@@ -1,4 +1,4 @@
-// Judges the rows of a board, and says why a row is not as asked.
+// Colours the rows of a board, and says why a row is not as asked.
 
 import type { NodeOverview, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.js";
 import { plain } from "../colour.js";
@@ -10,20 +10,16 @@ import {
   updateLines,
   waitLines,
 } from "../commands/service/explain-text.js";
-import { timeOf } from "../words.js";
 import type { Board, Health, Tables } from "./board.js";
 import { byName, hasEnded, isWanted } from "./select.js";
 import { volumeHealth, volumeState } from "./volumes.js";
 
-/** A task or a joining node that waits for longer counts as stuck, whatever the reason is. */
-const stuckAfterMs = 60_000;
-
-/** These waits for data end by themselves. */
-const passingCauses = ["asking", "moving", "unavailable"];
+/** A node that has been joining for longer gets a warning. */
+const joinWaitMs = 60_000;
 
 export function nodeHealth({ State, Manager, Availability, Message, Since }: NodeOverview, nowMs: number): Health {
   // A node is unknown from its join until its first session.
-  if (State === "unknown" && nowMs - Since <= stuckAfterMs) return "busy";
+  if (State === "unknown" && nowMs - Since <= joinWaitMs) return "busy";
   if (State === "down") return "failed";
   if (State !== "ready" || Manager === "unreachable" || Message !== "") return "warning";
   return Availability === "active" ? "ok" : "idle";
@@ -38,17 +34,20 @@ export function taskHealth({ nodes }: Tables, task: TaskOverview): Health {
   return task.Error === undefined ? "busy" : "warning";
 }
 
-export function serviceHealth({ Explanation }: ServiceOverview, nowMs: number): Health {
-  const { Running, Desired, Waits, Failures, Update, Job } = Explanation;
-  const isStuck = Waits.some(
-    ({ Reason, Since }) => Reason.startsWith("no suitable node") || nowMs - timeOf(Since) > stuckAfterMs,
-  );
-  const isHeld = Waits.some(({ DataCause }) => DataCause !== undefined && !passingCauses.includes(DataCause));
-  if (isStuck || isHeld || Failures.length > 0 || Update?.State.endsWith("paused"))
-    return Running === 0 ? "failed" : "warning";
+/** The colour of the leader's verdict. A recent failure is a warning even after the service has converged again. */
+export function serviceHealth({ Explanation }: ServiceOverview): Health {
+  const { Verdict, Running, Desired, Waits, Failures, Update, Job } = Explanation;
+  const trouble = Running === 0 ? "failed" : "warning";
+  const well = Running === 0 ? "idle" : "ok";
+  if (Failures.length > 0) return trouble;
+  // A leader of an older release gives no verdict, so all that it reports is a warning.
+  if (Verdict === undefined) return Waits.length > 0 || Update || (!Job && Running < Desired) ? "warning" : well;
+  const { State, Reason } = Verdict;
+  if (Reason === "tasks-missing" && Desired === 0) return "idle";
+  if (State === "stalled" || State === "failed" || Reason === "unschedulable" || Reason === "data-unavailable")
+    return trouble;
   if (Waits.length > 0 || Update?.State === "updating" || Update?.State === "rollback_started") return "busy";
-  if (Job === undefined && Running < Desired) return "warning";
-  return Running === 0 ? "idle" : "ok";
+  return State === "progressing" && !Job ? "warning" : well;
 }
 
 /** A node, service or volume that is not as asked. */
@@ -70,7 +69,7 @@ export function problemsOf({ nodes, services, volumes, atMs }: Board): readonly 
     ...byName([...nodes.values()].filter((node) => ["failed", "warning"].includes(nodeHealth(node, atMs)))).map(
       (node) => nodeProblem(node, atMs),
     ),
-    ...byName([...services.values()].filter((service) => isProblem(serviceHealth(service, atMs)))).map((service) =>
+    ...byName([...services.values()].filter((service) => isProblem(serviceHealth(service)))).map((service) =>
       serviceProblem(service, atMs),
     ),
     ...byName([...volumes.values()].filter((volume) => isProblem(volumeHealth(volume)))).map(volumeProblem),
@@ -108,7 +107,7 @@ export function serviceProblem(service: ServiceOverview, nowMs: number): Problem
   return {
     kind: "service",
     id: service.ID,
-    health: serviceHealth(service, nowMs),
+    health: serviceHealth(service),
     title: headline(service.Explanation),
     reasons: [
       ...(isRolling ? [updateLines(Update).join("").replace("  Next", " Next")] : []),

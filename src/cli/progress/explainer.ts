@@ -6,7 +6,9 @@ import { explanationText } from "../commands/service/explain-text.js";
 import { CliError } from "../errors.js";
 import type { World } from "../world.js";
 import type { ProgressView } from "./render.js";
-import { explainAfterMs } from "./standstill.js";
+
+/** After this long without progress the user is reported why. */
+const explainAfterMs = 5000;
 
 interface Parts {
   readonly client: Client;
@@ -19,7 +21,7 @@ export class Explainer {
   private readonly parts: Parts;
   private readonly lastLine: string;
   private nextMs = explainAfterMs;
-  private told = "";
+  private reported = "";
 
   constructor(
     id: string,
@@ -32,22 +34,22 @@ export class Explainer {
   }
 
   /** Asks when there was no progress for long enough, then less and less often. It never repeats a text. */
-  async explain(standstillMs: number, signal: AbortSignal): Promise<void> {
-    if (standstillMs < this.nextMs) return;
+  async explain(idleMs: number, signal: AbortSignal): Promise<void> {
+    if (idleMs < this.nextMs) return;
     this.nextMs *= 2;
     const { client, world, view } = this.parts;
     const explanation = await client
       .getOwn<Explanation>(`/skep/v1/services/${this.id}/explain`, { signal })
-      .catch(nothingKnown);
-    if (explanation === undefined || causesOf(explanation) === this.told) return;
-    this.told = causesOf(explanation);
+      .catch(ignoreUnavailable);
+    if (explanation === undefined || causesOf(explanation) === this.reported) return;
+    this.reported = causesOf(explanation);
     view.leave();
     world.stderr.write(`${explanationText(explanation, paintFor({ ...world, stdout: world.stderr }))}${this.lastLine}`);
   }
 }
 
 /** The manager has another version, or none answers. The wait continues without an explanation. */
-function nothingKnown(error: unknown): undefined {
+function ignoreUnavailable(error: unknown): undefined {
   if (!(error instanceof CliError)) throw error;
 }
 

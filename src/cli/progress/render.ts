@@ -1,31 +1,38 @@
 // Prints progress: bars that are redrawn on a terminal, or else a line for each change.
 
+import { escapeControls } from "../../base/index.js";
+import { progressOf, type SlotProgress } from "../../docker/index.js";
 import { ellipsis } from "../words.js";
 import type { Output } from "../world.js";
-import { fractionOf, type Observation, type TaskLine } from "./observe.js";
 
 const barWidth = 50;
 /** A narrower terminal has no room for bars. */
 const barColumnsMin = 100;
 const reasonCharactersMax = 75;
 /** A shorter wait needs no explanation. */
-const patienceMs = 1000;
-
-type Shown = Pick<Observation, "summary" | "lines">;
+const shortWaitMs = 1000;
 
 export class ProgressView {
   private readonly output: Output;
   private drawn = 0;
-  private readonly told = new Map<string, string>();
+  private readonly printed = new Map<string, string>();
 
   constructor(output: Output) {
     this.output = output;
   }
 
-  show(seen: Shown, notes: readonly string[], nowMs: number): void {
+  /** `verifySeconds`: the countdown while all tasks run. Outside of a terminal only changed lines are printed. */
+  show(summary: readonly string[], tasks: readonly SlotProgress[], notes: readonly string[], verifySeconds = 0): void {
+    const verify = verifySeconds ? [`verify: Waiting ${verifySeconds} seconds to verify that tasks are stable...`] : [];
     if (this.output.isTerminal)
-      this.redraw([...seen.summary, ...seen.lines.map((line) => this.wide(line, nowMs)), ...notes]);
-    else this.tell(seen, notes, nowMs);
+      return this.redraw([...summary, ...tasks.map((task) => this.barLine(task)), ...verify, ...notes]);
+    summary.forEach((text, index) => this.once(`summary ${index}`, text));
+    for (const { Label, State, Node, Message, AgeMs } of tasks) {
+      const why = Message && AgeMs >= shortWaitMs ? ` (${ellipsis(escapeControls(Message), reasonCharactersMax)})` : "";
+      this.once(Label, `${Label}: ${State}${Node === undefined ? "" : ` on ${Node}`}${why}`);
+    }
+    for (const text of this.printed.has("verify") ? [] : verify) this.once("verify", text);
+    for (const text of notes) this.once(text, text);
   }
 
   /** Keeps the lines on the screen; the next poll is drawn below them. */
@@ -51,48 +58,21 @@ export class ProgressView {
     this.drawn = lines.length;
   }
 
-  private wide(line: TaskLine, nowMs: number): string {
-    const words = `${line.label}: ${line.state.padEnd(9)} ${line.reason === undefined ? placeOf(line) : reasonOf(line, nowMs)}`;
-    if (line.reason !== undefined || this.output.columns < barColumnsMin) return words.trimEnd();
-    return `${words.padEnd(40)} ${bar(fractionOf(line.state))}`;
+  private barLine({ Label, State, Node, Message, AgeMs }: SlotProgress): string {
+    const head = `${Label}: ${State.padEnd(9)} `;
+    const seconds = AgeMs >= shortWaitMs ? `   (${Math.floor(AgeMs / 1000)} s)` : "";
+    if (Message !== undefined) return `${head}${escapeControls(Message)}${seconds}`;
+    const words = `${head}${Node === undefined ? "" : `on ${Node}`}`;
+    if (this.output.columns < barColumnsMin) return words.trimEnd();
+    return `${words.padEnd(40)} ${bar(Math.min(1, progressOf(State)))}`;
   }
 
-  /** A line is repeated only when it changed. The seconds of a wait do not count as a change. */
-  private tell(seen: Shown, notes: readonly string[], nowMs: number): void {
-    seen.summary.forEach((text, index) => this.once(`summary ${index}`, text));
-    for (const line of seen.lines) {
-      const waits = line.reason !== undefined && nowMs - line.sinceMs >= patienceMs;
-      const reason = waits ? ` (${ellipsis(line.reason ?? "", reasonCharactersMax)})` : "";
-      this.once(
-        line.label,
-        `${line.label}: ${line.state}${line.node === undefined ? "" : ` on ${line.node}`}${reason}`,
-      );
-    }
-    for (const text of notes)
-      this.once(text.startsWith("verify: Waiting") ? "verify" : text, text, (a, b) => sameWait(a, b));
-  }
-
-  private once(key: string, text: string, isSame = (a: string, b: string): boolean => a === b): void {
-    const before = this.told.get(key);
-    if (before !== undefined && isSame(before, text)) return;
-    if (key !== "verify") this.told.delete("verify");
-    this.told.set(key, text);
+  private once(key: string, text: string): void {
+    if (this.printed.get(key) === text) return;
+    this.printed.delete("verify");
+    this.printed.set(key, text);
     this.output.write(`${text}\n`);
   }
-}
-
-function sameWait(a: string, b: string): boolean {
-  return a.replace(/\d+/, "") === b.replace(/\d+/, "");
-}
-
-function placeOf({ node }: TaskLine): string {
-  return node === undefined ? "" : `on ${node}`;
-}
-
-function reasonOf({ reason = "", sinceMs }: TaskLine, nowMs: number): string {
-  const waited = nowMs - sinceMs;
-  const seconds = waited >= patienceMs && sinceMs > 0 ? `   (${Math.floor(waited / 1000)} s)` : "";
-  return `${reason}${seconds}`;
 }
 
 export function bar(fraction: number): string {

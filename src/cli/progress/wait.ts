@@ -1,120 +1,114 @@
-// Waits after a change of a service: polls, evaluates and prints, until the service has converged or failed. After
-// Ctrl-C the change continues by itself.
-import type { Node, Service, Task } from "../../docker/index.js";
-import { type Client, filtersParam } from "../client.js";
-import { CliError, DaemonError } from "../errors.js";
+// Waits after a change of a service, and prints the leader's verdicts in Docker's words until the service has converged
+// or failed. After Ctrl-C the change continues by itself.
+import { type Convergence, stallLimitMs } from "../../docker/index.js";
+import type { Client } from "../client.js";
+import { CliError, ConnectionError, DaemonError } from "../errors.js";
 import { humanDuration } from "../words.js";
 import type { World } from "../world.js";
+import { ConvergencePoller } from "./convergence.js";
 import { Explainer } from "./explainer.js";
-import { initialProgress, judgeTasks, judgeUpdate, type Progress, type Verdict } from "./judge.js";
-import { observe } from "./observe.js";
 import { ProgressView } from "./render.js";
-import { type Standstill, standstillAfter, standstillMaxOf } from "./standstill.js";
 
-export interface Waited {
+interface WaitOptions {
   readonly id: string;
   /** The service's name as the user typed it, for the last line. */
   readonly name: string;
   readonly quiet: boolean;
 }
 
-interface Parts {
-  readonly client: Client;
-  readonly world: World;
-}
-
-const pollMs = 200;
+export const pollMs = 200;
 /** While managers elect a leader, no poll succeeds. After this time the wait has failed. */
-export const blindMaxMs = 30_000;
+const outageMaxMs = 30_000;
 
-/** Returns the exit code. @throws CliError when the update paused, there is no progress, or the daemon stays away */
-export async function waitOnService(service: Waited, { client, world }: Parts): Promise<number> {
+/** Returns the exit code. @throws CliError when the service has failed or is stalled, or the daemon stays away */
+export async function waitOnService(
+  { id, name, quiet }: WaitOptions,
+  { client, world }: { readonly client: Client; readonly world: World },
+): Promise<number> {
   const stop = new AbortController();
+  const { signal } = stop;
   const forget = world.onInterrupt(() => stop.abort());
-  const output = service.quiet ? { ...world.stdout, write: () => undefined } : world.stdout;
-  const view = new ProgressView(output);
-  const explainer = new Explainer(service.id, { client, world, view });
+  const view = new ProgressView(quiet ? { ...world.stdout, write: () => undefined } : world.stdout);
+  const explainer = new Explainer(id, { client, world, view });
+  const poller = new ConvergencePoller({ service: id }, { client, world });
+  const onOutage = (error: Error): void => view.note(`waiting: ${error.message}`);
+  const background = (command: string): string => `Operation continuing in background.\nUse \`skep service ${command}`;
   try {
-    await watch(service, { client, world, view, explainer, signal: stop.signal });
-    return 0;
+    for (let before: Convergence | undefined; ; await world.sleep(pollMs, signal)) {
+      const [now] = (await despiteOutage(() => poller.poll(signal), world, signal, onOutage)).values();
+      if (now === undefined || report(view, name, now, before)) return 0;
+      before = now;
+      if (now.MonitorLeftMs === undefined) await explainer.explain(now.IdleMs, signal);
+      if (now.State !== "stalled" || now.IdleMs < stallLimitMs) continue;
+      const stalled = `service ${name} has not converged, and has made no progress for ${humanDuration(now.IdleMs)}.`;
+      throw new CliError(`${stalled}\n${background(`explain ${name}`)}\` to see why.`);
+    }
   } catch (error) {
-    if (!stop.signal.aborted) throw error;
-    view.note(`Operation continuing in background.\nUse \`skep service ps ${service.name}\` to check progress.`);
+    if (!signal.aborted) throw error;
+    view.note(`${background(`ps ${name}`)}\` to check progress.`);
     return 0;
   } finally {
     forget();
   }
 }
 
-interface Watch extends Parts {
-  readonly view: ProgressView;
-  readonly explainer: Explainer;
-  readonly signal: AbortSignal;
+/** Prints a verdict, and returns whether the wait is over. As in Docker, the end of an update ends the wait, too. */
+function report(view: ProgressView, name: string, now: Convergence, before: Convergence | undefined): boolean {
+  const { State: update = "", Message = "" } = now.Update ?? {};
+  const isRollback = update.startsWith("rollback");
+  const wasVerifying = before?.MonitorLeftMs !== undefined;
+  if (now.Reason === "update-paused")
+    throw new CliError(`service ${isRollback ? "rollback" : "update"} paused: ${Message}`);
+  const isUpdateOver = update.endsWith("completed") && !wasVerifying;
+  if (isRollback && (isUpdateOver || (update === "rollback_started" && before?.Update?.State !== update)))
+    view.note(`rollback: ${Message}`);
+  if (isUpdateOver) return true;
+  const show = (...notes: readonly string[]): void => view.show(summary(now, isRollback), now.Tasks, notes);
+  if (now.MonitorLeftMs) {
+    view.show(summary(now, isRollback), now.Tasks, [], Math.ceil(now.MonitorLeftMs / 1000));
+    return false;
+  }
+  if (now.MonitorLeftMs === 0 || now.State === "converged") {
+    const rollback = update === "rollback_completed" ? [`rollback: ${Message}`] : [];
+    const isJob = now.Mode.ReplicatedJob ?? now.Mode.GlobalJob;
+    show(...rollback, isJob ? "job complete" : `verify: Service ${name} ${now.Outcome ?? "converged"}`);
+    return true;
+  }
+  show(...(wasVerifying ? ["verify: Detected task failure"] : []));
+  if (now.State !== "failed") return false;
+  throw new CliError(`service ${name} has failed, and its restart policy starts no more tasks: ${now.Error ?? ""}`);
 }
 
-interface Looked {
-  readonly progress: Progress;
-  readonly standstill?: Standstill;
+function summary({ Mode, Done, Total, Running }: Convergence, isRollback: boolean): readonly string[] {
+  const job = `job progress: ${Done} out of ${Total} complete`;
+  if (Mode.GlobalJob) return [job];
+  const concurrent = Math.min(Mode.ReplicatedJob?.MaxConcurrent ?? 1, Total - Done);
+  if (Mode.ReplicatedJob) return [job, `active tasks: ${Running} out of ${concurrent} tasks`];
+  const counts = Mode.Global && Total === 0 ? "waiting for new tasks" : `${Done} out of ${Total} tasks`;
+  return [`overall progress: ${isRollback ? "rolling back update: " : ""}${counts}`];
 }
 
-async function watch(service: Waited, parts: Watch): Promise<void> {
-  let looked: Looked = { progress: initialProgress() };
-  let blindSinceMs: number | undefined;
-  for (;;) {
+/** Repeats a read while the daemon restarts or the managers elect a leader. `onOutage` gets the first failure. */
+export async function despiteOutage<T>(
+  read: () => Promise<T>,
+  world: World,
+  signal?: AbortSignal,
+  onOutage?: (error: Error) => void,
+): Promise<T> {
+  for (let sinceMs: number | undefined; ; await world.sleep(pollMs, signal)) {
     try {
-      const { next, verdict } = await lookOnce(service, looked, parts);
-      looked = next;
-      blindSinceMs = undefined;
-      if (verdict.kind === "done") return;
-      if (verdict.kind === "failed") throw new CliError(verdict.message);
+      return await read();
     } catch (error) {
-      if (!isPassing(error)) throw error;
-      blindSinceMs = stayPatient(error, blindSinceMs, parts);
+      if (!isTemporary(error)) throw error;
+      if (sinceMs === undefined) onOutage?.(error);
+      sinceMs ??= world.monotonic();
+      if (world.monotonic() - sinceMs > outageMaxMs) throw error;
     }
-    await parts.world.sleep(pollMs, parts.signal);
   }
 }
 
-async function lookOnce(
-  { id, name }: Waited,
-  before: Looked,
-  { client, world, view, explainer, signal }: Watch,
-): Promise<{ readonly next: Looked; readonly verdict: Verdict }> {
-  const service = await client.get<Service>(`/services/${id}`, { query: { insertDefaults: false }, signal });
-  const update = judgeUpdate(before.progress, service.UpdateStatus);
-  if (update.verdict.kind === "failed") return { next: update, verdict: update.verdict };
-  for (const note of update.verdict.notes) view.note(note);
-  if (update.verdict.kind === "done") return { next: update, verdict: update.verdict };
-  const filters = filtersParam({ service: [id], "_up-to-date": ["true"] });
-  const tasks = await client.get<readonly Task[]>("/tasks", { query: { filters }, signal });
-  const nodes = await client.get<readonly Node[]>("/nodes", { signal });
-  const { isRollback } = update.progress;
-  const seen = observe({ service, tasks, nodes, isRollback });
-  const { progress, verdict } = judgeTasks(update.progress, seen, service, name, world.monotonic());
-  if (verdict.kind !== "failed") view.show(seen, verdict.notes, world.now());
-  const standstill = standstillAfter(before.standstill, seen, isRollback, world.monotonic());
-  await explainer.explain(standstill.ms, signal);
-  const isOver = verdict.kind === "wait" && standstill.ms >= standstillMaxOf(service);
-  return { next: { progress, standstill }, verdict: isOver ? givenUp(name, standstill.ms) : verdict };
-}
-
-function givenUp(name: string, ms: number): Verdict {
-  const message =
-    `service ${name} has not converged, and has made no progress for ${humanDuration(ms)}.\n` +
-    `Operation continuing in background.\nUse \`skep service explain ${name}\` to see why.`;
-  return { kind: "failed", message };
-}
-
-/** Whether the failure may be temporary: the daemon restarts, or the managers have no leader. */
-export function isPassing(error: unknown): boolean {
+/** Whether the daemon may be restarting, or the managers may have no leader. */
+export function isTemporary(error: unknown): error is CliError {
   if (error instanceof DaemonError) return error.status === 500 || error.status === 503;
-  return error instanceof CliError && /^(Cannot connect|error during connect)/.test(error.message);
-}
-
-function stayPatient(error: unknown, sinceMs: number | undefined, { world, view }: Watch): number {
-  const nowMs = world.monotonic();
-  const why = error instanceof Error ? error.message : String(error);
-  if (sinceMs === undefined) view.note(`waiting: ${why}`);
-  else if (nowMs - sinceMs > blindMaxMs) throw error;
-  return sinceMs ?? nowMs;
+  return error instanceof ConnectionError;
 }

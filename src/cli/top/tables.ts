@@ -40,7 +40,7 @@ function serviceTable(board: Board): Table {
       kind: "service",
       id: service.ID,
       name: service.Name,
-      health: serviceHealth(service, board.atMs),
+      health: serviceHealth(service),
       cells: [service.Explanation.Desired, service.Explanation.Running, waitingOf(service)].map(String),
       usage: board.usage.Services[service.ID],
       detail: () => imageLine(service),

@@ -31,7 +31,7 @@ export { usersOf } from "./payloads/users.js";
 export { currentPayloads, findPayload, versionsOf } from "./payloads/versions.js";
 export type { ServiceWish } from "./services.js";
 export { specChanges } from "./spec-changes.js";
-export { countTasks, runs, type ServiceCounts } from "./status.js";
+export { countTasks, isUpToDate, runs, type ServiceCounts } from "./status.js";
 export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireStorableSpec } from "./storable.js";
 export type { UpdateOptions } from "./update.js";
 export { forgettable, type GoneCopy } from "./volumes/records.js";

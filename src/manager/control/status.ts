@@ -1,8 +1,8 @@
 // Counts a service's running, wanted and completed tasks: Docker's ServiceStatus.
 
 import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isJob, isStranded, stateOf } from "../../model/index.js";
-import { specOf, type View } from "../../store/index.js";
+import { isDirty, isJob, isStranded, stateOf } from "../../model/index.js";
+import { revisionId, specOf, type View } from "../../store/index.js";
 
 export interface ServiceCounts {
   readonly running: number;
@@ -56,4 +56,14 @@ function see(seen: Seen, task: Task, doesRun: boolean): void {
   if (state === TaskState.COMPLETE) seen.completed += 1;
   else if (task.desiredState === TaskState.COMPLETE) seen.toComplete += 1;
   if (task.desiredState === TaskState.RUNNING) seen.toRun += 1;
+}
+
+/** Whether the task matches the current spec of its service. */
+export function isUpToDate(view: View, task: Task): boolean {
+  const service = view.table("service").get(task.serviceId);
+  const made = view.table("revision").get(revisionId(task.serviceId, task.revision))?.spec;
+  if (service === undefined || made === undefined) return false;
+  const node = view.table("node").get(task.nodeId);
+  const network = (id: string) => view.table("network").get(id);
+  return !isDirty({ task, made, revision: service.revision, current: specOf(view, service), node, network });
 }

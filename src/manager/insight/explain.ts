@@ -7,6 +7,7 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isJob, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
 import { slotKey, specOf, type View } from "../../store/index.js";
 import { countTasks, findService, runs } from "../control/index.js";
+import { convergenceOf } from "./convergence.js";
 import { explainData } from "./data.js";
 import { failuresOf } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
@@ -26,11 +27,13 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const dataHints = data?.Volumes.flatMap(({ Problems }) => Problems.flatMap(({ WouldHelp }) => WouldHelp)) ?? [];
   const update = explainUpdate(service, spec, blocked);
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, slotsOf(tasks), nowMs);
+  const { State, Reason } = convergenceOf(view, service, nowMs);
   return {
     At: timeText(nowMs),
     ID: service.id,
     Name: service.name,
     Mode: modeWord(spec),
+    Verdict: { State, ...(Reason && { Reason }) },
     Running: tasks.filter((task) => isWanted(task) && runs(view, task)).length,
     Desired: counts.desired,
     ...(isJob(spec) ? { Job: jobOf(service, spec, counts.completed) } : {}),

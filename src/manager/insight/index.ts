@@ -1,5 +1,5 @@
 /**
- * Answers to users' questions about services: why one is not as they asked (`skep service explain`) and what a change
+ * Answers to users' questions about services: whether one has converged, why one is not as they asked (`skep service explain`) and what a change
  * would do (`skep service plan`). `skep system status` gets its count of all tasks here, and the boards get their
  * overview.
  *
@@ -11,6 +11,7 @@
  *
  * Start at explain.ts and plan.ts.
  */
+export { convergenceOf } from "./convergence.js";
 export { exposeData, summarizeData } from "./data.js";
 export { explain } from "./explain.js";
 export { createInsight } from "./insight.js";

@@ -1,6 +1,7 @@
 // The functions of this area as the API calls them.
 
 import type { Control, ServiceWish } from "../control/index.js";
+import { convergenceOf } from "./convergence.js";
 import { type NodeWish, planNode } from "./drain.js";
 import { explain } from "./explain.js";
 import { outputsOf } from "./output.js";
@@ -9,6 +10,7 @@ import { plan, type Turn } from "./plan.js";
 
 export function createInsight(turn: Turn) {
   return {
+    convergence: convergenceOf,
     explain,
     outputs: outputsOf,
     plan: (control: Control, wish: ServiceWish, nowMs: number) => plan(control, wish, nowMs, turn),

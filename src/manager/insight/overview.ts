@@ -1,7 +1,7 @@
 // Finds the rows of the overview that changed since one reader last asked. Stored rows never change, so their identity
 // is compared. A slow reader skips states and needs no queue.
 
-import { type OverviewChange, stateOfHome, type VolumeOverview } from "../../docker/index.js";
+import { type OverviewChange, type ServiceOverview, stateOfHome, type VolumeOverview } from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
 import { deepEqual } from "../../model/index.js";
 import { nameKey } from "../../store/index.js";
@@ -19,7 +19,7 @@ export class Overview {
   readonly #tasks = new Map<string, Task>();
   readonly #networks = new Map<string, Network>();
   #volumes: ReadonlyMap<string, VolumeOverview> = new Map();
-  /** When each service with waits or failures was last explained. */
+  /** When each service that changes with time was last explained. */
   readonly #explainedAtMs = new Map<string, number>();
   #version = -1;
   #managers = "";
@@ -46,7 +46,7 @@ export class Overview {
     for (const ID of serviceIds) {
       const service = view.table("service").get(ID);
       const Row = service && serviceOverview(view, service, nowMs);
-      if (Row?.Explanation.Waits.length || Row?.Explanation.Failures.length) this.#explainedAtMs.set(ID, nowMs);
+      if (Row && changesWithTime(Row.Explanation)) this.#explainedAtMs.set(ID, nowMs);
       else this.#explainedAtMs.delete(ID);
       yield { Table: "services", ID, Row };
     }
@@ -91,6 +91,10 @@ export class Overview {
       yield { Table: "volumes", ID, Row };
     }
   }
+}
+
+function changesWithTime({ Verdict, Waits, Failures }: ServiceOverview["Explanation"]): boolean {
+  return Verdict?.State !== "converged" || Waits.length + Failures.length > 0;
 }
 
 /** Makes `known` equal to the table. Returns the rows that were added, replaced or deleted. */

@@ -85,7 +85,7 @@ function gathered(view: View, tasks: readonly Task[]): readonly Group[] {
  * A NEW task waits for the allocator, and a PENDING one for the scheduler. A task with a node waits for that node, its
  * restart delay, or the task it replaces.
  */
-function causeOf(view: View, task: Task): Cause {
+export function causeOf(view: View, task: Task): Cause {
   const state = stateOf(task);
   const reachedMs = millis(task.status?.appliedAt ?? task.status?.timestamp ?? task.meta?.createdAt);
   if (state >= TaskState.ASSIGNED) {

@@ -68,7 +68,7 @@ test("a lost node and a stuck task are problems and events within 200 ms", async
     { health: "failed", title: "h2 is down." },
     {
       health: "failed",
-      title: "web: 0 of 2 tasks running, 1 waiting.",
+      title: expect.stringContaining("web: 0 of 2 tasks running, 1 waiting."),
       reasons: [expect.stringContaining("no suitable")],
     },
   ]);

@@ -11,7 +11,7 @@ interface Scene {
   readonly trouble?: { readonly status: number; readonly message: string };
 }
 
-/** Each look at the service sees the next scene. The last scene stays. */
+/** A leader of an older release: each poll sees the next scene. The last scene stays. */
 function play(
   scenes: readonly Scene[],
   options: { isTerminal?: boolean; columns?: number; onLook?: (look: number) => void } = {},
@@ -22,11 +22,12 @@ function play(
     ...options,
     transport: daemon((request, path) => {
       if (request.method === "POST") return answer(200, { Warnings: null });
+      if (path.startsWith("/skep/v1/convergence")) {
+        look += 1;
+        options.onLook?.(look);
+        return answer(404, { message: "page not found" });
+      }
       if (path.startsWith("/services/")) {
-        if (path.startsWith("/services/service1?")) {
-          look += 1;
-          options.onLook?.(look);
-        }
         const { trouble } = scene();
         if (trouble !== undefined && look >= 0) return answer(trouble.status, { message: trouble.message });
         return answer(200, aService(scene().service));
@@ -63,8 +64,9 @@ describe("waiting for a service to converge", () => {
     expect(world.elapsedMs()).toBe(2 * 200 + 1000);
   });
 
-  it("starts to verify anew after a failure in that time", async () => {
-    const world = play([{ tasks: all("running") }, { tasks: [aTask(1, "failed")] }, { tasks: all("running") }]);
+  it("verifies again after a failure in that time", async () => {
+    const replaced = all("running").with(0, aTask(1, "running", { ID: "next" }));
+    const world = play([{ tasks: all("running") }, { tasks: [aTask(1, "failed")] }, { tasks: replaced }]);
     expect(await runCli(update, world)).toBe(0);
     expect(world.out()).toContain("verify: Detected task failure\n");
     expect(world.elapsedMs()).toBe(2 * 200 + 1000);

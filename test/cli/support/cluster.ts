@@ -17,9 +17,9 @@ export interface CommandOptions {
 
 const commandMaxMs = 30 * 60_000;
 
-export function commandLineOf(cluster: SimCluster) {
+export function commandLineOf(cluster: SimCluster, { isOlderLeader = false } = {}) {
   const { clock } = cluster;
-  const transport = transportOf(cluster);
+  const transport = transportOf(cluster, isOlderLeader);
   return async (line: string, { files = {}, stdin = "", interruptAtMs }: CommandOptions = {}) => {
     const named = Object.entries(files).map(([name, text]) => [resolve(name), text] as const);
     const fake = fakeWorld({ transport, stdin, files: Object.fromEntries(named) });
@@ -43,7 +43,7 @@ export function commandLineOf(cluster: SimCluster) {
   };
 }
 
-function transportOf(cluster: SimCluster): HttpTransport {
+function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTransport {
   let count = 0;
   const newId = () => `request${++count}`;
   const absent = () => Promise.reject(new SwarmError("Unavailable", "not in this test"));
@@ -67,6 +67,7 @@ function transportOf(cluster: SimCluster): HttpTransport {
   );
   return async (_, { method, path: url, headers, body = "", signal = new AbortController().signal }) => {
     const [path = "", query = ""] = url.split("?");
+    if (isOlderLeader && path === "/skep/v1/convergence") return answer(404, { message: "page not found" });
     const request = { id: newId(), method, path, query, headers: lowerCase(headers), body: Buffer.from(body) };
     const reply = await api.handle({ ...request, closed: () => signal });
     if ("passOn" in reply) return answer(502, { message: "no engine in this test" });

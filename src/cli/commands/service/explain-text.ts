@@ -59,6 +59,7 @@ export function headline({
   Waits,
   LeftOut,
   Failures,
+  Verdict,
 }: Omit<Explanation, "At">): string {
   const waiting = Waits.reduce((sum, { TaskCount }) => sum + TaskCount, 0) + LeftOut.Waits;
   const restarted = Failures.filter(({ Recovered }) => Recovered).length;
@@ -74,6 +75,7 @@ export function headline({
     ...(failing === 0 ? [] : [`${failing} failing`]),
     ...(restarted === 0 ? [] : [`${restarted} restarted`]),
   ];
+  if (Verdict?.State === "stalled") return `${Name}: ${parts.join(", ")}. It is stalled.`;
   const isWell = waiting + failing === 0 && (Job !== undefined || Running >= Desired);
   return `${Name}: ${parts.join(", ")}.${isWell ? " Nothing is waiting." : ""}`;
 }

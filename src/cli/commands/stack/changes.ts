@@ -1,13 +1,14 @@
 // Compares a stack with the swarm. The leader tries each service on a draft, so a refusal comes before any change.
 import type { StackService, Takeover } from "../../../compose/index.js";
-import type { Plan, Service, ServiceSpec, Task } from "../../../docker/index.js";
+import type { Convergence, Plan, Service, ServiceSpec } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";
 import { oneOf, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
+import { ConvergencePoller } from "../../progress/convergence.js";
 import type { ReadStack } from "./files.js";
 import { Images } from "./images.js";
-import { byName, currentTasksOf, membersOf, nameOf, type Parts } from "./members.js";
+import { byName, membersOf, nameOf, type Parts } from "./members.js";
 import { blaming } from "./origin.js";
 import { type ResourceChanges, resourceChanges } from "./resources.js";
 import {
@@ -25,7 +26,6 @@ import {
   withPayloadIds,
   withTemplate,
 } from "./specs.js";
-import { outcomeOf } from "./standing.js";
 
 const resolveWords = ["always", "changed", "never"];
 
@@ -69,7 +69,7 @@ interface Survey {
   readonly resources: ResourceChanges;
   /** The ports that this deploy frees, each with the name of its service. */
   readonly freed: ReadonlyMap<string, string>;
-  readonly tasks: ReadonlyMap<string | undefined, readonly Task[]>;
+  readonly verdicts: ReadonlyMap<string, Convergence>;
   readonly earlier: Map<string, ServiceChange>;
 }
 
@@ -91,8 +91,8 @@ export async function stackChanges(
   );
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(nameOf(service)));
-  const tasks = await currentTasksOf(stack.name, client);
-  const survey: Survey = { client, resources, tasks, freed: freedPorts(changing, wanted), earlier: new Map() };
+  const verdicts = await new ConvergencePoller({ stack: stack.name }, parts).poll();
+  const survey: Survey = { client, resources, verdicts, freed: freedPorts(changing, wanted), earlier: new Map() };
   for (const candidate of candidates) survey.earlier.set(candidate.name, await changeOf(candidate, survey));
   const present = candidates.flatMap(({ present }) =>
     present && !isMarked(present.Spec) ? withNetworkNames(present.Spec, resources.networkNames) : [],
@@ -163,11 +163,9 @@ function restartCauses({ present, dependencies }: Candidate, survey: Survey): re
   const causes = dependencies
     .filter(({ service, restarts }) => restarts && survey.earlier.get(service)?.plan.Rollout)
     .map(({ service }) => `${service} gets new tasks`);
-  const hasGivenUp = present && !isJob(present.Spec) && endOf(present, survey) === "failed";
+  const hasGivenUp = present && !isJob(present.Spec) && survey.verdicts.get(present.ID)?.Outcome === "failed";
   return hasGivenUp ? [...causes, "its tasks have failed, and its restart policy starts no more"] : causes;
 }
-
-const endOf = (service: Service, { tasks }: Survey) => outcomeOf(service, tasks.get(service.ID) ?? [])?.phase;
 
 /** The spec without the networks, secrets, configs and ports that the deploy must provide first. */
 function trialOf(spec: ServiceSpec, { resources, freed }: Survey): { trial: ServiceSpec; pending: readonly string[] } {
@@ -206,7 +204,7 @@ function stateCauses(service: Service, { auth }: Candidate, survey: Survey): rea
     const total = Spec.Mode.ReplicatedJob?.TotalCompletions ?? Math.max(1, DesiredTasks + CompletedTasks);
     return RunningTasks === 0 && CompletedTasks < total ? ["the job has not completed"] : [];
   }
-  if (endOf(service, survey) === "done") return [];
+  if (survey.verdicts.get(service.ID)?.Outcome === "completed") return [];
   if (UpdateStatus?.State?.endsWith("paused")) return ["the last update is paused"];
   return auth === undefined ? [] : ["the registry login is sent again"];
 }

@@ -24,7 +24,7 @@ export const deploy = verb({
     ...changeFlags,
     detach: toggle("Exit once all services are sent, instead of waiting for them to converge", { short: "d" }),
     quiet: quietProgress,
-    timeout: positiveDuration("Fail if the stack does not run after this time", { shown: "2m without progress" }),
+    timeout: positiveDuration("Fail if the stack does not run after this time", { shown: "5m without progress" }),
   },
   async run({ flags, args: [name], client, world }) {
     const parts = { client, world };

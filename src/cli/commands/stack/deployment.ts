@@ -1,15 +1,16 @@
 // Sends the services of a stack as their dependencies allow, and waits until all of them run.
-import type { Node } from "../../../docker/index.js";
+import { escapeControls } from "../../../base/index.js";
+import type { Dependency } from "../../../compose/index.js";
+import { type Convergence, stallLimitMs } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
+import { ConvergencePoller } from "../../progress/convergence.js";
 import { Explainer } from "../../progress/explainer.js";
 import { ProgressView } from "../../progress/render.js";
-import { ownDelaysMs } from "../../progress/standstill.js";
+import { despiteOutage, pollMs } from "../../progress/wait.js";
 import { humanDuration } from "../../words.js";
 import type { ServiceChange } from "./changes.js";
-import { currentTasksOf, membersOf, type Parts } from "./members.js";
-import { despiteOutage, pollMs, stackStandstillMaxMs } from "./polling.js";
+import type { Parts } from "./members.js";
 import { sendService } from "./send.js";
-import { gateOf, type Standing, standingOf } from "./standing.js";
 
 export interface DeploymentOptions {
   readonly stack: string;
@@ -23,9 +24,11 @@ interface Member {
   readonly change: ServiceChange;
   /** Absent: the service is not sent yet. */
   sent?: { readonly id: string; readonly explainer: Explainer };
-  standing?: Standing;
+  verdict?: Convergence;
 }
 
+/** `service_started` holds a service back at most this long after the last progress of its dependency. */
+const startWaitMaxMs = 10_000;
 const interruptedCode = 130;
 /** A terminal cannot redraw more lines than it has. */
 const redrawnLinesMax = 20;
@@ -62,12 +65,13 @@ export class Deployment {
     const { world } = this.#parts;
     const { signal } = this.#stop;
     const startMs = world.monotonic();
+    const poller = new ConvergencePoller({ stack: this.#options.stack }, this.#parts);
     await this.#sendReady();
     while (!(this.#options.detaches && this.#all.every(({ sent }) => sent))) {
-      await despiteOutage(() => this.#look(), world, signal);
+      this.#record(await despiteOutage(() => poller.poll(signal), world, signal));
       await this.#sendReady();
       await this.#show();
-      if (this.#all.every(({ standing }) => standing?.phase === "done"))
+      if (this.#all.every(({ verdict }) => verdict?.State === "converged"))
         return this.#view.note(`Stack ${this.#options.stack} converged`);
       const reason = this.#reasonToGiveUp(startMs, world.monotonic());
       if (reason !== undefined) throw this.#failure(reason);
@@ -101,72 +105,83 @@ export class Deployment {
   /** The dependencies whose gate has this state. */
   #behind({ action, dependencies }: ServiceChange, gate: "closed" | "waived"): readonly string[] {
     if (action === "keep") return [];
-    const nowMs = this.#parts.world.monotonic();
     return dependencies.flatMap((dependency) => {
       const other = this.#members.get(dependency.service);
-      return other && gateOf(dependency, other.standing, nowMs) === gate ? [dependency.service] : [];
+      return other && gateOf(dependency, other.verdict) === gate ? [dependency.service] : [];
     });
   }
 
-  /** Reads the tasks first. After a rollback the old tasks are up to date, and the service must show that rollback. */
-  async #look(): Promise<void> {
-    const { client, world } = this.#parts;
-    const [{ stack }, { signal }] = [this.#options, this.#stop];
-    const tasks = await currentTasksOf(stack, client, { signal });
-    const listed = await membersOf(stack, "services", client, { status: true, signal });
-    const services = new Map(listed.map((service) => [service.ID, service]));
-    const common = {
-      nodes: await client.get<readonly Node[]>("/nodes", { signal }),
-      nowMs: world.monotonic(),
-      wallMs: world.now(),
-    };
+  /** A rollback that this deploy caused is a failure of the deploy, although the service converges. */
+  #record(verdicts: ReadonlyMap<string, Convergence>): void {
     for (const member of this.#all) {
-      const { sent, change, standing } = member;
+      const { sent, change } = member;
       if (sent === undefined) continue;
-      const service = services.get(sent.id);
-      if (service === undefined) throw new CliError(`service ${change.name} was removed during the deploy`);
-      member.standing = standingOf(standing, {
-        ...common,
-        service,
-        tasks: tasks.get(sent.id) ?? [],
-        isKept: change.action === "keep",
-      });
+      const verdict = verdicts.get(sent.id);
+      if (verdict === undefined) throw new CliError(`service ${change.name} was removed during the deploy`);
+      const update = verdict.Update?.State;
+      if (update === "rollback_completed" && change.action !== "keep") member.verdict = { ...verdict, State: "failed" };
+      else if (update === "rollback_started" && verdict.State === "verifying")
+        member.verdict = { ...verdict, State: "progressing" };
+      else member.verdict = verdict;
     }
   }
 
   async #show(): Promise<void> {
-    const { world } = this.#parts;
-    this.#view.show({ summary: this.#all.map((member) => this.#lineOf(member)), lines: [] }, [], world.now());
-    for (const { sent, standing } of this.#all) {
-      if (standing?.phase === "waiting")
-        await sent?.explainer.explain(world.monotonic() - standing.movedAtMs, this.#stop.signal);
+    this.#view.show(
+      this.#all.map((member) => this.#lineOf(member)),
+      [],
+      [],
+    );
+    for (const { sent, verdict } of this.#all) {
+      if (verdict?.State === "progressing" || verdict?.State === "stalled")
+        await sent?.explainer.explain(verdict.IdleMs, this.#stop.signal);
     }
   }
 
-  #lineOf({ change, sent, standing }: Member): string {
-    if (sent) return `${change.name}: ${standing?.text ?? "starting"}`;
+  #lineOf({ change, sent, verdict }: Member): string {
+    if (sent) return `${change.name}: ${verdict ? statusText(verdict) : "starting"}`;
     return `${change.name}: not ${change.present ? "updated" : "created"} yet, waits for ${this.#awaitedBy(change).join(", ")}`;
   }
 
   #reasonToGiveUp(startMs: number, nowMs: number): string | undefined {
     const { timeoutMs } = this.#options;
-    const sent = this.#all.filter((member) => member.sent);
-    const open = sent.filter(({ standing }) => standing?.phase !== "done" && standing?.phase !== "failed");
+    const verdicts = this.#all.filter(({ sent }) => sent).map(({ verdict }) => verdict);
+    const open = verdicts.filter((verdict) => verdict?.State !== "converged" && verdict?.State !== "failed");
     if (open.length === 0) return "failed";
     if (timeoutMs !== undefined)
       return nowMs - startMs < timeoutMs ? undefined : `timed out after ${humanDuration(timeoutMs).toLowerCase()}`;
-    const stillMs = nowMs - Math.max(...sent.map(({ standing }) => standing?.movedAtMs ?? nowMs));
-    const boundMs = stackStandstillMaxMs + Math.max(...open.map(({ change }) => ownDelaysMs(change.spec)));
-    return stillMs < boundMs ? undefined : `made no progress for ${humanDuration(stillMs)}`;
+    // The progress of any service may still help the stalled ones.
+    const idleMs = Math.min(...verdicts.map((verdict) => verdict?.IdleMs ?? 0));
+    const isStalled = idleMs >= stallLimitMs && open.every((verdict) => verdict?.State === "stalled");
+    return isStalled ? `made no progress for ${humanDuration(idleMs)}` : undefined;
   }
 
   #failure(reason: string, exitCode = 1): CliError {
     const { stack } = this.#options;
     const lines = [
       `the deploy of ${stack} ${reason}:`,
-      ...this.#all.filter(({ standing }) => standing?.phase !== "done").map((member) => `  ${this.#lineOf(member)}`),
+      ...this.#all.filter(({ verdict }) => verdict?.State !== "converged").map((member) => `  ${this.#lineOf(member)}`),
       `The changes so far stay. See 'skep stack logs ${stack}' and 'skep service explain SERVICE', then deploy again.`,
     ];
     return new CliError(lines.join("\n"), exitCode);
   }
+}
+
+/** `2/3 running` */
+function statusText({ State, Reason, Update, Mode, Done, Total, Error }: Convergence): string {
+  if (Reason === "update-paused" || Update?.State === "rollback_started") return Update?.Message ?? "";
+  if (State === "failed" && Update?.State === "rollback_completed") return "the update failed and was rolled back";
+  if (Reason === "tasks-ended") return State === "failed" ? `failed: ${escapeControls(Error ?? "")}` : "completed";
+  const counts = `${Done}/${Total} ${(Mode.ReplicatedJob ?? Mode.GlobalJob) ? "completed" : "running"}`;
+  if (State === "verifying") return `${counts}, verifying`;
+  return Error ? `${counts} (${escapeControls(Error)})` : counts;
+}
+
+/** `waived`: the condition does not hold, but the dependent service starts. A task runs only once it is healthy. */
+function gateOf({ condition, isRequired }: Dependency, verdict: Convergence | undefined): "open" | "waived" | "closed" {
+  if (verdict === undefined) return "closed";
+  const { State, Started, IdleMs } = verdict;
+  const isOrderOnly = condition === "service_started";
+  if (State === "converged" || State === "verifying" || (isOrderOnly && Started)) return "open";
+  return (State === "failed" || IdleMs >= startWaitMaxMs) && (isOrderOnly || !isRequired) ? "waived" : "closed";
 }

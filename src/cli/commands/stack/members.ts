@@ -39,20 +39,6 @@ export function membersOf<Kind extends keyof Members>(
   });
 }
 
-/** The tasks that were made from the present spec of their service, by the id of the service. */
-export async function currentTasksOf(
-  stack: string,
-  client: Client,
-  options: ListOptions = {},
-): Promise<ReadonlyMap<string | undefined, readonly Task[]>> {
-  const groups = new Map<string | undefined, Task[]>();
-  for (const task of await membersOf(stack, "tasks", client, { ...options, filters: { "_up-to-date": ["true"] } })) {
-    if (!groups.has(task.ServiceID)) groups.set(task.ServiceID, []);
-    if (task.DesiredState !== "remove") groups.get(task.ServiceID)?.push(task);
-  }
-  return groups;
-}
-
 export const nameOf = ({ Spec }: Service | Payload): string => Spec.Name ?? "";
 
 export function byName<T extends Service | Payload>(objects: readonly T[]): readonly T[] {

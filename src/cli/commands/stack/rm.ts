@@ -5,10 +5,13 @@ import { someArguments, verb } from "../../command.js";
 import { CliError, forEach, isNotFound } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { patiently } from "../../patience.js";
+import { despiteOutage, pollMs } from "../../progress/wait.js";
 import { compareNatural } from "../../words.js";
 import { plural } from "../service/explain-text.js";
 import { byName, membersOf, nameOf, type Parts } from "./members.js";
-import { despiteOutage, pollMs, stackStandstillMaxMs } from "./polling.js";
+
+/** The wait fails if no task stops for this long, plus the longest grace period. */
+const stopWaitMs = 2 * 60_000;
 
 export const rm = verb({
   name: "rm",
@@ -102,7 +105,7 @@ async function untilStopped(stack: string, { client, world }: Parts): Promise<vo
       return;
     }
     if (left.length < fewest) [fewest, movedAtMs] = [left.length, world.monotonic()];
-    if (world.monotonic() - movedAtMs > stackStandstillMaxMs + longestGraceMs(left)) {
+    if (world.monotonic() - movedAtMs > stopWaitMs + longestGraceMs(left)) {
       throw new CliError(`${plural(left.length, "task")} of ${stack} did not stop. See 'skep stack ps ${stack}'.`);
     }
     await world.sleep(pollMs);

@@ -2,7 +2,7 @@
 import type { Node, Swarm } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";
-import { isPassing } from "../../progress/wait.js";
+import { isTemporary } from "../../progress/wait.js";
 import type { World } from "../../world.js";
 
 const pollMs = 500;
@@ -42,7 +42,7 @@ async function watch(isQuiet: boolean, { client, world }: Parts, signal: AbortSi
       line = progressOf(swarm, await client.get<readonly Node[]>("/nodes", { signal }));
       if (line === undefined) return swarm;
     } catch (error) {
-      if (!isPassing(error)) throw error;
+      if (!isTemporary(error)) throw error;
       line = `waiting: ${(error as Error).message}`;
     }
     if (!isQuiet && line !== shown) world.stderr.write(`${line}\n`);

@@ -5,8 +5,7 @@ import { type Invocation, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
-import { waitOnService } from "../../progress/wait.js";
-import { despiteOutage, pollMs } from "../stack/polling.js";
+import { despiteOutage, pollMs, waitOnService } from "../../progress/wait.js";
 import { ByteProgress } from "./progress.js";
 
 const flags = {

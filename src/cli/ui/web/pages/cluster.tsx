@@ -136,7 +136,7 @@ function ServiceList({ board }: { board: Board }) {
       ) : (
         <ul class="card list">
           {services.slice(0, 10).map((service) => {
-            const health = serviceHealth(service, board.atMs);
+            const health = serviceHealth(service);
             return (
               <li key={service.ID}>
                 <Mark health={health} />

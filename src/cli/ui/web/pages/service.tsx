@@ -27,7 +27,7 @@ export function ServicePage({
   tab,
 }: Session & { service: ServiceOverview; tab: string }) {
   const { ID, Name, Image, Mode, Revision, Ports, Update } = service;
-  const health = serviceHealth(service, board.atMs);
+  const health = serviceHealth(service);
   const about = [
     familiarImage(Image),
     `${replicas(service)} tasks`,

@@ -15,7 +15,7 @@ import { linkTo } from "../route.js";
 export function ServicesPage({ board }: { board: Board }) {
   const { matches, input } = useFilter("Filter services");
   const found = [...board.services.values()].filter((service) =>
-    matches(service.Name, service.Image, serviceState(service, serviceHealth(service, board.atMs))),
+    matches(service.Name, service.Image, serviceState(service, serviceHealth(service))),
   );
   const [rows, more] = useLimit(byName(found), 100);
   const none = board.services.size === 0 ? <NoServices /> : <Empty>Nothing matches the filter.</Empty>;
@@ -49,7 +49,7 @@ export function ServicesPage({ board }: { board: Board }) {
 }
 
 function ServiceRow({ board, service }: { board: Board; service: ServiceOverview }) {
-  const health = serviceHealth(service, board.atMs);
+  const health = serviceHealth(service);
   return (
     <tr>
       <td class="clip">

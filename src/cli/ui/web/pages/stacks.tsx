@@ -64,7 +64,7 @@ function Diagram({ stack, colours, nowMs }: { stack: Stack; colours: Colours; no
             {rows.map((service, row) => (
               <tr key={service.ID}>
                 <th scope="row">
-                  <ServiceBox service={service} nowMs={nowMs} />
+                  <ServiceBox service={service} />
                 </th>
                 <Crossings
                   colours={colours}
@@ -82,11 +82,11 @@ function Diagram({ stack, colours, nowMs }: { stack: Stack; colours: Colours; no
   );
 }
 
-function ServiceBox({ service, nowMs }: { service: ServiceOverview; nowMs: number }) {
+function ServiceBox({ service }: { service: ServiceOverview }) {
   return (
     <a class="box" href={linkTo("service", service.ID)}>
       <span class="row">
-        <Mark health={serviceHealth(service, nowMs)} />
+        <Mark health={serviceHealth(service)} />
         <b class="clip grow">{service.Name}</b>
         <span class="muted wide">{replicas(service)}</span>
       </span>

@@ -1,9 +1,8 @@
-// If a service cannot converge, the waiting command says why, and ends.
+// If a service cannot converge, the waiting command says why, and ends. The leader is of an older release.
 
 import { describe, expect, it } from "vitest";
 import { runCli } from "../../../src/cli/index.js";
-import { standstillMaxMs } from "../../../src/cli/progress/standstill.js";
-import type { Explanation, Service, Task, TaskState } from "../../../src/docker/index.js";
+import { type Explanation, type Service, stallLimitMs, type Task, type TaskState } from "../../../src/docker/index.js";
 import { aNode, aService, aTask } from "../support/objects.js";
 import { answer, daemon, type FakeWorld, fakeWorld } from "../support/world.js";
 
@@ -39,7 +38,7 @@ function play({ tasks, why, service = aService() }: Scene): FakeWorld {
     transport: async (address, request) => {
       const elapsedMs = world.elapsedMs();
       if (request.path.startsWith("/skep/v1/"))
-        return why === undefined
+        return why === undefined || request.path.includes("convergence")
           ? answer(404, { message: "page not found" })
           : answer(200, explanation(why(elapsedMs)));
       return daemon(({ method }, path) => {
@@ -78,8 +77,8 @@ describe("a service that cannot converge", () => {
       expect(ended).toMatch(
         /^(?:web: )?service (web|service1) has not converged, and has made no progress for 5 minutes\.\nOperation continuing in background\.\nUse `skep service explain (web|service1)` to see why\.\n$/,
       );
-      expect(world.elapsedMs()).toBeGreaterThanOrEqual(standstillMaxMs);
-      expect(world.elapsedMs()).toBeLessThan(standstillMaxMs + 2000);
+      expect(world.elapsedMs()).toBeGreaterThanOrEqual(stallLimitMs);
+      expect(world.elapsedMs()).toBeLessThan(stallLimitMs + 2000);
     },
   );
 
@@ -102,7 +101,7 @@ describe("a service that cannot converge", () => {
   });
 });
 
-describe("what gets further is waited for", () => {
+describe("a command waits for", () => {
   it("a pull of twelve minutes", async () => {
     const world = play({ ...stuck, tasks: (elapsedMs) => third(elapsedMs < 12 * minute ? "preparing" : "running") });
     expect(await runCli(["service", "scale", "web=3"], world)).toBe(0);
@@ -116,7 +115,7 @@ describe("what gets further is waited for", () => {
     expect(await runCli(["service", "update", "--force", "web"], play({ service, tasks }))).toBe(0);
   });
 
-  it("an update that rests between its tasks for longer than a wait may stand still", async () => {
+  it("an update that rests between its tasks for longer than a wait may be idle", async () => {
     const { Spec, ...rest } = aService();
     const UpdateConfig = { Parallelism: 1, Monitor: 1e9, MaxFailureRatio: 0, Delay: 10 * minute * 1e6 };
     const service = { ...rest, Spec: { ...Spec, UpdateConfig } };

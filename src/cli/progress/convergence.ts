@@ -1,0 +1,101 @@
+// Asks the leader for its verdict on services, again and again, and keeps the time of their last progress.
+import {
+  type Convergence,
+  judgeConvergence,
+  type Node,
+  type Service,
+  stackLabel,
+  type Task,
+  type TaskFacts,
+} from "../../docker/index.js";
+import { type Client, filtersParam } from "../client.js";
+import { isNotFound } from "../errors.js";
+import { timeOf } from "../words.js";
+import type { World } from "../world.js";
+
+type Selection = { readonly service: string } | { readonly stack: string };
+
+export class ConvergencePoller {
+  readonly #selection: Selection;
+  readonly #client: Client;
+  readonly #world: World;
+  readonly #progressAtMs = new Map<string, number>();
+  /** Only for a leader of an older release: when each state was first seen, and the first task of each slot. */
+  readonly #seenAtMs = new Map<string, number>();
+  readonly #firstTasks = new Map<string, string>();
+
+  constructor(selection: Selection, { client, world }: { readonly client: Client; readonly world: World }) {
+    this.#selection = selection;
+    this.#client = client;
+    this.#world = world;
+  }
+
+  /** The verdicts by service id. `IdleMs` counts at most from the first poll, so each command gets the whole limit. */
+  async poll(signal = new AbortController().signal): Promise<ReadonlyMap<string, Convergence>> {
+    const verdicts = await this.#client
+      .getOwn<readonly Convergence[]>("/skep/v1/convergence", { query: this.#selection, signal })
+      .catch((error: unknown) => {
+        if (!isNotFound(error)) throw error;
+        return this.#judgeLists(signal);
+      });
+    const nowMs = this.#world.monotonic();
+    return new Map(
+      verdicts.map((verdict) => {
+        const atMs = Math.max(this.#progressAtMs.get(verdict.ID) ?? nowMs, nowMs - verdict.IdleMs);
+        this.#progressAtMs.set(verdict.ID, atMs);
+        return [verdict.ID, { ...verdict, IdleMs: nowMs - atMs }];
+      }),
+    );
+  }
+
+  /**
+   * A leader of an older release gives no verdict, so the managers' function runs here, on Docker's lists. The tasks
+   * are read first: after a rollback the old tasks are up to date, and the service must show that rollback.
+   */
+  async #judgeLists(signal: AbortSignal): Promise<readonly Convergence[]> {
+    const [client, selection] = [this.#client, this.#selection];
+    const filter =
+      "stack" in selection ? { label: [`${stackLabel}=${selection.stack}`] } : { service: [selection.service] };
+    const filters = filtersParam({ ...filter, "_up-to-date": ["true"] });
+    const tasks = await client.get<readonly Task[]>("/tasks", { query: { filters }, signal });
+    const services = await ("stack" in selection
+      ? client.get<Service[]>("/services", { query: { filters: filtersParam(filter), status: true }, signal })
+      : client.get<Service>(`/services/${selection.service}`, { query: { insertDefaults: false }, signal }));
+    const nodes = new Map((await client.get<Node[]>("/nodes", { signal })).map((node) => [node.ID, node]));
+    const nowMs = this.#world.monotonic();
+    return [services].flat().map(({ ID: id, Spec: spec, UpdateStatus: update, Version, JobStatus, ServiceStatus }) => {
+      const change = `${id} ${update?.StartedAt ?? Version.Index}`;
+      const own = tasks
+        .filter((task) => task.ServiceID === id && task.JobIteration?.Index === JobStatus?.JobIteration.Index)
+        .map((task) => this.#taskFacts(task, spec.Mode, nodes.get(task.NodeID ?? ""), nowMs));
+      const nodeCount = (ServiceStatus?.DesiredTasks ?? 0) + (ServiceStatus?.CompletedTasks ?? 0);
+      const changedAtMs = remember(this.#seenAtMs, change, nowMs);
+      return judgeConvergence({ id, spec, update, changedAtMs, nodeCount, tasks: own }, nowMs);
+    });
+  }
+
+  /** The times come from this machine's clock, because the swarm's clocks may differ from it. */
+  #taskFacts(task: Task, mode: Service["Spec"]["Mode"], node: Node | undefined, nowMs: number): TaskFacts {
+    const { ID, Status } = task;
+    const slot = (mode.Global ?? mode.GlobalJob) ? (task.NodeID ?? "") : (task.Slot ?? 0);
+    return {
+      slot,
+      node: node?.Description.Hostname,
+      isNodeDown: node?.Status.State === "down",
+      state: Status.State,
+      desired: task.DesiredState,
+      createdAtMs: timeOf(task.CreatedAt),
+      sinceMs: remember(this.#seenAtMs, `${ID} ${Status.State}`, nowMs),
+      isRetry: remember(this.#firstTasks, `${task.ServiceID} ${slot}`, ID) !== ID,
+      error: Status.Err,
+      waitMessage: task.Wait?.Reason,
+      waitCause: undefined,
+    };
+  }
+}
+
+/** The first value that was given for the key. */
+function remember<T>(known: Map<string, T>, key: string, value: T): T {
+  if (!known.has(key)) known.set(key, value);
+  return known.get(key) ?? value;
+}

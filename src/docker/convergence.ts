@@ -1,0 +1,262 @@
+// Decides whether a service has converged or is stalled, and why. The leader calls this for progress bars,
+// `stack deploy`, `explain`, the boards and the metrics. The CLI calls it only for a leader of an older release. Pure.
+
+import type { UpdateStatus } from "./service.js";
+import type { ServiceSpec } from "./service-spec.js";
+import type { TaskState } from "./task.js";
+
+/** A service is stalled after this long without progress, plus the delays of its own updates. */
+export const stallLimitMs = 5 * 60_000;
+/** Tasks must run this long before their service has converged. It is also Docker's default monitor time. */
+const stableMs = 5000;
+/** After this time a starting container has been started, and an ended task has been replaced. */
+const settledMs = 2000;
+/** The tasks of a larger service are only counted. */
+const listedTasksMax = 20;
+
+export interface Verdict {
+  /** `verifying`: all tasks run, but not for long yet. `failed`: the service stays as it is until a user acts. */
+  readonly State: "converged" | "verifying" | "progressing" | "stalled" | "failed";
+  /** Why tasks do not run. Absent: all tasks have reached their goal. */
+  readonly Reason?: ConvergenceReason;
+}
+
+export type ConvergenceReason =
+  | WaitCause
+  | "update-paused"
+  /** Tasks have ended, and the restart policy starts no more. */
+  | "tasks-ended"
+  | "restarting"
+  | "updating"
+  /** A slot has no task that could run. */
+  | "tasks-missing"
+  | "starting";
+
+/** The waits that do not end by themselves: no node can take a task, or its data is out of reach. */
+export type WaitCause = "unschedulable" | "data-unavailable";
+
+/** An element of GET /skep/v1/convergence. Only the tasks that match the service's current spec count. */
+export interface Convergence extends Verdict {
+  readonly ID: string;
+  readonly Update?: UpdateStatus;
+  readonly Mode: ServiceSpec["Mode"];
+  /** The tasks that run or, in a job, have completed. */
+  readonly Done: number;
+  readonly Total: number;
+  readonly Running: number;
+  /** Whether a container has been started, even if it is not healthy. */
+  readonly Started: boolean;
+  /** The time since the last progress. Restarts of a failing task are no progress. */
+  readonly IdleMs: number;
+  /** Only while all tasks run: what is left of the service's monitor time. */
+  readonly MonitorLeftMs?: number;
+  /** Only when all tasks have ended and the restart policy starts no more. */
+  readonly Outcome?: "completed" | "failed";
+  /** The newest error of a task. */
+  readonly Error?: string;
+  /** The task of each slot or node. */
+  readonly Tasks: readonly SlotProgress[];
+}
+
+export interface SlotProgress {
+  /** `2/3`, or the hostname in a global service. */
+  readonly Label: string;
+  readonly State: TaskState;
+  readonly Node?: string;
+  /** Why the task does not run, for people. */
+  readonly Message?: string;
+  /** How long the task has been in its state. */
+  readonly AgeMs: number;
+}
+
+/** All times are milliseconds on the clock of `nowMs`. */
+export interface ServiceFacts {
+  readonly id: string;
+  readonly spec: ServiceSpec;
+  readonly update: UpdateStatus | undefined;
+  readonly changedAtMs: number;
+  /** In a global mode: the nodes that should have a task, whatever its spec is. */
+  readonly nodeCount: number;
+  /** The tasks that match the current spec, and the current run of a job. */
+  readonly tasks: readonly TaskFacts[];
+}
+
+export interface TaskFacts {
+  /** As Docker shows it: from 1, in a job from 0. In a global mode it is the node's id. */
+  readonly slot: number | string;
+  readonly node: string | undefined;
+  readonly isNodeDown: boolean;
+  readonly state: TaskState;
+  readonly desired: TaskState;
+  readonly createdAtMs: number;
+  /** When the task reached its state. */
+  readonly sinceMs: number;
+  /** Whether the task is a restart that has not run for long. */
+  readonly isRetry: boolean;
+  readonly error: string | undefined;
+  readonly waitMessage: string | undefined;
+  readonly waitCause: WaitCause | undefined;
+}
+
+export function judgeConvergence(service: ServiceFacts, nowMs: number): Convergence {
+  const { spec, update, changedAtMs } = service;
+  const { Replicated, ReplicatedJob, Global, GlobalJob } = spec.Mode;
+  const isJob = Boolean(ReplicatedJob ?? GlobalJob);
+  const isGlobal = Boolean(Global ?? GlobalJob);
+  // A time in the future comes from a clock that jumped, and must not prolong a wait.
+  const age = (atMs: number): number => Math.round(Math.abs(nowMs - atMs));
+  const latest = (some: readonly TaskFacts[]): number =>
+    some.reduce((most, { sinceMs }) => Math.max(most, sinceMs), changedAtMs);
+
+  const tasks = service.tasks.filter(counts).sort((a, b) => a.createdAtMs - b.createdAtMs);
+  const slots = slotTasks(tasks, isJob).filter((task) => !Global || isStillDue(task, spec));
+  const total = isGlobal
+    ? Math.max(slots.length, service.nodeCount)
+    : (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1);
+  const running = slots.filter(runs).length;
+  const done = isJob ? slots.filter(hasCompleted).length : running;
+  const isComplete = (isJob ? done >= total : done === total) && !(isGlobal && total === 0);
+  const isUpdating = update?.State === "updating" || update?.State === "rollback_started";
+  const outcome = isComplete || isUpdating ? undefined : outcomeOf(spec, tasks, isJob);
+  const quietMs = age(latest(isComplete ? slots : tasks));
+  // A pull, a start and a running job are progress, because the engine or the user's program bounds them.
+  const active = slots.filter(({ state }) => ["preparing", "starting", isJob && "running"].includes(state));
+  const idleMs = active.some(isFirstTry) ? 0 : age(latest(tasks.filter(isFirstTry)));
+
+  const verdict = (): Verdict => {
+    // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
+    if (update?.State?.endsWith("paused") && outcome !== "completed")
+      return { State: "failed", Reason: "update-paused" };
+    if (isComplete) {
+      const isStable = isJob || total === 0 || (quietMs >= stableMs && !isUpdating);
+      return { State: isStable ? "converged" : "verifying" };
+    }
+    if (outcome !== undefined && quietMs >= settledMs)
+      return { State: outcome === "failed" ? "failed" : "converged", Reason: "tasks-ended" };
+    const isStalled = active.length === 0 && idleMs >= stallLimitMs + ownDelaysMs(spec);
+    return { State: isStalled ? "stalled" : "progressing", Reason: reasonOf(slots, isUpdating) };
+  };
+  const monitorMs = (spec.UpdateConfig?.Monitor ?? 0) / 1e6 || stableMs;
+  const error = lastError(spec, tasks, isJob);
+  const hasStarted = ({ state, sinceMs }: TaskFacts): boolean =>
+    ["running", "complete", "failed"].includes(state) || (state === "starting" && age(sinceMs) >= settledMs);
+  return {
+    ID: service.id,
+    ...verdict(),
+    ...(update && { Update: update }),
+    Mode: spec.Mode,
+    Done: done,
+    Total: total,
+    Running: running,
+    Started: isComplete || tasks.some(hasStarted),
+    IdleMs: idleMs,
+    ...(isComplete && !isJob && { MonitorLeftMs: Math.max(0, monitorMs - quietMs) }),
+    ...(outcome && { Outcome: outcome }),
+    ...(error && !isComplete && { Error: error }),
+    Tasks: total > listedTasksMax ? [] : labelled(slots, total, isJob).map(([label, task]) => line(label, task, age)),
+  };
+}
+
+const stateOrder: readonly TaskState[] = [
+  "new",
+  "allocated",
+  "pending",
+  "assigned",
+  "accepted",
+  "preparing",
+  "ready",
+  "starting",
+  "running",
+];
+
+/** How far a state is on the way to running: 1 is running, and more has ended. */
+export function progressOf(state: TaskState): number {
+  return (stateOrder.indexOf(state) + 1 || stateOrder.length + 1) / stateOrder.length;
+}
+
+const isTerminal = (state: TaskState): boolean => progressOf(state) > 1;
+const isWanted = ({ desired }: TaskFacts): boolean => desired === "complete" || !isTerminal(desired);
+const runs = (task: TaskFacts): boolean => task.state === "running" && isWanted(task);
+const hasCompleted = ({ state }: TaskFacts): boolean => state === "complete";
+const hasFailed = ({ state }: TaskFacts): boolean => state === "failed" || state === "rejected";
+const isFirstTry = ({ isRetry }: TaskFacts): boolean => !isRetry;
+
+/** Deleted tasks do not count. Nobody knows the state of a task that had not ended when its node went down. */
+function counts({ slot, state, desired, isNodeDown }: TaskFacts): boolean {
+  const isGone = desired === "remove" || state === "remove" || state === "orphaned";
+  return slot !== "" && !isGone && (!isNodeDown || isTerminal(state));
+}
+
+/** The task that stands for each slot: the newest one, but outside of jobs a wanted task before any other. */
+function slotTasks(oldestFirst: readonly TaskFacts[], isJob: boolean): readonly TaskFacts[] {
+  const bySlot = new Map<TaskFacts["slot"], TaskFacts>();
+  for (const task of oldestFirst) {
+    const other = bySlot.get(task.slot);
+    if (other === undefined || isJob || isWanted(task) || !isWanted(other)) bySlot.set(task.slot, task);
+  }
+  return [...bySlot.values()];
+}
+
+/** A node that was drained, or no longer fits, keeps the history of a global service and needs no task. */
+function isStillDue(task: TaskFacts, spec: ServiceSpec): boolean {
+  return !task.isNodeDown && (isWanted(task) || (!restartsForever(spec) && (hasFailed(task) || hasCompleted(task))));
+}
+
+function restartsForever({ TaskTemplate }: ServiceSpec): boolean {
+  const { Condition = "any", MaxAttempts } = TaskTemplate.RestartPolicy ?? {};
+  return Condition === "any" && !MaxAttempts;
+}
+
+/** Undefined while a task lives, or the restart policy may bring a task back. */
+function outcomeOf(spec: ServiceSpec, tasks: readonly TaskFacts[], isJob: boolean): Convergence["Outcome"] {
+  if (restartsForever(spec) || !tasks.every(({ state }) => isTerminal(state))) return undefined;
+  const last = [...new Map(tasks.map((task) => [task.slot, task])).values()];
+  if (last.some(hasFailed)) return "failed";
+  return !isJob && last.some(hasCompleted) ? "completed" : undefined;
+}
+
+function reasonOf(slots: readonly TaskFacts[], isUpdating: boolean): ConvergenceReason {
+  const live = slots.filter((task) => isWanted(task) && !isTerminal(task.state));
+  const cause = live.find(({ waitCause }) => waitCause)?.waitCause;
+  if (cause !== undefined) return cause;
+  if (slots.some((task) => task.isRetry && isWanted(task) && !runs(task) && !hasCompleted(task))) return "restarting";
+  if (isUpdating) return "updating";
+  return live.some((task) => !runs(task) || task.desired === "complete") ? "starting" : "tasks-missing";
+}
+
+function lastError({ TaskTemplate }: ServiceSpec, tasks: readonly TaskFacts[], isJob: boolean): string | undefined {
+  const repeats = !isJob && (TaskTemplate.RestartPolicy?.Condition ?? "any") === "any";
+  const last = tasks.findLast((task) => task.error || (repeats && hasCompleted(task)));
+  return last && (last.error || 'exits with 0 and starts again: to run it once, set restart: "no"');
+}
+
+/** Between two tasks an update may pause, monitor the last task, and wait for the old one to stop. */
+function ownDelaysMs({ UpdateConfig, RollbackConfig, TaskTemplate }: ServiceSpec): number {
+  const rollouts = [UpdateConfig, RollbackConfig].map((config) => (config?.Delay ?? 0) + (config?.Monitor ?? 0));
+  return (Math.max(...rollouts) + (TaskTemplate.ContainerSpec?.StopGracePeriod ?? 0)) / 1e6;
+}
+
+/** A slot keeps its number while an update replaces its task. A slot beyond the count gets a free number. */
+function labelled(slots: readonly TaskFacts[], total: number, isJob: boolean): (readonly [string, TaskFacts])[] {
+  const numberOf = ({ slot }: TaskFacts): number => Number(slot) + (isJob ? 1 : 0);
+  const taken = new Set(slots.map(numberOf));
+  const free = Array.from({ length: total }, (_, index) => index + 1).filter((number) => !taken.has(number));
+  return slots
+    .flatMap((task) => {
+      if (typeof task.slot === "string") return [[task.node ?? task.slot, task] as const];
+      const number = numberOf(task) > total ? free.shift() : numberOf(task);
+      return number ? [[`${number}/${total}`, task] as const] : [];
+    })
+    .sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }));
+}
+
+function line(Label: string, task: TaskFacts, age: (atMs: number) => number): SlotProgress {
+  const message = task.state === "running" || hasCompleted(task) ? undefined : task.error || task.waitMessage;
+  return {
+    Label,
+    State: task.state,
+    ...(task.node !== undefined && task.node !== Label && { Node: task.node }),
+    ...(message && { Message: message }),
+    AgeMs: age(task.sinceMs),
+  };
+}

@@ -1,0 +1,60 @@
+// Judges a service from the store. One pass over its tasks gathers the facts.
+
+import { millis } from "../../base/index.js";
+import {
+  type Convergence,
+  encodeService,
+  encodeServiceSpec,
+  judgeConvergence,
+  type Service as ServiceJson,
+  shownDesiredState,
+  type TaskFacts,
+  type WaitCause,
+} from "../../docker/index.js";
+import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { createdAtMs, isJob, isWanted, ranLong, shownSlot, stateOf, stateText, statusAtMs } from "../../model/index.js";
+import { specOf, type View } from "../../store/index.js";
+import { countTasks, isUpToDate } from "../control/index.js";
+import { dataWaitIn } from "./data-help.js";
+import { hostname } from "./names.js";
+import { causeOf } from "./waits.js";
+
+export function convergenceOf(view: View, service: Service, nowMs: number): Convergence {
+  const spec = specOf(view, service);
+  const iteration = isJob(spec) ? (service.jobStatus?.iteration ?? 0) : undefined;
+  const tasks = [...view.table("task").by("service", service.id)]
+    .filter((task) => (iteration === undefined || task.jobIteration === iteration) && isUpToDate(view, task))
+    .map((task) => taskFacts(view, task, nowMs));
+  const { UpdateStatus: update }: Partial<ServiceJson> = encodeService(service)[1];
+  const { desired, completed } = countTasks(view, service);
+  const changedAtMs = millis(service.updateStatus?.startedAt ?? service.meta?.updatedAt);
+  return judgeConvergence(
+    { id: service.id, spec: encodeServiceSpec(spec), update, changedAtMs, nodeCount: desired + completed, tasks },
+    nowMs,
+  );
+}
+
+function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {
+  const state = stateOf(task);
+  const wait = isWanted(task) && state < TaskState.RUNNING ? causeOf(view, task) : undefined;
+  return {
+    slot: task.slot > 0 ? shownSlot(task) : task.nodeId,
+    node: task.nodeId === "" ? undefined : hostname(view, task.nodeId),
+    isNodeDown: view.table("node").get(task.nodeId)?.status?.state === NodeState.DOWN,
+    state: stateText(state) as TaskFacts["state"],
+    desired: shownDesiredState(task),
+    createdAtMs: createdAtMs(task),
+    sinceMs: wait?.sinceMs ?? statusAtMs(task),
+    isRetry: (task.restart?.backoffMs ?? 0) > 0 && !ranLong(task),
+    error: task.status?.err,
+    waitMessage: task.wait || state >= TaskState.ASSIGNED ? wait?.reason : undefined,
+    waitCause: wait?.stage === "scheduler" && task.wait ? schedulerCause(view, task, nowMs) : undefined,
+  };
+}
+
+/** Undefined for the waits for data that end by themselves. */
+function schedulerCause(view: View, task: Task, nowMs: number): WaitCause | undefined {
+  const cause = dataWaitIn(view, task, nowMs)?.cause;
+  if (cause === undefined) return "unschedulable";
+  return cause === "asking" || cause === "moving" || cause === "unavailable" ? undefined : "data-unavailable";
+}
