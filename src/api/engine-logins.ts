@@ -1,13 +1,12 @@
 // Gives the swarm's logins to this node's engine, which has the certificates and proxies for reaching a registry.
 
-import { authConfigOf, messageOf, redactAuthConfig, SwarmError } from "../base/index.js";
+import { authConfigOf, messageOf, redactAuthConfig, SwarmError, within } from "../base/index.js";
 import { splitVersion } from "../docker/index.js";
 import type { AskedLogin } from "../manager/control/index.js";
 import { loginAuthFor, loginServer } from "../model/index.js";
 import { collect } from "./collect.js";
 import type { ApiModules, SwarmNode } from "./modules.js";
 import { unescape } from "./router.js";
-import { within } from "./within.js";
 
 const verifyMs = 10_000;
 

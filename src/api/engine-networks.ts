@@ -1,6 +1,7 @@
 // The networks of this node's engine. For each overlay network of this node the engine has a bridge. Clients see the
 // overlay network instead.
 
+import { within } from "../base/index.js";
 import { type Network, vxlanIdsOption } from "../docker/index.js";
 import { nodeLocalLabel } from "../model/index.js";
 import { askEngine } from "./ask-engine.js";
@@ -8,7 +9,6 @@ import type { Call } from "./call.js";
 import { collect } from "./collect.js";
 import { type ApiResponse, errorResponse, jsonHeaders, textBody } from "./http.js";
 import { overlayIdOf, overlayLabel, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
-import { within } from "./within.js";
 
 export const taskLabel = "com.docker.swarm.task.id";
 const bridgeOption = "com.docker.network.bridge.name";

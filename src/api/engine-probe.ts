@@ -1,9 +1,8 @@
 // Learns the engine's version and headers from its ping. They limit the cluster's API version, and go on every answer.
 
-import type { Clock } from "../base/index.js";
+import { type Clock, within } from "../base/index.js";
 import { type ApiVersion, earlier, versionMax } from "../docker/index.js";
 import type { EngineHttp } from "./modules.js";
-import { within } from "./within.js";
 
 /** An answer is cached for this long. Then the next request pings again in the background. */
 const freshMs = 5_000;

@@ -1,7 +1,7 @@
 // Translates ids of this node's engine into names of networks. Clients find `host` in the engine's list, and use its id
 // in a service. The leader does not know that id, so this node adds the network's name to the request.
 
-import { SwarmError } from "../base/index.js";
+import { SwarmError, within } from "../base/index.js";
 import type { Network } from "../docker/index.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { Call, Shared } from "./call.js";
@@ -9,7 +9,6 @@ import { collect } from "./collect.js";
 import type { ApiRequest } from "./http.js";
 import { swarmIdOf } from "./swarm-ids.js";
 import { swarmNetwork } from "./swarm-network.js";
-import { within } from "./within.js";
 
 /** The maximum number of ids for which the engine is asked: no service has so many networks. */
 const askedMax = 16;

@@ -1,12 +1,11 @@
 // The engine gives its own id to each network that the worker makes for the swarm, and sometimes its own name. This
 // index finds the swarm's id and name behind them, so that clients see one id and one name.
 
-import { SwarmError } from "../base/index.js";
+import { SwarmError, within } from "../base/index.js";
 import type { Network } from "../docker/index.js";
 import { collect } from "./collect.js";
 import type { ApiModules } from "./modules.js";
 import { overlayIdOf, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
-import { within } from "./within.js";
 
 /** The maximum number of engine ids that are kept. Stopped containers and past events name removed networks. */
 const keptMax = 10_000;

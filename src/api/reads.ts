@@ -1,6 +1,6 @@
 // Decides how current the answer to a read must be.
 
-import { SwarmError } from "../base/index.js";
+import { orAborted, SwarmError } from "../base/index.js";
 import type { Call } from "./call.js";
 import type { ApiRequest } from "./http.js";
 
@@ -39,17 +39,10 @@ export async function untilCurrent({ request, shared }: Call, limitMs: number): 
   );
   const signal = AbortSignal.any([late.signal, request.closed()]);
   try {
-    await Promise.race([node.readIndex(signal), untilAborted(signal)]);
+    await orAborted(node.readIndex(signal), signal);
   } catch (error) {
     throw error instanceof SwarmError ? new NotCurrent(error) : error;
   } finally {
     timer.cancel();
   }
-}
-
-function untilAborted(signal: AbortSignal): Promise<never> {
-  return new Promise((_, reject) => {
-    if (signal.aborted) reject(signal.reason as Error);
-    else signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
-  });
 }

@@ -1,12 +1,12 @@
+import { onAbort } from "./async.js";
+
 /**
  * Makes a controller that is also aborted when `parent` is. Abort it after use, so that the parent forgets it. Node
  * keeps a signal of `AbortSignal.any` alive while it has listeners, which would keep each simulated cluster in memory.
  */
 export function childController(parent: AbortSignal): AbortController {
   const child = new AbortController();
-  const follow = (): void => child.abort(parent.reason);
-  parent.addEventListener("abort", follow);
-  child.signal.addEventListener("abort", () => parent.removeEventListener("abort", follow));
-  if (parent.aborted) follow();
+  const unlisten = onAbort(parent, (reason) => child.abort(reason));
+  onAbort(child.signal, unlisten);
   return child;
 }

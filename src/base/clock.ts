@@ -1,5 +1,7 @@
 // Time as an injected service: `now` for times that are shown or stored, `monotonic` for every deadline.
 
+import { asError } from "./errors.js";
+
 /** A pending callback of a clock. */
 export interface Timer {
   cancel(): void;
@@ -28,10 +30,6 @@ export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
     });
     signal?.addEventListener("abort", onAbort, { once: true });
   });
-}
-
-function asError(reason: unknown): Error {
-  return reason instanceof Error ? reason : new Error(String(reason));
 }
 
 /** A wall time in the form that the model stores. */

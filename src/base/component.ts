@@ -1,6 +1,6 @@
 // Every background activity is a named component of a scope, and each scope has one owner. So nothing runs unnoticed.
 
-import { messageOf } from "./errors.js";
+import { asError, messageOf } from "./errors.js";
 import type { Log } from "./log.js";
 
 /** Runs until `signal` is aborted; returning or throwing before that is a failure of the component. */
@@ -29,7 +29,7 @@ export class Scope {
       name,
       run(this.signal).then(
         () => this.#ended(name, new Error("ended by itself")),
-        (error: unknown) => this.#ended(name, error instanceof Error ? error : new Error(String(error))),
+        (error: unknown) => this.#ended(name, asError(error)),
       ),
     );
   }

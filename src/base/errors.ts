@@ -78,3 +78,7 @@ export function messageOf(error: unknown): string {
 export function isKind(error: unknown, kind: ErrorKind): error is SwarmError {
   return error instanceof SwarmError && error.kind === kind;
 }
+
+export function asError(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(String(thrown));
+}

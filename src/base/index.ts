@@ -3,6 +3,8 @@
  * errors, and a few small tools. Must stay true: nothing here imports another area, and only `host/` uses the real
  * machine. Start at clock.ts.
  */
+
+export * from "./async.js";
 export * from "./backoff.js";
 export { childController } from "./child-controller.js";
 export * from "./clock.js";

@@ -2,7 +2,17 @@
 // depends on the certificate's role, which follows the role that the leader reports.
 
 import type { SwarmNodeState } from "../api/index.js";
-import { type Clock, type Log, type Metrics, messageOf, type Random, Scope, SwarmError } from "../base/index.js";
+import {
+  type Clock,
+  deferred,
+  type Log,
+  type Metrics,
+  messageOf,
+  type Random,
+  Scope,
+  SwarmError,
+  settledWithin,
+} from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
@@ -29,7 +39,6 @@ import { RoleWish } from "./identity/role-renewal.js";
 import type { ManagerPart } from "./managing/index.js";
 import type { MembershipRecord } from "./storage/membership-record.js";
 import type { SwarmMembership } from "./storage/state.js";
-import { settledWithin } from "./within.js";
 
 /** How long a goodbye waits for the leader. */
 const goodbyeMs = 2_000;
@@ -75,10 +84,7 @@ export class Member {
   #state: SessionState | undefined;
   #isLeaving = false;
   #stopped: Promise<void> | undefined;
-  #connected: () => void = () => {};
-  readonly #untilConnected = new Promise<void>((resolve) => {
-    this.#connected = resolve;
-  });
+  readonly #connected = deferred();
 
   constructor(options: MemberOptions, modules: MemberModules) {
     this.#modules = modules;
@@ -148,7 +154,7 @@ export class Member {
 
   /** Resolves after the first session. */
   untilConnected(): Promise<void> {
-    return this.#untilConnected;
+    return this.#connected.promise;
   }
 
   /** Calls `listener` when the membership ended by itself: the node was removed from the swarm, or a part is broken. */
@@ -282,7 +288,7 @@ export class Member {
     this.#state = state;
     this.#modules.connector.managersAre(state.managers);
     this.#roots.follow(state);
-    this.#connected();
+    this.#connected.resolve();
     this.#roleWish.look();
   }
 

@@ -2,6 +2,7 @@
 
 import {
   type AskCredentialHelper,
+  asError,
   type Clock,
   type Disk,
   InvariantError,
@@ -424,8 +425,4 @@ function stateMachineOf(store: Store): StateMachine {
 /** Whether the error means that leadership is lost, or may be. */
 function isOfTerm(error: unknown): boolean {
   return error instanceof NotLeader || error instanceof UnknownOutcome;
-}
-
-function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error));
 }

@@ -4,7 +4,7 @@
 // proposals enter the log at once. So a majority of followers need not wait for the disk of a slow leader, and the next
 // write takes what gathered in the log.
 
-import { invariant, messageOf } from "../base/index.js";
+import { asError, invariant, messageOf } from "../base/index.js";
 import type { Message } from "../gen/skep/raft/v1/messages.js";
 import {
   type ConfChange,
@@ -398,7 +398,7 @@ export class RaftMember implements RaftNode {
     // The listeners log the error. On a disk that stays full, the member fails again and again.
     this.#modules.log.debug("raft member failed", { error: messageOf(error) });
     this.#end(error);
-    const reason = error instanceof Error ? error : new Error(String(error));
+    const reason = asError(error);
     for (const listener of this.#fatalListeners) listener(reason);
   }
 

@@ -1,5 +1,6 @@
 // Tells readers what was committed. Each has a bounded queue; a reader that is too slow is told to read all rows again.
 
+import { Wake } from "../base/index.js";
 import type { AnyRow, Rows, TableName } from "./schema.js";
 
 /** What happened to one row. `row` is absent after a deletion, `previous` before a creation. */
@@ -43,7 +44,7 @@ export class Watch implements Reader {
   #resync = false;
   #version = 0;
   #ended: { readonly reason: unknown } | undefined;
-  #wake: (() => void) | undefined;
+  readonly #wake = new Wake();
 
   constructor(options: WatchOptions) {
     this.#tables = options.tables && new Set(options.tables);
@@ -68,18 +69,18 @@ export class Watch implements Reader {
   resync(version: number): void {
     this.#version = version;
     this.#startOver();
-    this.#notify();
+    this.#wake.ring();
   }
 
   /** Called by the store once the writer has its answer. */
   wake(): void {
-    if (this.#resync || this.#changes.length > 0) this.#notify();
+    if (this.#resync || this.#changes.length > 0) this.#wake.ring();
   }
 
   /** Ends the stream: the reader's loop throws the reason. */
   end(reason: unknown): void {
     this.#ended ??= { reason };
-    this.#notify();
+    this.#wake.ring();
   }
 
   take(): Batch | undefined {
@@ -89,13 +90,8 @@ export class Watch implements Reader {
   async *[Symbol.asyncIterator](): AsyncGenerator<Batch, void, void> {
     for (;;) {
       if (this.#ended) throw this.#ended.reason;
-      if (this.#resync || this.#changes.length > 0) {
-        yield this.#take();
-        continue;
-      }
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
+      if (this.#resync || this.#changes.length > 0) yield this.#take();
+      else await this.#wake.next();
     }
   }
 
@@ -109,12 +105,6 @@ export class Watch implements Reader {
     this.#changes = [];
     this.#resync = false;
     return batch;
-  }
-
-  #notify(): void {
-    const wake = this.#wake;
-    this.#wake = undefined;
-    wake?.();
   }
 }
 

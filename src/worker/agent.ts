@@ -1,6 +1,15 @@
 // The agent: keeps a session with the leader for as long as the daemon runs, and opens a new one whenever it breaks.
 
-import { type Clock, LastingTrouble, type Log, messageOf, type Random, sleep, Wake } from "../base/index.js";
+import {
+  type Clock,
+  LastingTrouble,
+  type Log,
+  messageOf,
+  type Random,
+  sleep,
+  untilAborted,
+  Wake,
+} from "../base/index.js";
 import type { CopiesAnswer, CopiesRequest } from "../gen/skep/v1/copies.js";
 import {
   type AgentOpen,
@@ -114,9 +123,7 @@ export class Agent {
       this.#apart.happened({ error: messageOf(error), retryMs: Math.round(waitMs) });
       await sleep(clock, waitMs, signal);
     }
-    await new Promise<never>((_, reject) => {
-      signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
-    });
+    await untilAborted(signal);
   }
 
   /** The engine fell silent or came back, or the node's description changed. */

@@ -1,6 +1,6 @@
 // Checks whether the engine answers: periodically, and at once after a call without an answer.
 
-import { type Clock, type Log, messageOf, Wake, wallTime } from "../base/index.js";
+import { type Clock, deferred, type Log, messageOf, Wake, wallTime } from "../base/index.js";
 import { type Engine, type EngineInfo, engineBounds } from "../engine/index.js";
 import type { EngineHealth } from "../gen/skep/v1/dispatcher.js";
 
@@ -30,11 +30,9 @@ export class EngineWatch {
   #pingsLeft = 0;
   #info: EngineInfo | undefined;
   #silence: { readonly sinceMs: number; readonly error: string } | undefined;
-  #judged: () => void = () => {};
+  readonly #judged = deferred();
   /** Resolves after the first check, whatever its result. */
-  readonly judged = new Promise<void>((resolve) => {
-    this.#judged = resolve;
-  });
+  readonly judged = this.#judged.promise;
 
   constructor(modules: EngineWatchModules) {
     this.#engine = modules.engine;
@@ -68,7 +66,7 @@ export class EngineWatch {
   async run(signal: AbortSignal): Promise<void> {
     for (;;) {
       await this.#ask(signal);
-      this.#judged();
+      this.#judged.resolve();
       await this.#suspected.waitAtMost(this.#clock, this.#silence ? recheckMs : checkMs, signal);
       // Many calls without an answer lead to one check at a time.
     }

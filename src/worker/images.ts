@@ -3,7 +3,17 @@
 // registry while the image is here.
 // A task does not usually ask whether a tag is here, because the create tells. Engine 28 needs 15 ms for that question.
 
-import { type Clock, isKind, type Log, messageOf, SwarmError, type Timer } from "../base/index.js";
+import {
+  asError,
+  type Clock,
+  deferred,
+  isKind,
+  type Log,
+  messageOf,
+  orAborted,
+  SwarmError,
+  type Timer,
+} from "../base/index.js";
 import type { Engine, PullProgress } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
@@ -205,10 +215,7 @@ export class Images {
 
   #begin(image: string, auth: string, order: number): Pull {
     const startedMs = this.#clock.monotonic();
-    let end: (error: Error | undefined) => void = () => {};
-    const ended = new Promise<Error | undefined>((resolve) => {
-      end = resolve;
-    });
+    const { promise: ended, resolve: end } = deferred<Error | undefined>();
     const pull: Pull = {
       startedMs,
       ended,
@@ -233,7 +240,7 @@ export class Images {
           else this.#log.warn("pull failed", { image, error: messageOf(error) });
           // No task reuses this pull, because a silent engine may not have asked the registry.
           if (isKind(error, "Unavailable")) pull.stop.abort(error);
-          settle(error instanceof Error ? error : new Error(String(error)));
+          settle(asError(error));
         },
       );
     return pull;
@@ -267,13 +274,4 @@ function registryOf(image: string): string {
   const [first = "", ...rest] = image.split("/");
   const isHost = rest.length > 0 && (/[.:]/.test(first) || first === "localhost");
   return isHost ? first : "docker.io";
-}
-
-function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    if (signal.aborted) return reject(signal.reason as Error);
-    const onAbort = (): void => reject(signal.reason as Error);
-    signal.addEventListener("abort", onAbort, { once: true });
-    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", onAbort));
-  });
 }

@@ -1,7 +1,7 @@
 // One session with the leader, from the agent's side. After opening it, the agent receives assignments, reports
 // statuses, and sends a heartbeat every period.
 
-import { type Clock, millis, SwarmError, type Timer } from "../base/index.js";
+import { type Clock, deferred, millis, SwarmError, type Timer } from "../base/index.js";
 import type { CopiesRequest } from "../gen/skep/v1/copies.js";
 import {
   type AgentMessage,
@@ -86,8 +86,7 @@ export class AgentSession {
   readonly #connection: Connection;
   readonly #clock: Clock;
   readonly #events: SessionEvents;
-  readonly #broken: Promise<never>;
-  #break: (error: unknown) => void = () => {};
+  readonly #broken = deferred<never>();
   #timer: Timer | undefined;
   #lastWord: Timer | undefined;
   #periodMs = defaultPeriodMs;
@@ -102,10 +101,6 @@ export class AgentSession {
     this.#connection = connection;
     this.#clock = clock;
     this.#events = events;
-    this.#broken = new Promise((_, reject) => {
-      this.#break = reject;
-    });
-    this.#broken.catch(() => undefined);
   }
 
   /**
@@ -114,7 +109,7 @@ export class AgentSession {
    */
   say(message: AgentSays): void {
     this.#connection.send({ message }).catch((error: unknown) => {
-      this.#lastWord ??= this.#clock.after(lastWordMs, () => this.#break(error));
+      this.#lastWord ??= this.#clock.after(lastWordMs, () => this.#broken.reject(error));
     });
   }
 
@@ -131,16 +126,16 @@ export class AgentSession {
     open: AgentSays,
     { patience, signal }: { readonly patience: number; readonly signal: AbortSignal },
   ): Promise<never> {
-    const onAbort = (): void => this.#break(signal.reason);
+    const onAbort = (): void => this.#broken.reject(signal.reason);
     signal.addEventListener("abort", onAbort, { once: true });
     if (signal.aborted) onAbort();
     try {
       const lateMs = patience * welcomeMs;
       this.#timer = this.#clock.after(lateMs, () =>
-        this.#break(silent("the manager did not accept the session", lateMs)),
+        this.#broken.reject(silent("the manager did not accept the session", lateMs)),
       );
       this.say(open);
-      return await Promise.race([this.#broken, this.#read()]);
+      return await Promise.race([this.#broken.promise, this.#read()]);
     } finally {
       signal.removeEventListener("abort", onAbort);
       this.#timer?.cancel();
@@ -237,7 +232,7 @@ export class AgentSession {
 
   #lookAgain(): void {
     if (this.#unanswered < unansweredMax) this.#keepBeating();
-    else this.#break(silent("the manager did not answer heartbeats", unansweredMax * this.#periodMs));
+    else this.#broken.reject(silent("the manager did not answer heartbeats", unansweredMax * this.#periodMs));
   }
 }
 

@@ -1,6 +1,6 @@
 // Runs one task on this node: gets the next step from step.ts, carries it out on the engine, and repeats.
 
-import { backoffMs, messageOf, SwarmError, type Timer, Wake } from "../base/index.js";
+import { backoffMs, messageOf, onAbort, SwarmError, type Timer, Wake } from "../base/index.js";
 import type { ContainerSummary, PullProgress } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
@@ -210,16 +210,14 @@ export class TaskRun {
 
   /** Drives the task. Resolves when it was removed and nothing of it is left; rejects with the signal's reason. */
   async run(signal: AbortSignal): Promise<void> {
-    const end = (): void => {
-      this.#waits.abort(signal.reason);
-      this.#calls.abort(signal.reason);
-    };
-    if (signal.aborted) end();
-    signal.addEventListener("abort", end, { once: true });
+    const unlisten = onAbort(signal, (reason) => {
+      this.#waits.abort(reason);
+      this.#calls.abort(reason);
+    });
     try {
       await this.#drive(signal);
     } finally {
-      signal.removeEventListener("abort", end);
+      unlisten();
       this.#patience?.cancel();
     }
   }

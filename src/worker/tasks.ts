@@ -1,6 +1,15 @@
 // The tasks of this node. It combines the leader's assignments, the node's memory and the engine's containers.
 
-import { type Clock, type Gauge, type Log, type Metrics, type Random, SwarmError, sleep } from "../base/index.js";
+import {
+  type Clock,
+  deferred,
+  type Gauge,
+  type Log,
+  type Metrics,
+  type Random,
+  SwarmError,
+  sleep,
+} from "../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine, EngineInfo } from "../engine/index.js";
 import type { Assignments, HeldAssignment, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../gen/skep/v1/objects.js";
@@ -78,8 +87,7 @@ export class Tasks {
   /** Ends when the daemon does. */
   readonly #abortFanOut = new AbortFanOut();
   /** Rejects after a fatal error. */
-  readonly #broken: Promise<never>;
-  #break: (error: unknown) => void = () => {};
+  readonly #broken = deferred<never>();
   #order = 0;
   #hasFirstSet = false;
   /**
@@ -96,11 +104,8 @@ export class Tasks {
   constructor(options: TasksOptions, modules: TasksModules) {
     this.#options = options;
     this.#modules = modules;
-    this.#broken = new Promise((_, reject) => {
-      this.#break = reject;
-    });
-    this.#broken.catch(() => undefined);
-    this.journal = new Journal({ ...modules, onBug: (error) => this.#break(error) });
+
+    this.journal = new Journal({ ...modules, onBug: (error) => this.#broken.reject(error) });
     const stops = new Semaphore(() => stopsMax);
     this.others = new OtherContainers(options, {
       ...modules,
@@ -165,7 +170,7 @@ export class Tasks {
   /** Looks after the tasks until the signal is aborted. Aborting stops nothing, so containers keep running. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      await Promise.all([this.#broken, this.#containers.run(signal), this.#resumeWithoutLeader(signal)]);
+      await Promise.all([this.#broken.promise, this.#containers.run(signal), this.#resumeWithoutLeader(signal)]);
     } finally {
       this.#abortFanOut.end(signal.reason);
       this.journal.end();
@@ -303,7 +308,7 @@ export class Tasks {
           this.#count.set(this.#runs.size);
         },
         (error: unknown) => {
-          if (!this.#abortFanOut.hasEnded) this.#break(error);
+          if (!this.#abortFanOut.hasEnded) this.#broken.reject(error);
         },
       );
   }

@@ -1,13 +1,12 @@
 // Lets plain containers join attachable networks. The engine gets the client's request with an address from the leader.
 
-import { SwarmError } from "../../base/index.js";
+import { SwarmError, within } from "../../base/index.js";
 import { earlier, JsonObject, type Network, objectAt, parseJson, printJson, withFields } from "../../docker/index.js";
 import { type Answer, type Call, here, passOn, type RouteSpec } from "../call.js";
 import { collect } from "../collect.js";
 import { type EngineContainer, type EngineEndpoint, engineContainer, isTask } from "../engine-container.js";
 import { asSwarmNetwork, namedBridge, relayToEngine } from "../engine-networks.js";
 import { type ApiResponse, textBody } from "../http.js";
-import { within } from "../within.js";
 import { containerWithAddresses, endpointsOf, endpointWithAddress, type ReservedAddress } from "./bodies.js";
 import { reserveAddress } from "./reserve.js";
 import { withoutInheritedPayloads } from "./volumes-from.js";

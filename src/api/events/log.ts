@@ -1,6 +1,6 @@
 // Keeps the last events of one store, and passes new ones on to readers.
 
-import { type Clock, type Log, messageOf, wallTime } from "../../base/index.js";
+import { type Clock, type Log, messageOf, onAbort, Wake, wallTime } from "../../base/index.js";
 import type { Control } from "../../manager/control/index.js";
 import { eventOf, type SwarmEvent } from "./swarm.js";
 
@@ -29,16 +29,12 @@ export class SwarmEvents {
   async *read(signal: AbortSignal): AsyncGenerator<SwarmEvent, void, void> {
     const reader = new Reader(this.#kept);
     this.#readers.add(reader);
-    const end = (): void => reader.end();
-    signal.addEventListener("abort", end, { once: true });
-    this.signal.addEventListener("abort", end, { once: true });
+    const unlistens = [signal, this.signal].map((each) => onAbort(each, () => reader.end()));
     try {
-      if (signal.aborted || this.signal.aborted) reader.end();
       for (let event = await reader.next(); event !== undefined; event = await reader.next()) yield event;
     } finally {
       this.#readers.delete(reader);
-      signal.removeEventListener("abort", end);
-      this.signal.removeEventListener("abort", end);
+      for (const unlisten of unlistens) unlisten();
     }
   }
 
@@ -71,7 +67,7 @@ export class SwarmEvents {
 class Reader {
   readonly #waiting: SwarmEvent[];
   #ended = false;
-  #wake: (() => void) | undefined;
+  readonly #wake = new Wake();
 
   constructor(kept: readonly SwarmEvent[]) {
     this.#waiting = [...kept];
@@ -80,21 +76,17 @@ class Reader {
   push(event: SwarmEvent): void {
     this.#waiting.push(event);
     if (this.#waiting.length > waitingMax) this.#waiting.shift();
-    this.#wake?.();
+    this.#wake.ring();
   }
 
   end(): void {
     this.#ended = true;
-    this.#wake?.();
+    this.#wake.ring();
   }
 
   /** Undefined at the end. */
   async next(): Promise<SwarmEvent | undefined> {
-    while (this.#waiting.length === 0 && !this.#ended) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
+    while (this.#waiting.length === 0 && !this.#ended) await this.#wake.next();
     return this.#waiting.shift();
   }
 }

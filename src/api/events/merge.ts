@@ -1,7 +1,7 @@
 // Merges several streams, in the order in which their items come. Such a stream lasts for months, and one source may be
 // silent all the time. So no promise may be left waiting for it, as a race between the sources would do.
 
-import { Wake } from "../../base/index.js";
+import { onAbort, Wake } from "../../base/index.js";
 
 type Next<T> =
   | { readonly iterator: AsyncIterator<T>; readonly result: IteratorResult<T, unknown> }
@@ -15,7 +15,7 @@ export async function* merge<T>(
   const open = new Set(sources.map((source) => source[Symbol.asyncIterator]()));
   const heard: Next<T>[] = [];
   const bell = new Wake();
-  const ring = (): void => bell.ring();
+
   const hear = (next: Next<T>): void => {
     heard.push(next);
     bell.ring();
@@ -26,7 +26,7 @@ export async function* merge<T>(
       (error: unknown) => hear({ error }),
     );
   };
-  signal.addEventListener("abort", ring, { once: true });
+  const unlisten = onAbort(signal, () => bell.ring());
   try {
     for (const iterator of open) ask(iterator);
     while (open.size > 0 && !signal.aborted) {
@@ -40,7 +40,7 @@ export async function* merge<T>(
       }
     }
   } finally {
-    signal.removeEventListener("abort", ring);
+    unlisten();
     for (const iterator of open) iterator.return?.()?.catch(ignore);
   }
 }

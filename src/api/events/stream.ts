@@ -1,6 +1,6 @@
 // GET /events: merges the swarm's events with the engine's, one JSON object per line.
 
-import { type Clock, messageOf } from "../../base/index.js";
+import { type Clock, messageOf, within } from "../../base/index.js";
 import { isBelow, toJson } from "../../docker/index.js";
 import { askEngine } from "../ask-engine.js";
 import type { Answer, Call } from "../call.js";
@@ -8,7 +8,6 @@ import { printable } from "../decode/body.js";
 import { Filters } from "../filters.js";
 import { bytesOf, errorResponse } from "../http.js";
 import type { EngineResponse } from "../modules.js";
-import { within } from "../within.js";
 import { byLine } from "./lines.js";
 import { eventResponse } from "./media-type.js";
 import { merge } from "./merge.js";

@@ -1,5 +1,6 @@
 // The sockets of the API: unix sockets for the docker group, and TCP on loopback or with TLS.
 
+import { once } from "node:events";
 import { chmodSync, chownSync, readFileSync } from "node:fs";
 import type { Server } from "node:net";
 import { SwarmError } from "../../base/index.js";
@@ -52,14 +53,9 @@ async function takeOver(serverFor: ServerFor, { fd, tls }: ListenAddress & { rea
   return `fd://${fd}`;
 }
 
-function listening(server: Server, where: object): Promise<Server> {
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(where, () => {
-      server.off("error", reject);
-      resolve(server);
-    });
-  });
+async function listening(server: Server, where: object): Promise<Server> {
+  await once(server.listen(where), "listening");
+  return server;
 }
 
 /** Like dockerd's socket, it is open to root, and to the docker group if there is one. */

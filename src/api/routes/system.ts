@@ -1,6 +1,6 @@
 // /_ping, /version, /info, /events and Skep's own status. The engine's answer comes with the cluster's part added.
 
-import { SwarmError } from "../../base/index.js";
+import { SwarmError, within } from "../../base/index.js";
 import { encodeClusterInfo, isBelow, type Peer, type SwarmInfo, toJson, versionMin } from "../../docker/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { Control } from "../../manager/control/index.js";
@@ -13,7 +13,6 @@ import { type ApiResponse, emptyBody, jsonText, textBody } from "../http.js";
 import type { SwarmNodeState } from "../modules.js";
 import { staleWarning } from "../no-leader.js";
 import { locked, twoManagersWarning } from "../texts.js";
-import { within } from "../within.js";
 
 /**
  * After this time `/info` and `/version` answer without the engine's or the leader's part, so that neither ever hangs.

@@ -1,6 +1,6 @@
 // The node's current identity. It is renewed in time, and replaced without a restart.
 
-import { invariant, LastingTrouble, messageOf, SwarmError } from "../../base/index.js";
+import { invariant, LastingTrouble, messageOf, SwarmError, Wake } from "../../base/index.js";
 import type { TlsInfo } from "../../gen/skep/v1/objects.js";
 import type { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { NewCluster } from "../../manager/ca/index.js";
@@ -28,7 +28,7 @@ export class NodeIdentity implements CredentialSource {
   #held: TimedCredentials;
   /** Wall time of the next renewal. */
   #dueMs: number;
-  #wake: () => void = () => {};
+  readonly #wake = new Wake();
   #storing: Promise<void> = Promise.resolve();
 
   constructor(held: TimedCredentials, modules: IdentityModules) {
@@ -98,7 +98,7 @@ export class NodeIdentity implements CredentialSource {
   /** Renews as soon as possible, because the role or the root has changed. Needs `run`. */
   renewSoon(): void {
     this.#dueMs = Math.min(this.#dueMs, this.#modules.clock.now() + coalesceMs);
-    this.#wake();
+    this.#wake.ring();
   }
 
   /** Renews on schedule until the signal is aborted. */
@@ -200,22 +200,8 @@ export class NodeIdentity implements CredentialSource {
       const leftMs = this.#dueMs - clock.now();
       // If a certificate was made while the clock was ahead, its renewal seems to be years away.
       if (leftMs <= 0 || (leftMs > lookPeriodMs && !this.isInForce)) return;
-      await this.#pause(Math.min(leftMs, lookPeriodMs), signal);
+      await this.#wake.waitAtMost(clock, Math.min(leftMs, lookPeriodMs), signal);
     }
-  }
-
-  /** Ends when the time is over, when a renewal is requested, or with the signal. */
-  #pause(delayMs: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const settle = (): void => {
-        timer.cancel();
-        signal.removeEventListener("abort", settle);
-        resolve();
-      };
-      const timer = this.#modules.clock.after(delayMs, settle);
-      this.#wake = settle;
-      signal.addEventListener("abort", settle, { once: true });
-    });
   }
 }
 

@@ -1,12 +1,11 @@
 // Makes a backup of this manager's own store. If there is a leader, the store is brought up to date first.
 
 import { randomBytes } from "node:crypto";
-import { type Clock, type Log, messageOf } from "../../base/index.js";
+import { type Clock, type Log, messageOf, settledWithin } from "../../base/index.js";
 import { parseUnlockKey, unlockKeyOf } from "../../manager/ca/index.js";
 import { type Manager, makeBackup } from "../../manager/index.js";
 import { nextTurn } from "../../raft/host/index.js";
 import { sealerFor } from "../keys/index.js";
-import { settledWithin } from "../within.js";
 import { sha256 } from "./digest.js";
 
 /**

@@ -1,6 +1,6 @@
 // Writes for users: once per request id, within Docker's 20 seconds, and with Docker's texts for failures.
 
-import { type Clock, rpcError, SwarmError } from "../../base/index.js";
+import { asError, type Clock, orTimeout, rpcError, SwarmError } from "../../base/index.js";
 import { ChangeTooLarge, NotLeader, type Transaction, UnknownOutcome, type Writer } from "../../store/index.js";
 
 /** Docker's swarmRequestTimeout. */
@@ -29,18 +29,9 @@ export class Writes {
   }
 
   #bounded<T>(write: Promise<T>): Promise<T> {
-    return new Promise<T>((resolve, reject) => {
-      const timer = this.#clock.after(requestTimeoutMs, () => {
-        reject(rpcError("DeadlineExceeded", "context deadline exceeded"));
-      });
-      write
-        .then(resolve, (error: unknown) => {
-          reject(inDockersWords(error));
-        })
-        .finally(() => {
-          timer.cancel();
-        });
-    });
+    const translated = write.catch((error: unknown) => Promise.reject(inDockersWords(error)));
+    const late = () => rpcError("DeadlineExceeded", "context deadline exceeded");
+    return orTimeout(this.#clock, requestTimeoutMs, translated, late);
   }
 }
 
@@ -80,7 +71,7 @@ function inDockersWords(error: unknown): Error {
     return new SwarmError("Unknown", outcomeText(error), { rpc: true, cause: error });
   // The caller can ask for less.
   if (error instanceof ChangeTooLarge) return rpcError("InvalidArgument", error.message);
-  return error instanceof Error ? error : new Error(String(error));
+  return asError(error);
 }
 
 /** A person can repair a failed disk, so the error names that. */

@@ -1,7 +1,7 @@
 // One session on the leader's side, which sends the most urgent message first. Nothing is queued: each message is made
 // from the current state when the stream can take it. So a slow agent costs no more than a fast one.
 
-import { millis, SwarmError, Wake } from "../../base/index.js";
+import { asError, millis, SwarmError, Wake } from "../../base/index.js";
 import type {
   AgentOpen,
   AttachmentRefusals,
@@ -210,7 +210,7 @@ export class Session implements Speaker {
   }
 
   fail(error: unknown): void {
-    this.#finish({ kind: "failed", error: error instanceof Error ? error : new Error(String(error)) });
+    this.#finish({ kind: "failed", error: asError(error) });
   }
 
   /** The agent has nothing more to say. */

@@ -7,6 +7,7 @@ import {
   type Metrics,
   messageOf,
   newId,
+  orTimeout,
   type Random,
   SwarmError,
   splitHostPort,
@@ -173,18 +174,11 @@ export class Sessions {
   }
 
   async #firstOf(messages: AsyncIterator<AgentMessage>): Promise<AgentOpen> {
-    const step = await this.#withinOpenMs(messages.next());
+    const late = () => new SwarmError("DeadlineExceeded", `the agent sent nothing for ${openMs / 1000} s`);
+    const step = await orTimeout(this.#modules.clock, openMs, messages.next(), late);
     const message = step.done ? undefined : step.value.message;
     if (message?.$case === "open") return message.value;
     throw new SwarmError("InvalidArgument", "a session must begin with the agent's list of tasks");
-  }
-
-  #withinOpenMs<T>(promise: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const late = new SwarmError("DeadlineExceeded", `the agent sent nothing for ${openMs / 1000} s`);
-      const timer = this.#modules.clock.after(openMs, () => reject(late));
-      promise.finally(() => timer.cancel()).then(resolve, reject);
-    });
   }
 
   /** no session, or an older one → this one. From now on the node is present. */

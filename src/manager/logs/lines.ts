@@ -1,7 +1,7 @@
 // Checks what one node publishes. Only lines of its own tasks that were asked for pass (L1). A node that is silent for
 // too long is given up (L2).
 
-import { type Clock, SwarmError } from "../../base/index.js";
+import { type Clock, orAborted, orTimeout, SwarmError } from "../../base/index.js";
 import type { LogBatch, LogFailure } from "../../gen/skep/v1/logs.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { SwarmLine } from "../../model/index.js";
@@ -58,22 +58,12 @@ function ownerOf(taskId: string, { nodeId, taskOf }: PublishedOptions): string |
   return task?.desiredState === TaskState.REMOVE ? undefined : task?.serviceId;
 }
 
-export function nextWithin(
+export async function nextWithin(
   batches: AsyncIterator<LogBatch>,
   { silentMs, clock, signal }: Pick<PublishedOptions, "silentMs" | "clock" | "signal">,
 ): Promise<IteratorResult<LogBatch>> {
-  return new Promise((resolve, reject) => {
-    const stop = (): void => reject(signal.reason as Error);
-    if (signal.aborted) return stop();
-    const late = (): void => reject(new SwarmError("DeadlineExceeded", `the node was silent for ${silentMs ?? 0} ms`));
-    const timer = silentMs === undefined ? undefined : clock.after(silentMs, late);
-    signal.addEventListener("abort", stop, { once: true });
-    batches
-      .next()
-      .finally(() => {
-        timer?.cancel();
-        signal.removeEventListener("abort", stop);
-      })
-      .then(resolve, reject);
-  });
+  signal.throwIfAborted();
+  const next = orAborted(batches.next(), signal);
+  const late = () => new SwarmError("DeadlineExceeded", `the node was silent for ${silentMs ?? 0} ms`);
+  return silentMs === undefined ? next : orTimeout(clock, silentMs, next, late);
 }

@@ -1,6 +1,6 @@
 // The leader's ends of the pipes that belong to one transfer of bytes.
 
-import { type Clock, childController, SwarmError, sleep, Wake } from "../../base/index.js";
+import { type Clock, childController, orAborted, SwarmError, sleep, Wake } from "../../base/index.js";
 
 export type Bytes = AsyncIterable<Uint8Array>;
 
@@ -62,23 +62,13 @@ export class Pipes {
   async *#guarded(source: Bytes, onBytes: (count: number) => void): Bytes {
     const { signal } = this;
     const iterator = source[Symbol.asyncIterator]();
-    let giveUp: (reason: unknown) => void = () => {};
-    const onAbort = (): void => giveUp(signal.reason);
-    signal.addEventListener("abort", onAbort, { once: true });
-    try {
-      for (;;) {
-        signal.throwIfAborted();
-        const step = await new Promise<IteratorResult<Uint8Array>>((resolve, reject) => {
-          giveUp = reject;
-          iterator.next().then(resolve, reject);
-        });
-        if (step.done) return;
-        this.#movedAtMs = this.#clock.monotonic();
-        onBytes(step.value.length);
-        yield step.value;
-      }
-    } finally {
-      signal.removeEventListener("abort", onAbort);
+    for (;;) {
+      signal.throwIfAborted();
+      const step = await orAborted(iterator.next(), signal);
+      if (step.done) return;
+      this.#movedAtMs = this.#clock.monotonic();
+      onBytes(step.value.length);
+      yield step.value;
     }
   }
 

@@ -3,7 +3,7 @@
 
 import type { Readable, Writable } from "node:stream";
 import { Metadata, type ServerDuplexStream } from "@grpc/grpc-js";
-import { type Log, SwarmError } from "../../base/index.js";
+import { type Log, onAbort, orAborted, SwarmError, Wake } from "../../base/index.js";
 import type { Peer } from "../server/access.js";
 import { contextOf } from "../server/authorization.js";
 import { statusOf } from "./status.js";
@@ -25,10 +25,9 @@ export async function serveStream<In, Out>(
 ): Promise<void> {
   const { peer, closing } = contextOf(call);
   const ended = new AbortController();
-  const stop = (): void => ended.abort(closing.reason);
+
   call.once("cancelled", () => ended.abort(new SwarmError("Unavailable", "the other side is gone")));
-  if (closing.aborted) stop();
-  closing.addEventListener("abort", stop, { once: true });
+  const unlisten = onAbort(closing, (reason) => ended.abort(reason));
   try {
     // Tells the other side that it was accepted, even before there is a message.
     call.sendMetadata(new Metadata());
@@ -39,7 +38,7 @@ export async function serveStream<In, Out>(
   } catch (error) {
     if (!call.cancelled) call.emit("error", statusOf(error, log));
   } finally {
-    closing.removeEventListener("abort", stop);
+    unlisten();
     ended.abort(new SwarmError("Unavailable", "the stream has ended"));
   }
 }
@@ -49,7 +48,11 @@ export async function serveStream<In, Out>(
  * the status could then not be sent any more.
  */
 export async function* readAll<T>(stream: Readable, signal: AbortSignal): AsyncGenerator<T, void, void> {
-  const happenings = new Happenings(stream, signal);
+  // Adding and removing listeners for each message would cost more than the message.
+  const wake = new Wake();
+  const ring = (): void => wake.ring();
+  for (const event of readEvents) stream.on(event, ring);
+  const unlisten = onAbort(signal, ring);
   try {
     for (;;) {
       signal.throwIfAborted();
@@ -57,43 +60,15 @@ export async function* readAll<T>(stream: Readable, signal: AbortSignal): AsyncG
       if (message !== null) yield message;
       else if (stream.readableEnded) return;
       else if (stream.destroyed) throw new SwarmError("Unavailable", "the stream was closed");
-      else await happenings.next();
+      else await wake.next();
     }
   } finally {
-    happenings.ignore();
+    for (const event of readEvents) stream.off(event, ring);
+    unlisten();
   }
 }
 
-const happeningsOf = ["readable", "end", "error", "close"] as const;
-
-/**
- * Listens as long as a stream is read. Adding and removing listeners for each message would cost more than the message.
- */
-class Happenings {
-  readonly #stream: Readable;
-  readonly #signal: AbortSignal;
-  readonly #listener = (): void => this.#tell();
-  #tell: () => void = () => {};
-
-  constructor(stream: Readable, signal: AbortSignal) {
-    this.#stream = stream;
-    this.#signal = signal;
-    for (const event of happeningsOf) stream.on(event, this.#listener);
-    signal.addEventListener("abort", this.#listener, { once: true });
-  }
-
-  /** Resolves at the next event from now on. */
-  next(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#tell = resolve;
-    });
-  }
-
-  ignore(): void {
-    for (const event of happeningsOf) this.#stream.off(event, this.#listener);
-    this.#signal.removeEventListener("abort", this.#listener);
-  }
-}
+const readEvents = ["readable", "end", "error", "close"] as const;
 
 /** Resolves once the stream can take more. */
 export async function write<T>(stream: Writable, message: T, signal: AbortSignal): Promise<void> {
@@ -120,22 +95,15 @@ function drained(stream: Writable, signal: AbortSignal): Promise<void> {
  */
 async function writeAll<T>(stream: Writable, source: AsyncIterable<T>, signal: AbortSignal): Promise<void> {
   const iterator = source[Symbol.asyncIterator]();
-  let giveUp: (reason: unknown) => void = () => {};
-  const onAbort = (): void => giveUp(signal.reason);
-  const next = (): Promise<IteratorResult<T>> =>
-    new Promise((resolve, reject) => {
-      if (signal.aborted) return reject(signal.reason as Error);
-      giveUp = reject;
-      iterator.next().then(resolve, reject);
-    });
-  signal.addEventListener("abort", onAbort, { once: true });
   try {
-    for (let step = await next(); !step.done; step = await next()) {
+    for (;;) {
+      signal.throwIfAborted();
+      const step = await orAborted(iterator.next(), signal);
+      if (step.done) return;
       signal.throwIfAborted();
       if (!stream.write(step.value)) await drained(stream, signal);
     }
   } finally {
-    signal.removeEventListener("abort", onAbort);
     // A source that hangs would block this, too, so its end is not awaited.
     void iterator.return?.().then(undefined, () => undefined);
   }

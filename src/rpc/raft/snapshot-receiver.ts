@@ -1,7 +1,7 @@
 // Receives snapshots from other members. If the connection breaks, the transfer is kept for a moment, so that the
 // sender can continue. The member behind it sees one continuous stream of chunks.
 
-import { type Clock, messageOf, SwarmError, type Timer } from "../../base/index.js";
+import { asError, type Clock, messageOf, SwarmError, type Timer } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { SnapshotAnswer, SnapshotPart } from "../../gen/skep/raft/v1/transport.js";
 import { PieceSink } from "./snapshot-pieces.js";
@@ -85,7 +85,7 @@ export class SnapshotReceiver {
     const sink = new PieceSink();
     const outcome = this.#modules.receive(message, sink).then(
       () => "taken" as const,
-      (error: unknown) => (error instanceof Error ? error : new Error(String(error))),
+      (error: unknown) => asError(error),
     );
     return { sink, outcome, served: { until: { cancel() {} } } };
   }

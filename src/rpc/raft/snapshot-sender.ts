@@ -3,7 +3,7 @@
 
 import { randomInt } from "node:crypto";
 import { type ClientDuplexStream, Metadata, type ServiceError } from "@grpc/grpc-js";
-import { type Clock, type ErrorKind, SwarmError, sleep, type Timer } from "../../base/index.js";
+import { type Clock, type ErrorKind, onAbort, SwarmError, sleep, type Timer, Wake } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { SnapshotAnswer, SnapshotPart } from "../../gen/skep/raft/v1/transport.js";
 import { TransportClient } from "../../gen/skep/raft/v1/transport_service.js";
@@ -62,7 +62,7 @@ class Connection {
   readonly #modules: SnapshotSenderModules;
   readonly #over = new AbortController();
   #stall: Timer | undefined;
-  #wake = (): void => {};
+  readonly #wake = new Wake();
 
   constructor(offer: Offer, source: PieceSource, modules: SnapshotSenderModules) {
     this.#offer = offer;
@@ -82,10 +82,9 @@ class Connection {
     const stream: Stream = client.snapshot(new Metadata());
     const end = (reason: unknown): void => {
       this.#over.abort(reason);
-      this.#wake();
+      this.#wake.ring();
     };
-    const onAbort = (): void => end(signal.reason);
-    signal.addEventListener("abort", onAbort, { once: true });
+    const unlisten = onAbort(signal, end);
     stream.on("error", (error: ServiceError) => end(dialError(error, addr)));
     this.#progressed();
     try {
@@ -95,7 +94,7 @@ class Connection {
       if (error === this.#over.signal.reason && !signal.aborted && isBreak(error)) return error;
       throw error;
     } finally {
-      signal.removeEventListener("abort", onAbort);
+      unlisten();
       this.#stall?.cancel();
       stream.cancel();
       client.close();
@@ -123,11 +122,7 @@ class Connection {
   async #sendPieces(stream: Stream): Promise<void> {
     const { signal } = this.#over;
     for (;;) {
-      while (!this.#source.mayGoOn && !signal.aborted) {
-        await new Promise<void>((resolve) => {
-          this.#wake = resolve;
-        });
-      }
+      while (!this.#source.mayGoOn && !signal.aborted) await this.#wake.next();
       signal.throwIfAborted();
       const piece = await this.#source.next();
       if (piece === undefined) break;
@@ -141,7 +136,7 @@ class Connection {
       if (isTaken) return;
       this.#source.confirm(pieces);
       this.#progressed();
-      this.#wake();
+      this.#wake.ring();
     }
     throw this.#breakOff("the other side ended the transfer");
   }
@@ -155,7 +150,7 @@ class Connection {
   /** Ends everything that still runs. The first reason is the one that counts. */
   #breakOff(reason: string): Error {
     this.#over.abort(new SwarmError("Unavailable", reason));
-    this.#wake();
+    this.#wake.ring();
     return this.#over.signal.reason as Error;
   }
 }

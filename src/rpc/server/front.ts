@@ -5,6 +5,7 @@
 // while the server runs.
 
 import { constants } from "node:crypto";
+import { once } from "node:events";
 import net from "node:net";
 import tls from "node:tls";
 import type { Clock, Log } from "../../base/index.js";
@@ -145,18 +146,14 @@ export class Front {
   }
 
   /** Resolves with the port once connections are accepted. */
-  listen(): Promise<number> {
+  async listen(): Promise<number> {
     const { host, port } = this.#options;
-    return new Promise((resolve, reject) => {
-      const onError = (error: NodeJS.ErrnoException): void => reject(listenError(error, host, port));
-      this.#tcp.once("error", onError);
-      this.#tcp.listen({ host, port, backlog: backlogMax }, () => {
-        this.#tcp.off("error", onError);
-        this.#tcp.on("error", (error) => this.#modules.log.error("the port failed", { error: error.message }));
-        const bound = this.#tcp.address();
-        resolve(bound !== null && typeof bound === "object" ? bound.port : port);
-      });
+    await once(this.#tcp.listen({ host, port, backlog: backlogMax }), "listening").catch((error: Error) => {
+      throw listenError(error, host, port);
     });
+    this.#tcp.on("error", (error) => this.#modules.log.error("the port failed", { error: error.message }));
+    const bound = this.#tcp.address();
+    return bound !== null && typeof bound === "object" ? bound.port : port;
   }
 
   /** Accepts no new connections; existing ones stay. */

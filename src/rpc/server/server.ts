@@ -8,7 +8,7 @@ import {
   type ServerOptions,
   setLogVerbosity,
 } from "@grpc/grpc-js";
-import { type Clock, type Log, type Metrics, SwarmError, type Timer } from "../../base/index.js";
+import { atMost, type Clock, type Log, type Metrics, SwarmError, type Timer } from "../../base/index.js";
 import type { CredentialSource } from "../connection/credentials.js";
 import type { Access } from "./access.js";
 import { type AuthorizationModules, authorization } from "./authorization.js";
@@ -89,10 +89,10 @@ export class RpcServer {
     // A connection closes after the last messages of its streams. The callbacks are not used, because they differ
     // between versions of Node.
     for (const server of this.#servers) server.tryShutdown(() => {});
-    await this.#emptiedWithin(closeMs);
+    await atMost(this.#modules.clock, closeMs, this.#front.emptied());
     for (const server of this.#servers) server.forceShutdown();
     this.#front.destroy();
-    await this.#emptiedWithin(closeMs);
+    await atMost(this.#modules.clock, closeMs, this.#front.emptied());
   }
 
   #newServer(options: ServerOptions): Server {
@@ -158,16 +158,6 @@ export class RpcServer {
       this.#metricsTimer = clock.after(metricsPeriodMs, update);
     };
     update();
-  }
-
-  #emptiedWithin(boundMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#modules.clock.after(boundMs, resolve);
-      void this.#front.emptied().then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
   }
 }
 

@@ -1,7 +1,7 @@
 // The agent's side of a session: opens it, then sends and receives messages.
 
 import { type ClientDuplexStream, Metadata, type ServiceError } from "@grpc/grpc-js";
-import { type Clock, SwarmError } from "../../base/index.js";
+import { type Clock, onAbort, orAborted, orTimeout, SwarmError, settledWithin } from "../../base/index.js";
 import { type AgentMessage, type ManagerMessage, RefusalKind } from "../../gen/skep/v1/dispatcher.js";
 import { DispatcherClient } from "../../gen/skep/v1/dispatcher_service.js";
 import type { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.js";
@@ -69,16 +69,18 @@ export async function openSession(
     client.close();
   };
   let hasEnded = false;
-  const onAbort = (): void => end(signal.reason);
-  signal.addEventListener("abort", onAbort, { once: true });
+  const unlisten = onAbort(signal, end);
   stream.on("error", (error: ServiceError) => over.abort(dialError(error, addr)));
   stream.once("status", () => {
     hasEnded = true;
-    signal.removeEventListener("abort", onAbort);
+    unlisten();
     client.close();
   });
   try {
-    await letIn(stream, { addr, clock, over: over.signal });
+    // The manager's first sign: it accepted the call.
+    const accepted = new Promise((resolve) => stream.once("metadata", resolve));
+    const late = () => new SwarmError("Unavailable", `${addr} did not answer within ${openMs / 1000} s`);
+    await orTimeout(clock, openMs, orAborted(accepted, over.signal), late);
   } catch (error) {
     end(error);
     if (error instanceof NodeRemoved) return removedSession(error);
@@ -92,47 +94,15 @@ export async function openSession(
     pipe: (jobId, outgoing, until) =>
       openPipe({ addr, credentials: present() }, { jobId, outgoing }, { clock, signal: until }),
     close: async () => {
-      if (!over.signal.aborted && !hasEnded) await sayNoMore(stream, { clock, over: over.signal });
+      if (!over.signal.aborted && !hasEnded) {
+        // Incoming messages are dropped, so that the end of the manager's stream is noticed.
+        const ended = new Promise((resolve) => stream.once("status", resolve));
+        stream.end().resume();
+        await settledWithin(clock, closeMs, orAborted(ended, over.signal));
+      }
       end(new SwarmError("Unavailable", "the session was closed"));
     },
   };
-}
-
-/** Closes the sending side. Incoming messages are dropped, so that the end of the manager's stream is noticed. */
-function sayNoMore(
-  stream: Stream,
-  { clock, over }: { readonly clock: Clock; readonly over: AbortSignal },
-): Promise<void> {
-  return new Promise((resolve) => {
-    const late = clock.after(closeMs, resolve);
-    const settle = (): void => {
-      late.cancel();
-      resolve();
-    };
-    stream.once("status", settle);
-    over.addEventListener("abort", settle, { once: true });
-    stream.end();
-    stream.resume();
-  });
-}
-
-/** Resolves at the manager's first sign: it accepted the call. */
-function letIn(
-  stream: Stream,
-  { addr, clock, over }: { readonly addr: string; readonly clock: Clock; readonly over: AbortSignal },
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const late = clock.after(openMs, () =>
-      reject(new SwarmError("Unavailable", `${addr} did not answer within ${openMs / 1000} s`)),
-    );
-    const settle = (): void => {
-      late.cancel();
-      if (over.aborted) reject(over.reason as Error);
-      else resolve();
-    };
-    stream.once("metadata", settle);
-    over.addEventListener("abort", settle, { once: true });
-  });
 }
 
 /** If the node is removed during the session, the agent gets a message, as it does when it was removed before. */

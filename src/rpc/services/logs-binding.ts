@@ -1,7 +1,7 @@
 // The Logs service: a node publishes the lines of one subscription, with a stream for each.
 
 import type { ServerDuplexStream } from "@grpc/grpc-js";
-import { invariant, type Log, Queue } from "../../base/index.js";
+import { asError, invariant, type Log, Queue } from "../../base/index.js";
 import type { LogBatch, LogPublished } from "../../gen/skep/v1/logs.js";
 import { LogsService } from "../../gen/skep/v1/logs_service.js";
 import { NotTheLeader } from "../connection/status.js";
@@ -36,7 +36,7 @@ async function* answer(stream: StreamCall<LogBatch>, manager: ManagerCalls): Asy
   const batches = answered(stream.incoming, () => answers.push({}));
   leader.logs.publish(node.nodeId, batches, stream.signal).then(
     () => answers.end(),
-    (error: unknown) => answers.end(error instanceof Error ? error : new Error(String(error))),
+    (error: unknown) => answers.end(asError(error)),
   );
   yield* answers;
 }

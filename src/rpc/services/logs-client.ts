@@ -2,7 +2,7 @@
 // hold up others on the same connection. Only a few batches are under way at a time.
 
 import { type ClientDuplexStream, Metadata, type ServiceError } from "@grpc/grpc-js";
-import { SwarmError, Wake } from "../../base/index.js";
+import { childController, orAborted, SwarmError, untilAborted, Wake } from "../../base/index.js";
 import type { LogBatch, LogPublished } from "../../gen/skep/v1/logs.js";
 import { LogsClient } from "../../gen/skep/v1/logs_service.js";
 import type { ManagerTarget } from "../connection/credentials.js";
@@ -23,9 +23,7 @@ export async function publishLogs(
   signal.throwIfAborted();
   const client = clientTo(LogsClient, addr, { as: credentials });
   const stream: ClientDuplexStream<LogBatch, LogPublished> = client.publish(new Metadata());
-  const over = new AbortController();
-  const onAbort = (): void => over.abort(signal.reason);
-  signal.addEventListener("abort", onAbort, { once: true });
+  const over = childController(signal);
   stream.on("error", (error: ServiceError) => over.abort(dialError(error, addr)));
   stream.once("end", () => over.abort(enough));
   try {
@@ -33,7 +31,7 @@ export async function publishLogs(
   } catch (error) {
     if (error !== enough) throw error;
   } finally {
-    signal.removeEventListener("abort", onAbort);
+    over.abort();
     stream.cancel();
     client.close();
   }
@@ -56,25 +54,16 @@ async function sendAll(
   const iterator = batches[Symbol.asyncIterator]();
   try {
     for (;;) {
-      const step = await unlessOver(iterator.next(), over);
+      const step = await orAborted(iterator.next(), over);
       if (step.done) break;
       await write(stream, step.value, over);
       underWay += 1;
       while (underWay >= batchesUnderWayMax) await answered.wait(over);
     }
     stream.end();
-    return await unlessOver(new Promise<never>(() => {}), over);
+    return await untilAborted(over);
   } finally {
     // The iterator may be waiting for a line that never comes, so its end is not awaited.
     void iterator.return?.().then(undefined, () => undefined);
   }
-}
-
-function unlessOver<T>(promise: Promise<T>, over: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(over.reason as Error);
-    if (over.aborted) return onAbort();
-    over.addEventListener("abort", onAbort, { once: true });
-    promise.finally(() => over.removeEventListener("abort", onAbort)).then(resolve, reject);
-  });
 }

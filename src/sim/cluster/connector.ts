@@ -2,7 +2,7 @@
 // it leads, otherwise the known leader, otherwise the others in turn. One that does not answer soon goes to the end of
 // the list.
 
-import { type Clock, messageOf, SwarmError } from "../../base/index.js";
+import { type Clock, messageOf, onAbort, SwarmError } from "../../base/index.js";
 import type { ManagerPeer } from "../../gen/skep/v1/dispatcher.js";
 import type { Connection } from "../../worker/index.js";
 import type { SimProgram } from "./program.js";
@@ -77,14 +77,13 @@ export class SimConnector {
   ): Promise<Connection> {
     if (!isImpatient) return this.#modules.open(address, program, signal);
     const dial = new AbortController();
-    const giveUp = (): void => dial.abort(signal.reason);
-    signal.addEventListener("abort", giveUp, { once: true });
+    const unlisten = onAbort(signal, (reason) => dial.abort(reason));
     const patience = this.#modules.clock.after(patienceMs, () => dial.abort(new Error("it does not answer")));
     try {
       return await this.#modules.open(address, program, dial.signal);
     } finally {
       patience.cancel();
-      signal.removeEventListener("abort", giveUp);
+      unlisten();
     }
   }
 

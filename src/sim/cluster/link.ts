@@ -1,7 +1,7 @@
 // A host's network line to the managers. Messages travel as bytes, take time and keep their order. They wait while the
 // line is cut, and are lost when the program at either end dies.
 
-import { type Clock, Queue, SwarmError } from "../../base/index.js";
+import { asError, type Clock, orAborted, Queue, SwarmError } from "../../base/index.js";
 import { AgentMessage, ManagerMessage } from "../../gen/skep/v1/dispatcher.js";
 import type { Connection } from "../../worker/index.js";
 import type { SimProgram } from "./program.js";
@@ -241,7 +241,7 @@ class Wire {
     const iterator = answer[Symbol.asyncIterator]();
     try {
       for (;;) {
-        const step = await nextOf(iterator, signal);
+        const step = await orAborted(iterator.next(), signal);
         if (program.isDead) return;
         if (step.done) break;
         this.#tell(step.value);
@@ -249,7 +249,7 @@ class Wire {
       this.#carry("back", () => this.#endAgent(undefined));
     } catch (error) {
       if (program.isDead) return;
-      const told = error instanceof Error ? error : new Error(String(error));
+      const told = asError(error);
       this.#carry("back", () => this.#endAgent(told));
     } finally {
       void iterator.return?.().then(undefined, () => undefined);
@@ -288,20 +288,6 @@ class Wire {
   #check(bytes: Uint8Array, who: string): void {
     if (bytes.length > messageBytesMax) this.#events.wrong(`${who} sent ${bytes.length} bytes in one message`);
   }
-}
-
-/**
- * Rejects with the signal's reason as soon as it aborts. It leaves no listener at the signal, since a session has many
- * steps.
- */
-function nextOf<T>(iterator: AsyncIterator<T>, signal: AbortSignal): Promise<IteratorResult<T, unknown>> {
-  return new Promise((resolve, reject) => {
-    const end = (): void => reject(signal.reason as Error);
-    if (signal.aborted) return end();
-    signal.addEventListener("abort", end, { once: true });
-    const settled = (): void => signal.removeEventListener("abort", end);
-    iterator.next().then(resolve, reject).finally(settled);
-  });
 }
 
 function brokenOff(): SwarmError {

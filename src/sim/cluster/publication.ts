@@ -1,6 +1,6 @@
 // Sends the lines of a log subscription over a host's network line, beside the session: one batch at a time, as bytes.
 
-import { Queue, SwarmError } from "../../base/index.js";
+import { asError, Queue, SwarmError } from "../../base/index.js";
 import { LogBatch } from "../../gen/skep/v1/logs.js";
 import type { SimProgram } from "./program.js";
 
@@ -44,7 +44,7 @@ export function publishOver(
         };
         const abandon = (reason: unknown): void => {
           gone.abort(reason);
-          toManager.end(reason instanceof Error ? reason : new Error(String(reason)));
+          toManager.end(asError(reason));
         };
         signal.addEventListener("abort", breakOff, { once: true });
         const forgets = [

@@ -1,7 +1,7 @@
 // Packs lines into messages of bounded size, and sends them at a bounded speed. While there are no lines, it sends
 // empty messages as a sign of life.
 
-import { type Clock, sleep } from "../../base/index.js";
+import { atMost, type Clock, sleep } from "../../base/index.js";
 import type { LogBatch, LogFailure, LogLine } from "../../gen/skep/v1/logs.js";
 
 /** The size of a message; a single longer line travels alone. */
@@ -63,7 +63,7 @@ async function* withSigns(
   let silentMs = 0;
   let next = items.next();
   for (;;) {
-    const step = await within(clock, signOfLifeMs, next);
+    const step = await atMost(clock, signOfLifeMs, next);
     if (step === undefined) {
       silentMs += signOfLifeMs;
       if (silentMs >= engineSilentMs) return yield [{ timestamp: "", failure: silent }];
@@ -78,13 +78,6 @@ async function* withSigns(
 }
 
 const silent: LogFailure = { taskId: "", message: `the engine sent no log lines for ${engineSilentMs / 1000} s` };
-
-function within<T>(clock: Clock, ms: number, promise: Promise<T>): Promise<T | undefined> {
-  return new Promise((resolve, reject) => {
-    const timer = clock.after(ms, () => resolve(undefined));
-    promise.finally(() => timer.cancel()).then(resolve, reject);
-  });
-}
 
 /** Yields at least one message. */
 function* packed(items: readonly Item[]): Generator<LogBatch, void, void> {

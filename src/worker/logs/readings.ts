@@ -1,6 +1,14 @@
 // Keeps the log subscriptions that are read equal to those that the leader wants: starts new ones, and ends the others.
 
-import { type Clock, LastingTrouble, type Log, messageOf, type Random, sleep } from "../../base/index.js";
+import {
+  type Clock,
+  childController,
+  LastingTrouble,
+  type Log,
+  messageOf,
+  type Random,
+  sleep,
+} from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import type { LogBatch, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { ownLabels } from "../container/names.js";
@@ -81,9 +89,7 @@ export class LogReadings {
     } as const;
     const trouble = new LastingTrouble(texts, log);
     while (!signal.aborted) {
-      const attempt = new AbortController();
-      const stop = (): void => attempt.abort(signal.reason);
-      signal.addEventListener("abort", stop, { once: true });
+      const attempt = childController(signal);
       try {
         const own = { labels: this.#labels, readers: this.#readers };
         const reading = new Reading(running.subscription, { ...this.#modules, ...own });
@@ -93,7 +99,6 @@ export class LogReadings {
         if (signal.aborted) return;
         trouble.happened({ error: messageOf(error), retryMs });
       } finally {
-        signal.removeEventListener("abort", stop);
         attempt.abort(new Error("the log stream has ended"));
       }
       await sleep(clock, retryMs, signal).catch(() => undefined);

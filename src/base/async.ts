@@ -1,0 +1,77 @@
+// Waits that end: with a signal, after a time, or when somebody else says so. None leaves a timer or a listener behind.
+
+import type { Clock } from "./clock.js";
+import { SwarmError } from "./errors.js";
+
+export interface Deferred<T> {
+  readonly promise: Promise<T>;
+  readonly resolve: (value: T) => void;
+  readonly reject: (reason: unknown) => void;
+}
+
+/** `Promise.withResolvers`, which Node 20 lacks. A rejection that nobody awaits is no error. */
+export function deferred<T = void>(): Deferred<T> {
+  let settlers!: Omit<Deferred<T>, "promise">;
+  const promise = new Promise<T>((resolve, reject) => {
+    settlers = { resolve, reject };
+  });
+  promise.catch(() => undefined);
+  return { promise, ...settlers };
+}
+
+/** Calls `fn` when the signal aborts, or now if it has aborted. Returns a function that stops the listening. */
+export function onAbort(signal: AbortSignal, fn: (reason: unknown) => void): () => void {
+  const listener = (): void => fn(signal.reason);
+  if (signal.aborted) listener();
+  else signal.addEventListener("abort", listener, { once: true });
+  return () => signal.removeEventListener("abort", listener);
+}
+
+/** Rejects with the signal's reason as soon as it aborts, even if `promise` continues. */
+export function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    promise.then(resolve, reject).finally(onAbort(signal, reject));
+  });
+}
+
+/** Never resolves, and rejects with the signal's reason. */
+export function untilAborted(signal: AbortSignal): Promise<never> {
+  return new Promise((_, reject) => void onAbort(signal, reject));
+}
+
+/** Rejects with the error of `late` after `limitMs`, even if `promise` continues. */
+export function orTimeout<T>(clock: Clock, limitMs: number, promise: Promise<T>, late: () => Error): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.after(limitMs, () => reject(late()));
+    promise.then(resolve, reject).finally(() => timer.cancel());
+  });
+}
+
+/** Resolves with undefined after `limitMs`, even if `promise` continues. */
+export function atMost<T>(clock: Clock, limitMs: number, promise: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.after(limitMs, () => resolve(undefined));
+    promise.finally(() => timer.cancel()).then(resolve, reject);
+  });
+}
+
+/** Resolves when `promise` has settled in any way, or after `limitMs`. */
+export async function settledWithin(clock: Clock, limitMs: number, promise: Promise<unknown>): Promise<void> {
+  await atMost(clock, limitMs, Promise.allSettled([promise]));
+}
+
+/** Runs `work` with a signal that aborts after `limitMs`. Then it rejects, even if `work` continues. */
+export async function within<T>(
+  clock: Clock,
+  limitMs: number,
+  work: (signal: AbortSignal) => Promise<T>,
+  parent?: AbortSignal,
+): Promise<T> {
+  const limit = new AbortController();
+  const signal = parent === undefined ? limit.signal : AbortSignal.any([limit.signal, parent]);
+  return await orTimeout(clock, limitMs, work(signal), () => {
+    const error = new SwarmError("DeadlineExceeded", `no answer within ${limitMs} ms`);
+    limit.abort(error);
+    return error;
+  });
+}
