@@ -1,5 +1,6 @@
 // Lists: rows sorted by id, as one JSON array that is made while it is sent.
 
+import { append } from "../base/index.js";
 import { type ApiResponse, bytesOf, jsonHeaders } from "./http.js";
 import type { Pieces } from "./rows.js";
 
@@ -45,9 +46,7 @@ function* inDrawers<Row extends { readonly id: string }>(rows: readonly Row[]): 
   const drawers = new Map<string, Row[]>();
   for (const row of rows) {
     const start = row.id.slice(0, 2);
-    const drawer = drawers.get(start);
-    if (drawer) drawer.push(row);
-    else drawers.set(start, [row]);
+    append(drawers, start, row);
   }
   for (const start of [...drawers.keys()].sort()) yield* (drawers.get(start) ?? []).sort(byId);
 }

@@ -19,6 +19,7 @@ export * from "./invariant.js";
 export * from "./ip.js";
 export * from "./lasting-trouble.js";
 export * from "./log.js";
+export * from "./maps.js";
 export * from "./merged-stream.js";
 export * from "./metrics.js";
 export * from "./nearest.js";

@@ -1,6 +1,7 @@
 // Handles clients that are too old to know a field. Such a client cannot set the field on purpose, or clear it by
 // leaving it out.
 
+import { groupBy } from "../base/index.js";
 import type { ClusterSpec, ServiceSpec } from "../gen/skep/v1/specs.js";
 import { deepEqual } from "../model/index.js";
 import { type ApiVersion, isBelow } from "./api-version.js";
@@ -100,12 +101,7 @@ function keepPart(
 
 /** Each item keeps values from the stored item that names the same thing. Items of one name pair up in their order. */
 function keepItems(table: AnyTable, sent: readonly Model[], had: readonly Model[], version: ApiVersion): unknown {
-  const known = new Map<string, Model[]>();
-  for (const item of had.toReversed()) {
-    const same = known.get(identityOf(item)) ?? [];
-    known.set(identityOf(item), same);
-    same.push(item);
-  }
+  const known = groupBy(had.toReversed(), (item) => identityOf(item));
   return sent.map((item) => {
     const before = known.get(identityOf(item))?.pop();
     return before === undefined ? item : keep(table, item, before, version);

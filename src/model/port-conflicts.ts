@@ -1,6 +1,6 @@
 // Checks published ports. They are shared by the whole cluster, so two services cannot have the same one.
 
-import { SwarmError } from "../base/index.js";
+import { append, SwarmError } from "../base/index.js";
 import { type PortConfig, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 
 /** An ingress port without a published number gets one from this range, as in Docker. */
@@ -20,8 +20,7 @@ export interface PortHolder {
 export function refusePortConflicts(wanted: readonly PortConfig[], others: Iterable<PortHolder>): void {
   const published = new Map<string, PublishMode[]>();
   for (const port of wanted) {
-    if (port.publishedPort !== 0)
-      published.set(portKey(port), [...(published.get(portKey(port)) ?? []), port.publishMode]);
+    if (port.publishedPort !== 0) append(published, portKey(port), port.publishMode);
   }
   if (published.size === 0) return;
   for (const other of others) {

@@ -2,6 +2,8 @@
 // return, so that a sequential object would give the same answers. The algorithm is that of Wing and Gong, with
 // memoisation as in Lowe's work and Porcupine.
 
+import { groupBy } from "../base/index.js";
+
 export interface Operation<Input, Output> {
   /** The caller, only for the report. */
   readonly client: string | number;
@@ -40,13 +42,7 @@ export function checkLinearizable<State, Input, Output>(
   model: Model<State, Input, Output>,
   limits: { readonly configurationsMax?: number } = {},
 ): Linearizability {
-  const byKey = new Map<string, Operation<Input, Output>[]>();
-  for (const operation of history) {
-    const key = model.keyOf?.(operation.input) ?? "";
-    const of = byKey.get(key);
-    if (of) of.push(operation);
-    else byKey.set(key, [operation]);
-  }
+  const byKey = groupBy(history, (operation) => model.keyOf?.(operation.input) ?? "");
   let undecided: Linearizability | undefined;
   for (const [key, operations] of byKey) {
     const found = new Search(operations, model).run(limits.configurationsMax ?? configurationsMax);

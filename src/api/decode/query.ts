@@ -1,6 +1,6 @@
 // Reads query strings like Go: a repeated key has its first value, and there are two kinds of booleans.
 
-import { SwarmError } from "../../base/index.js";
+import { append, SwarmError } from "../../base/index.js";
 import { printable } from "./body.js";
 
 export class Query {
@@ -65,9 +65,7 @@ function parse(text: string): ReadonlyMap<string, readonly string[]> {
     const at = pair.indexOf("=");
     const name = unescape(at < 0 ? pair : pair.slice(0, at));
     const value = at < 0 ? "" : unescape(pair.slice(at + 1));
-    const known = values.get(name);
-    if (known) known.push(value);
-    else values.set(name, [value]);
+    append(values, name, value);
   }
   return values;
 }

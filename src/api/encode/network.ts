@@ -1,5 +1,6 @@
 // Shows who uses an overlay network, from its address rows and their owners.
 
+import { append } from "../../base/index.js";
 import type {
   AttachedNetwork,
   NetworkContainer,
@@ -109,7 +110,7 @@ function servicesOf(
   const vips = new Map<string, string>();
   const tasks = new Map<string, NetworkTask[]>();
   const add = (service: string, task: NetworkTask): void => {
-    tasks.set(service, [...(tasks.get(service) ?? []), task]);
+    append(tasks, service, task);
   };
   for (const address of addresses) {
     const { owner, id } = address;

@@ -1,5 +1,6 @@
 // Joins the rows of volumes with the copies that the nodes report.
 
+import { append } from "../../base/index.js";
 import {
   type CopyRole,
   encodeVolumeNode,
@@ -56,9 +57,7 @@ function copiesByVolume(
     for (const copy of copies) {
       // A service may mount a set-aside copy. Then that copy is a volume of its own.
       const name = isOwn(copy.name) ? copy.name : (parseCopyName(copy.name)?.volume ?? copy.name);
-      const found = byVolume.get(name) ?? [];
-      found.push({ nodeId: node.id, copy, presence: "present" });
-      byVolume.set(name, found);
+      append(byVolume, name, { nodeId: node.id, copy, presence: "present" });
     }
   }
   const answered = new Set(answers.filter(({ copies }) => copies).map(({ node }) => node.id));

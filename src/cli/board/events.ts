@@ -1,11 +1,12 @@
 // Describes the changes between two boards. On the first board, the times in the rows give the earlier events.
 
+import { groupBy } from "../../base/index.js";
 import type { NodeOverview, OverviewChange, ServiceOverview, TaskOverview } from "../../docker/index.js";
 import { familiarImage } from "../commands/image.js";
 import { timeOf } from "../words.js";
 import type { Board, BoardEvent, Health } from "./board.js";
 import { nodeHealth, taskHealth } from "./health.js";
-import { groupBy, nodeNameOf, taskNameOf } from "./select.js";
+import { nodeNameOf, taskNameOf } from "./select.js";
 import { volumeNotes } from "./volumes.js";
 
 /** Newest first. */

@@ -1,21 +1,12 @@
 // Names, groups and orders the rows of a board. No order depends on a state, so rows stay in place while they change.
 
+import { groupBy } from "../../base/index.js";
 import type { NetworkOverview, ServiceOverview, TaskOverview } from "../../docker/index.js";
 import { compareNatural, shortId } from "../words.js";
 import type { Tables } from "./board.js";
 
 export function byName<Row extends { readonly ID: string; readonly Name: string }>(rows: Iterable<Row>): Row[] {
   return [...rows].sort((a, b) => compareNatural(a.Name, b.Name) || (a.ID < b.ID ? -1 : 1));
-}
-
-export function groupBy<Row>(rows: Iterable<Row>, keyOf: (row: Row) => string): ReadonlyMap<string, Row[]> {
-  const groups = new Map<string, Row[]>();
-  for (const row of rows) {
-    const group = groups.get(keyOf(row));
-    if (group === undefined) groups.set(keyOf(row), [row]);
-    else group.push(row);
-  }
-  return groups;
 }
 
 export function nodeNameOf({ nodes }: Tables, id: string): string {

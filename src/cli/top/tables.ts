@@ -1,9 +1,10 @@
 // The tables of services, nodes and tasks.
 
+import { groupBy } from "../../base/index.js";
 import type { ServiceOverview, TaskOverview } from "../../docker/index.js";
 import type { Board } from "../board/board.js";
 import { nodeHealth, serviceHealth, taskHealth } from "../board/health.js";
-import { byName, groupBy, hasEnded, isWanted, nodeNameOf, taskNameOf, waitingOf } from "../board/select.js";
+import { byName, hasEnded, isWanted, nodeNameOf, taskNameOf, waitingOf } from "../board/select.js";
 import { familiarImage } from "../commands/image.js";
 import { compareNatural } from "../words.js";
 import { ageText } from "./figures.js";

@@ -1,4 +1,5 @@
 // Remembers included files. A file that two files include would otherwise double the work at each level (Y3).
+import { getOrInsert } from "../../base/index.js";
 import { refuse } from "../messages.js";
 import type { Place, Tree } from "../tree.js";
 import type { Lookup } from "./interpolate.js";
@@ -18,8 +19,7 @@ export class Includes {
 
   /** `key`: the paths and the folder. */
   async once(key: string, lookup: Lookup, place: Place, read: () => Promise<Tree>): Promise<Tree> {
-    const known = this.#merged.get(lookup) ?? new Map<string, Tree>();
-    this.#merged.set(lookup, known);
+    const known = getOrInsert(this.#merged, lookup, () => new Map<string, Tree>());
     if (!known.has(key) && ++this.#count > includesMax)
       refuse(place, `the stack includes files more than ${includesMax} times`);
     const tree = known.get(key) ?? (await read());

@@ -1,5 +1,6 @@
 // Turns the engine's JSON for volumes into this area's types.
 
+import { append } from "../../base/index.js";
 import type { EngineVolume } from "../volumes.js";
 import { summaryOf } from "./container.js";
 import { items, object, text, textMap } from "./json.js";
@@ -10,7 +11,7 @@ export function volumesOf(volumes: unknown, containers: unknown): readonly Engin
   for (const container of items(containers)) {
     const user = summaryOf(container);
     const names = new Set(items(object(container)["Mounts"]).map((mount) => text(object(mount)["Name"])));
-    for (const volume of names) if (volume !== "") users.set(volume, [...(users.get(volume) ?? []), user]);
+    for (const volume of names) if (volume !== "") append(users, volume, user);
   }
   return items(object(volumes)["Volumes"]).map((value) => {
     const json = object(value);

@@ -1,5 +1,6 @@
 // Decides which ingress ports a service gets. Pure.
 
+import { append } from "../../base/index.js";
 import type { PortConfig } from "../../gen/skep/v1/specs.js";
 import { dynamicPorts, portKey } from "../../model/index.js";
 
@@ -51,7 +52,7 @@ function withKeptNumbers(asked: readonly PortConfig[], had: readonly PortConfig[
   for (const port of had) {
     const isDynamic = port.publishedPort >= dynamicPorts.first && port.publishedPort <= dynamicPorts.last;
     if (!isDynamic || named.has(portKey(port))) continue;
-    spare.set(targetOf(port), [...(spare.get(targetOf(port)) ?? []), port.publishedPort]);
+    append(spare, targetOf(port), port.publishedPort);
   }
   return asked.map((port) => ({
     ...port,

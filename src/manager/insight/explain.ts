@@ -1,6 +1,6 @@
 // Explains why a service has not converged. One pass over its rows yields texts and bounded lists.
 
-import { millis } from "../../base/index.js";
+import { groupBy, millis } from "../../base/index.js";
 import type { Explanation, JobExplanation } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
@@ -68,13 +68,7 @@ function globalHints(view: View, { name }: Service, spec: ServiceSpec): readonly
 }
 
 function slotsOf(tasks: readonly Task[]): Iterable<readonly Task[]> {
-  const slots = new Map<string, Task[]>();
-  for (const task of tasks) {
-    const key = slotKey(task.serviceId, task.slot, task.nodeId);
-    const slot = slots.get(key);
-    if (slot) slot.push(task);
-    else slots.set(key, [task]);
-  }
+  const slots = groupBy(tasks, (task) => slotKey(task.serviceId, task.slot, task.nodeId));
   return slots.values();
 }
 

@@ -1,5 +1,6 @@
 // For a global service: the nodes without a task of it, and the reasons.
 
+import { append } from "../../base/index.js";
 import type { LackingNodes } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
@@ -27,7 +28,7 @@ export function lackingNodes(
     const reason =
       refusalOf(asked, nodeInfoOf(view, node, known))?.detail ??
       "its task was not made yet, or ended and is not restarted";
-    byReason.set(reason, [...(byReason.get(reason) ?? []), nodeName(node)]);
+    append(byReason, reason, nodeName(node));
   }
   return [...byReason].slice(0, reasonsMax).map(([reason, names]) => ({
     Reason: reason,

@@ -1,5 +1,6 @@
 // Finds the volumes that must move together, because tasks use them together, and the slots that use them.
 
+import { append } from "../../base/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import { MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
@@ -75,10 +76,4 @@ function usersIn(view: View, service: Service): readonly User[] {
     const ids = new Set(data.map(({ id }) => id));
     return { service, spec, slot, ids, task: tasks.find(isLive) };
   });
-}
-
-function append<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
-  const list = lists.get(key);
-  if (list) list.push(value);
-  else lists.set(key, [value]);
 }

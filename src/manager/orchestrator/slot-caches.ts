@@ -1,5 +1,6 @@
 // The caches of large services. They follow committed changes, and the writes of the entry under way.
 
+import { append } from "../../base/index.js";
 import type { Node, Task } from "../../gen/skep/v1/objects.js";
 import { deepEqual, tasksMax } from "../../model/index.js";
 import type { Reader, RowChange, Store, View } from "../../store/index.js";
@@ -110,9 +111,7 @@ export class SlotCaches {
     for (; this.#entry.at < written.length; this.#entry.at++) {
       const task = written[this.#entry.at];
       if (task === undefined) continue;
-      const refs = touched.get(task.serviceId);
-      if (refs) refs.push(slotOf(task));
-      else touched.set(task.serviceId, [slotOf(task)]);
+      append(touched, task.serviceId, slotOf(task));
     }
   }
 }

@@ -1,6 +1,6 @@
 // Checks the ports of one service by themselves, without other services.
 
-import { isAddress, rpcError } from "../../base/index.js";
+import { groupBy, isAddress, rpcError } from "../../base/index.js";
 import { EndpointMode, type EndpointSpec, type PortConfig, PublishMode } from "../../gen/skep/v1/specs.js";
 import { portKey } from "../port-conflicts.js";
 
@@ -39,12 +39,10 @@ function validateHostIp(ip: string, mode: PublishMode): void {
 
 /** One number may be open on several addresses. The routing mesh leads all of them to the same target. */
 function refuseDuplicates(ports: readonly PortConfig[]): void {
-  const groups = new Map<string, PortConfig[]>();
-  for (const port of ports.filter(({ publishedPort }) => publishedPort !== 0)) {
-    const group = groups.get(portKey(port)) ?? [];
-    groups.set(portKey(port), group);
-    group.push(port);
-  }
+  const groups = groupBy(
+    ports.filter(({ publishedPort }) => publishedPort !== 0),
+    (port) => portKey(port),
+  );
   if ([...groups.values()].some((group) => group.length > 1 && !canShareNumber(group)))
     throw invalid("duplicate published ports provided");
 }

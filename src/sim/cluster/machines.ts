@@ -1,7 +1,7 @@
 // The machines of a simulated swarm, each with its own clock, and the network between them. Hosts have engines and
 // daemons, managers have disks. The checks and the transcript learn of everything that happens on them.
 
-import { type Log, type LogFields, messageOf } from "../../base/index.js";
+import { getOrInsert, type Log, type LogFields, messageOf } from "../../base/index.js";
 import type { EmbeddedOptions } from "../../engine/embedded/index.js";
 import type { ManagerOptions } from "../../manager/index.js";
 import type { Transaction } from "../../store/index.js";
@@ -199,8 +199,7 @@ export class Machines {
 
   /** The clock of a machine, whatever runs on it. */
   #clockOf(name: string): OwnClock {
-    const clock = this.#clocks.get(name) ?? new OwnClock(this.#modules.clock);
-    this.#clocks.set(name, clock);
+    const clock = getOrInsert(this.#clocks, name, () => new OwnClock(this.#modules.clock));
     return clock;
   }
 

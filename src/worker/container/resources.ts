@@ -1,5 +1,6 @@
 // Turns a task's limits and granted resources into the engine's form. Reservations matter only to the scheduler.
 
+import { append } from "../../base/index.js";
 import type { HostConfig } from "../../engine/index.js";
 import type { GenericResource, ResourceRequirements } from "../../gen/skep/v1/specs.js";
 
@@ -23,7 +24,7 @@ export function genericEnv(granted: readonly GenericResource[]): readonly string
     if (!amount) continue;
     const value = String(amount.value);
     const key = `DOCKER_RESOURCE_${kind.toUpperCase()}`;
-    values.set(key, [...(values.get(key) ?? []), value]);
+    append(values, key, value);
   }
   return [...values].map(([key, list]) => `${key}=${list.join(",")}`);
 }

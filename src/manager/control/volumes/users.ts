@@ -1,5 +1,6 @@
 // Finds the services that name each volume and bind folder.
 
+import { append } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { MountType } from "../../../gen/skep/v1/specs.js";
 import { expandSource, isWanted, localDataOf, taskName } from "../../../model/index.js";
@@ -15,11 +16,7 @@ export interface VolumeUser {
 export function volumeUsers(view: View): ReadonlyMap<string, readonly VolumeUser[]> {
   const users = new Map<string, VolumeUser[]>();
   for (const service of view.table("service").all()) {
-    for (const [name, isOnlyCopy] of namedBy(view, service)) {
-      const known = users.get(name) ?? [];
-      known.push({ service, isOnlyCopy });
-      users.set(name, known);
-    }
+    for (const [name, isOnlyCopy] of namedBy(view, service)) append(users, name, { service, isOnlyCopy });
   }
   return users;
 }

@@ -1,6 +1,7 @@
 // Chooses the replicas that go when a service with placement preferences is scaled down. The remaining ones
 // stay as evenly spread as possible, at each level. Docker ignores the preferences here.
 
+import { getOrInsert } from "../../../base/index.js";
 import type { Slot } from "./slots.js";
 
 /**
@@ -41,8 +42,7 @@ class Branch {
       this.#slots.push({ slot, at });
       return;
     }
-    const child = this.#children.get(value) ?? new Branch();
-    this.#children.set(value, child);
+    const child = getOrInsert(this.#children, value, () => new Branch());
     child.add(slot, at, rest);
   }
 

@@ -2,6 +2,7 @@
 // behind the store. Its last backends show how much it knew at least. A host knows before the store that its own
 // container crashed, and that counts as a break for this host.
 
+import { append } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { RowChange, View } from "../../../store/index.js";
 import type { BalancerRules } from "../../../worker/index.js";
@@ -34,7 +35,7 @@ export class BalancersCheck {
     for (const service of view.table("service").all()) {
       for (const [front, ip] of backendsOf(view, service)) {
         this.#servedSince.set(front, before.get(front) ?? view.version);
-        this.#serving.set(front, [...(this.#serving.get(front) ?? []), ip]);
+        append(this.#serving, front, ip);
         if (!this.#firstServed.has(`${front} ${ip}`)) this.#firstServed.set(`${front} ${ip}`, view.version);
       }
     }

@@ -2,7 +2,7 @@
 // start-first overlaps them. A job's execution may run no more than max-concurrent in total. Containers on a node that
 // was given up do not count until it is back, because nobody can reach them.
 
-import { millis } from "../../../base/index.js";
+import { append, millis } from "../../../base/index.js";
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import { type RowChange, revisionId, type View } from "../../../store/index.js";
@@ -48,7 +48,7 @@ export class SlotsCheck {
         continue;
       }
       const key = slotOf(task, view);
-      slots.set(key, [...(slots.get(key) ?? []), task]);
+      append(slots, key, task);
       if (isOfPresentRun(task, view)) jobs.set(task.serviceId, (jobs.get(task.serviceId) ?? 0) + 1);
     }
     for (const [serviceId, count] of jobs) {

@@ -1,10 +1,11 @@
 // Draws tasks as the cells of a honeycomb. All cells of one health share a path, so thousands of tasks stay cheap.
 
 import { useState } from "preact/hooks";
+import { groupBy } from "../../../../base/index.js";
 import type { TaskOverview } from "../../../../docker/index.js";
 import type { Board, Health } from "../../../board/board.js";
 import { taskHealth } from "../../../board/health.js";
-import { groupBy, taskNameOf } from "../../../board/select.js";
+import { taskNameOf } from "../../../board/select.js";
 import { linkTo } from "../route.js";
 
 const healthWords: Readonly<Record<Health, string>> = {

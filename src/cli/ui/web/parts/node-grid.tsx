@@ -1,10 +1,11 @@
 // All nodes with their tasks.
 
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { groupBy } from "../../../../base/index.js";
 import type { NodeOverview, TaskOverview } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { nodeHealth } from "../../../board/health.js";
-import { byName, groupBy, hasEnded } from "../../../board/select.js";
+import { byName, hasEnded } from "../../../board/select.js";
 import { nodeRole, nodeState } from "../format.js";
 import { linkTo } from "../route.js";
 import { Empty, Section, Status } from "./basics.js";
