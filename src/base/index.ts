@@ -6,6 +6,7 @@
 
 export * from "./async.js";
 export * from "./backoff.js";
+export * from "./bytes.js";
 export { childController } from "./child-controller.js";
 export * from "./clock.js";
 export * from "./component.js";

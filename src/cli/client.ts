@@ -1,4 +1,5 @@
 // Calls the daemon: the handshake, Docker's paths, and errors. Each command has one instance.
+import { readAll } from "../base/index.js";
 import { CliError, DaemonError } from "./errors.js";
 import { apiVersionMax, cannotConnect, compareVersions } from "./host.js";
 import { type Address, type HttpResponse, type World } from "./world.js";
@@ -162,14 +163,8 @@ export class Client {
 const jsonHeader = { "Content-Type": "application/json" };
 
 async function textOf(response: HttpResponse): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of response.body) {
-    length += chunk.length;
-    if (length > answerBytesMax) throw new CliError(`the daemon's answer is longer than ${answerBytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString("utf8");
+  const tooLong = () => new CliError(`the daemon's answer is longer than ${answerBytesMax} bytes`);
+  return (await readAll(response.body, answerBytesMax, tooLong)).toString();
 }
 
 function parseAnswer(text: string): unknown {

@@ -1,5 +1,5 @@
 // Reads every text that a user passes as a file or on standard input.
-import { decodeText, TextError } from "../base/index.js";
+import { decodeText, readAll, TextError } from "../base/index.js";
 import type { World } from "./world.js";
 
 /** More than any environment, certificate or configuration needs. It also stops at a device that never ends. */
@@ -21,14 +21,7 @@ export async function readText(chunks: AsyncIterable<Uint8Array>, decode: Decode
 }
 
 export async function readBytes(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const read: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of chunks) {
-    length += chunk.length;
-    if (length > textFileBytesMax) throw new TextError(`longer than ${textFileBytesMax} bytes`);
-    read.push(chunk);
-  }
-  return Buffer.concat(read);
+  return await readAll(chunks, textFileBytesMax, () => new TextError(`longer than ${textFileBytesMax} bytes`));
 }
 
 /** `open x: no such file or directory` rather than Node's `ENOENT: …`. */

@@ -1,5 +1,6 @@
 // Encodes log lines for Docker's clients: frames with an 8-byte header, or plain lines if the service has a terminal.
 
+import { frameOf } from "../../base/index.js";
 import type { LogLine } from "../../gen/skep/v1/logs.js";
 
 export interface LogFormat {
@@ -19,8 +20,6 @@ export interface LogContext {
 /** 1: stdout. 2: stderr. 3: an error of the daemon, at which a client ends. */
 export type LogStream = 1 | 2 | 3;
 
-const headerBytes = 8;
-
 /** `[timestamp ][details ]line` and its line break. */
 export function encodeLogLine(
   { timestamp, data, details, isStderr }: Pick<LogLine, "timestamp" | "data" | "details" | "isStderr">,
@@ -37,19 +36,8 @@ export function encodeTrouble(text: string, format: LogFormat): Uint8Array {
 }
 
 function encodeText(stream: LogStream, before: string, data: Uint8Array, { framed }: LogFormat): Uint8Array {
-  const end = framed ? "\n" : "\r\n";
-  const head = Buffer.byteLength(before);
-  const length = head + data.length + end.length;
-  const at = framed ? headerBytes : 0;
-  const bytes = Buffer.allocUnsafe(at + length);
-  if (framed) {
-    bytes.writeUInt32BE(stream * 2 ** 24, 0);
-    bytes.writeUInt32BE(length, 4);
-  }
-  bytes.write(before, at);
-  bytes.set(data, at + head);
-  bytes.write(end, at + head + data.length);
-  return bytes;
+  const line = Buffer.concat([Buffer.from(before), data, Buffer.from(framed ? "\n" : "\r\n")]);
+  return framed ? frameOf(stream, line) : line;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import type { ServerResponse } from "node:http";
 import { setImmediate } from "node:timers/promises";
+import { asBuffer } from "../../base/index.js";
 import type { ApiResponse } from "../index.js";
 
 /** After this many bytes other work can run. Making them takes less than a millisecond. */
@@ -49,10 +50,6 @@ function sendWhole(response: ServerResponse, status: number, headers: Headers, b
   if (bytes.length > stringBytesMax) response.end(bytes);
   // Each byte becomes the character with its number, so the same bytes are sent.
   else response.end(asBuffer(bytes).toString("latin1"), "latin1");
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 async function sendSlices(

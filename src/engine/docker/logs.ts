@@ -2,14 +2,13 @@
 // length) and one piece of a line. With a terminal, it consists of raw bytes. Every piece begins with its timestamp,
 // and with the driver's details if asked for. That includes later pieces of a long line.
 
-import { SwarmError } from "../../base/index.js";
+import { readFrames, SwarmError } from "../../base/index.js";
 import { logLineBytesMax } from "../bounds.js";
 import type { LogLine } from "../engine.js";
 
 const newline = 0x0a;
 const carriageReturn = 0x0d;
 const space = 0x20;
-const headerBytes = 8;
 /** A frame of this stream contains an error of the engine itself, and is always the last one. */
 const errorStream = 3;
 /**
@@ -65,27 +64,15 @@ interface Frame {
 }
 
 export async function* frames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame, void, undefined> {
-  let rest: Uint8Array = new Uint8Array();
-  for await (const chunk of chunks) {
-    rest = joined(rest, chunk);
-    for (let length = frameLength(rest); length !== undefined && rest.length >= length; length = frameLength(rest)) {
-      const payload = rest.subarray(headerBytes, length);
-      if (rest[0] === errorStream) throw trouble(payload);
-      yield { stream: rest[0] === 2 ? "stderr" : "stdout", payload };
-      rest = rest.subarray(length);
-    }
+  for await (const { kind, payload } of readFrames(chunks, checkHeader)) {
+    if (kind === errorStream) throw trouble(payload);
+    yield { stream: kind === 2 ? "stderr" : "stdout", payload };
   }
 }
 
-/** The length of the first frame with its header; undefined until the header is complete. */
-function frameLength(bytes: Uint8Array): number | undefined {
-  if (bytes.length < headerBytes) return undefined;
-  const view = new DataView(bytes.buffer, bytes.byteOffset, headerBytes);
-  const length = view.getUint32(4);
-  if (view.getUint8(0) > errorStream || length > logLineBytesMax) {
-    throw new SwarmError("Unavailable", "the engine's log stream is broken: a frame header is missing");
-  }
-  return headerBytes + length;
+function checkHeader(kind: number, length: number): void {
+  if (kind <= errorStream && length <= logLineBytesMax) return;
+  throw new SwarmError("Unavailable", "the engine's log stream is broken: a frame header is missing");
 }
 
 /** The incomplete line of a stream. */

@@ -2,7 +2,7 @@
 // logs, stop, kill). It is a pure handler; the api area connects it to a socket. Everything else answers 501 and says
 // so.
 
-import { httpStatusOf, messageOf, SwarmError } from "../../base/index.js";
+import { frameOf, httpStatusOf, messageOf, SwarmError } from "../../base/index.js";
 import { apiVersionMax } from "../bounds.js";
 import { absentLists } from "./absent.js";
 import { containerJson, eventJson, imageJson, infoJson, summaryJson, versionJson } from "./encode.js";
@@ -128,17 +128,8 @@ async function* logBytes(
     if (!wanted.has(stream)) continue;
     const text = `${isTrue(query.get("timestamps")) ? `${timestamp} ` : ""}${new TextDecoder().decode(line)}\n`;
     const payload = new TextEncoder().encode(text);
-    yield isRaw ? payload : framed(stream, payload);
+    yield isRaw ? payload : frameOf(stream === "stdout" ? 1 : 2, payload);
   }
-}
-
-/** Docker's header before each piece of output: the stream, three zeros, and the length. */
-function framed(stream: "stdout" | "stderr", payload: Uint8Array): Uint8Array {
-  const frame = new Uint8Array(8 + payload.length);
-  frame[0] = stream === "stdout" ? 1 : 2;
-  new DataView(frame.buffer).setUint32(4, payload.length);
-  frame.set(payload, 8);
-  return frame;
 }
 
 async function stopContainer({ engine, query, name, signal }: Asked): Promise<EmbeddedResponse> {

@@ -1,6 +1,6 @@
 // Cuts requests and answers into messages, and puts them together again. Pure.
 
-import { SwarmError } from "../../base/index.js";
+import { asBuffer, SwarmError } from "../../base/index.js";
 import type { ForwardedAnswer, ForwardedHeader, ForwardedRequest } from "../../gen/skep/v1/forward.js";
 import { chunkBytesMax, type ForwardBody, type ForwardRequest, forwardedBytesMax } from "./message.js";
 
@@ -161,9 +161,4 @@ export function answerHead(
 
 export function answerChunk(body: Uint8Array): ForwardedAnswer {
   return { status: 0, headers: [], live: false, body: asBuffer(body) };
-}
-
-/** The same bytes, without a copy. */
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -1,4 +1,5 @@
 // Docker's stream of frames: an 8-byte header (stream, three zeros, length), then that many bytes.
+import { readFrames } from "../../../base/index.js";
 import { CliError } from "../../errors.js";
 
 export interface LogFrame {
@@ -6,7 +7,6 @@ export interface LogFrame {
   readonly payload: Uint8Array;
 }
 
-const headerBytes = 8;
 /** A longer frame means that the stream is broken. */
 const frameBytesMax = 16 * 1024 * 1024;
 
@@ -15,29 +15,10 @@ export async function* logFrames(body: AsyncIterable<Uint8Array>): AsyncGenerato
   for await (const { kind, payload } of rawFrames(body)) yield toFrame(kind, payload);
 }
 
-export async function* rawFrames(body: AsyncIterable<Uint8Array>): AsyncGenerator<RawFrame> {
-  let held = Buffer.alloc(0);
-  for await (const chunk of body) {
-    held = held.length === 0 ? Buffer.from(chunk) : Buffer.concat([held, chunk]);
-    for (let frame = firstFrame(held); frame !== undefined; frame = firstFrame(held)) {
-      held = held.subarray(headerBytes + frame.length);
-      yield frame;
-    }
-  }
-}
-
-interface RawFrame {
-  readonly kind: number;
-  readonly length: number;
-  readonly payload: Uint8Array;
-}
-
-function firstFrame(held: Buffer): RawFrame | undefined {
-  if (held.length < headerBytes) return undefined;
-  const length = held.readUInt32BE(4);
-  if (length > frameBytesMax) throw new CliError(`the log stream is broken: a frame of ${length} bytes`);
-  if (held.length < headerBytes + length) return undefined;
-  return { kind: held[0] ?? 0, length, payload: held.subarray(headerBytes, headerBytes + length) };
+export function rawFrames(body: AsyncIterable<Uint8Array>): ReturnType<typeof readFrames> {
+  return readFrames(body, (_kind, length) => {
+    if (length > frameBytesMax) throw new CliError(`the log stream is broken: a frame of ${length} bytes`);
+  });
 }
 
 function toFrame(kind: number, payload: Uint8Array): LogFrame {

@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
-import { messageOf, SwarmError } from "../../../base/index.js";
+import { messageOf, readAll, SwarmError } from "../../../base/index.js";
 import type { ExternalCall, IssuedCertificate } from "../pki.js";
 import { type CertificateProfile, unitOf } from "../profile.js";
 import { canonical } from "./given-root.js";
@@ -58,12 +58,8 @@ interface Answer {
 }
 
 async function certificateIn(response: IncomingMessage): Promise<string> {
-  let text = "";
-  for await (const chunk of response.setEncoding("utf8")) {
-    text += chunk as string;
-    if (text.length > answerBytesMax) throw new Error(`the answer is longer than ${answerBytesMax} bytes`);
-  }
-  const { result, errors } = parseAnswer(text);
+  const tooLong = () => new Error(`the answer is longer than ${answerBytesMax} bytes`);
+  const { result, errors } = parseAnswer((await readAll(response, answerBytesMax, tooLong)).toString());
   const certificate = typeof result?.certificate === "string" ? canonical(result.certificate) : undefined;
   if (certificate !== undefined) return certificate;
   const message = errors?.[0]?.message;
