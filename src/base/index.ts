@@ -29,6 +29,7 @@ export * from "./queue.js";
 export * from "./random.js";
 export * from "./registry-credentials.js";
 export * from "./split-command.js";
+export * from "./text.js";
 export * from "./time-merge.js";
 export * from "./told-once.js";
 export * from "./wake.js";

@@ -1,7 +1,7 @@
 // Calls the daemon: the handshake, Docker's paths, and errors. Each command has one instance.
-import { readAll } from "../base/index.js";
+import { compareVersions, readAll } from "../base/index.js";
 import { CliError, DaemonError } from "./errors.js";
-import { apiVersionMax, cannotConnect, compareVersions } from "./host.js";
+import { apiVersionMax, cannotConnect } from "./host.js";
 import { type Address, type HttpResponse, type World } from "./world.js";
 
 export interface ClientOptions {

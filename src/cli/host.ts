@@ -61,13 +61,3 @@ export function cannotConnect(host: string, error: unknown): CliError {
   }
   return new ConnectionError(`error during connect: ${why} (${host})`, 1, error);
 }
-
-/** Sorts `1.9` before `1.41`. */
-export function compareVersions(a: string, b: string): number {
-  const [left, right] = [a.split(".").map(Number), b.split(".").map(Number)];
-  for (let i = 0; i < Math.max(left.length, right.length); i++) {
-    const difference = (left[i] ?? 0) - (right[i] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return 0;
-}

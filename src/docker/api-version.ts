@@ -1,6 +1,6 @@
 // API versions: reads them from paths, and compares them.
 
-import { SwarmError } from "../base/index.js";
+import { compareVersions, SwarmError } from "../base/index.js";
 
 /** `1.41` */
 export type ApiVersion = string;
@@ -11,7 +11,7 @@ export const versionDefault: ApiVersion = "1.50";
 export const versionMin: ApiVersion = "1.24";
 
 export function isBelow(version: ApiVersion, other: ApiVersion): boolean {
-  return compare(version, other) < 0;
+  return compareVersions(version, other) < 0;
 }
 
 export function earlier(one: ApiVersion, other: ApiVersion): ApiVersion {
@@ -42,14 +42,4 @@ export function refuseUnsupported(version: ApiVersion): void {
       `client version ${version} is too new. Maximum supported API version is ${versionMax}`,
     );
   }
-}
-
-function compare(one: ApiVersion, other: ApiVersion): number {
-  const left = one.split(".");
-  const right = other.split(".");
-  for (let at = 0; at < Math.max(left.length, right.length); at++) {
-    const difference = Number(left[at] ?? 0) - Number(right[at] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return 0;
 }

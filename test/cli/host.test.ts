@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { chooseHost, compareVersions, parseHost } from "../../src/cli/host.js";
+import { compareVersions } from "../../src/base/index.js";
+import { chooseHost, parseHost } from "../../src/cli/host.js";
 import { runCli } from "../../src/cli/index.js";
 import { tlsFiles } from "../../src/cli/tls.js";
 import type { Address } from "../../src/cli/world.js";

@@ -1,15 +1,9 @@
 // Colours the rows of a board, and says why a row is not as asked.
 
+import { plural } from "../../base/index.js";
 import type { NodeOverview, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.js";
 import { plain } from "../colour.js";
-import {
-  failureLine,
-  headline,
-  lackingLine,
-  plural,
-  updateLines,
-  waitLines,
-} from "../commands/service/explain-text.js";
+import { failureLine, headline, lackingLine, updateLines, waitLines } from "../commands/service/explain-text.js";
 import type { Board, Health, Tables } from "./board.js";
 import { byName, hasEnded, isWanted } from "./select.js";
 import { volumeHealth, volumeState } from "./volumes.js";

@@ -1,10 +1,11 @@
 // Lays out the whole screen. Tables come before texts of changing length, so their rows stay in place.
 
+import { plural } from "../../base/index.js";
 import type { Board } from "../board/board.js";
 import { changingText, type Problem, problemsOf } from "../board/health.js";
 import { plain } from "../colour.js";
 import { portRanges } from "../commands/ports.js";
-import { explanationText, plural } from "../commands/service/explain-text.js";
+import { explanationText } from "../commands/service/explain-text.js";
 import { documentOf, eventLine, problemLines } from "./documents.js";
 import { bytesText, usageLines } from "./figures.js";
 import { hintLine } from "./help.js";

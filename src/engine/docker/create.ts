@@ -1,9 +1,8 @@
 // Refuses options that an older engine would silently ignore. Otherwise the container could read a whole volume, or
 // write where it must not. The texts are those with which a newer engine refuses a client of that version.
 
-import { SwarmError } from "../../base/index.js";
+import { compareVersions, SwarmError } from "../../base/index.js";
 import type { CreateContainer, EngineMount } from "../engine.js";
-import { compareVersions } from "./version.js";
 
 const additions: readonly {
   readonly since: string;

@@ -3,12 +3,11 @@
 
 import { Agent, type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
-import { type Clock, SwarmError } from "../../base/index.js";
+import { type Clock, compareVersions, SwarmError } from "../../base/index.js";
 import type { SocketAddress } from "../address.js";
 import { answerBytesMax } from "../bounds.js";
 import { refusal, silent, tooLong, unreachable } from "./errors.js";
 import { connectPatiently } from "./patient-socket.js";
-import { compareVersions } from "./version.js";
 
 export type Query = Readonly<Record<string, string | number | undefined>>;
 

@@ -1,6 +1,6 @@
 // Decides whether an agent's report on a task is stored (R-1010). Pure.
 
-import type { WallTime } from "../../base/index.js";
+import { truncate, type WallTime } from "../../base/index.js";
 import { type Task, type TaskStatus } from "../../gen/skep/v1/objects.js";
 import { deepEqual, mayMove, stateOf } from "../../model/index.js";
 
@@ -16,14 +16,15 @@ export function acceptStatus(task: Task | undefined, nodeId: string, said: TaskS
   if (task === undefined) return { kind: "dropped", why: "unknown" };
   if (task.nodeId !== nodeId) return { kind: "dropped", why: "foreign" };
   if (!mayMove("agent", stateOf(task), said.state)) return { kind: "dropped", why: "stale" };
-  const status = { ...said, message: cut(said.message), err: cut(said.err), appliedAt: now };
+  const status = {
+    ...said,
+    message: truncate(said.message, textLengthMax),
+    err: truncate(said.err, textLengthMax),
+    appliedAt: now,
+  };
   // Nearly all statuses advance the state. A comparison of all fields would then cost more than everything else here.
   const isSame =
     said.state === task.status?.state && deepEqual({ ...status, appliedAt: task.status.appliedAt }, task.status);
   if (isSame) return { kind: "dropped", why: "same" };
   return { kind: "accepted", status };
-}
-
-function cut(text: string): string {
-  return text.length <= textLengthMax ? text : `${text.slice(0, textLengthMax - 1)}…`;
 }

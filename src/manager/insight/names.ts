@@ -50,10 +50,6 @@ export function timeOf(time: Parameters<typeof millis>[0]): string {
   return timeText(millis(time));
 }
 
-export function plural(amount: number, noun: string): string {
-  return `${amount} ${noun}${amount === 1 ? "" : "s"}`;
-}
-
 /** Sorts web.2 before web.10. */
 export function naturally(a: string, b: string): number {
   return a.localeCompare(b, "en", { numeric: true });

@@ -1,6 +1,6 @@
 // Where the tasks of a planned change would go, and why some would find no node.
 
-import { wallTime } from "../../base/index.js";
+import { plural, wallTime } from "../../base/index.js";
 import type { ExplainedWait, PlacedTasks, Plan, PlannedData } from "../../docker/index.js";
 import { type Service, TaskState } from "../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../gen/skep/v1/specs.js";
@@ -11,7 +11,7 @@ import { isRollingBack } from "../orchestrator/index.js";
 import { dataHelp } from "./data-help.js";
 import { DataTrial } from "./data-steps.js";
 import { wouldHelp } from "./help.js";
-import { hostname, naturally, plural, timeText } from "./names.js";
+import { hostname, naturally, timeText } from "./names.js";
 import { examine, explainNode, refusals } from "./nodes.js";
 import type { TasksBetween } from "./tasks-between.js";
 import {

@@ -1,10 +1,11 @@
 // Explains an update that is under way, paused or rolled back: how far it is, and how it can continue.
 
+import { plural } from "../../base/index.js";
 import type { UpdateExplanation } from "../../docker/index.js";
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { updateOf } from "../../model/index.js";
-import { plural, timeOf } from "./names.js";
+import { timeOf } from "./names.js";
 
 /** Undefined: there is no update to explain. `blocked`: what has to be done before it continues. */
 export function explainUpdate(service: Service, spec: ServiceSpec, blocked?: string): UpdateExplanation | undefined {

@@ -1,5 +1,6 @@
 // Why one node refuses a task: the first filter it fails, with the figures the node has and the task needs.
 
+import { plural } from "../../base/index.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import {
@@ -65,7 +66,7 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, asked: Asked) => Det
   },
   "host port": heldPort,
   "max replicas": (info, { serviceId, needs }) => ({
-    detail: `it has ${count(info.countOf(serviceId), "task")} of the service, at most ${needs.maxReplicas} may be on a node`,
+    detail: `it has ${plural(info.countOf(serviceId), "task")} of the service, at most ${needs.maxReplicas} may be on a node`,
   }),
   engine: ({ node }, { needs }) => ({
     detail: `${needs.engine?.option} needs Docker Engine ${needs.engine?.major}, it has ${node.description?.engine?.version}`,
@@ -132,10 +133,6 @@ function platformText(os = "", architecture = ""): string {
 
 function nameOf(names: Readonly<Record<string, number | string>>, value: number): string {
   return (Object.keys(names).find((name) => names[name] === value) ?? String(value)).toLowerCase();
-}
-
-function count(amount: number, noun: string): string {
-  return `${amount} ${noun}${amount === 1 ? "" : "s"}`;
 }
 
 function cpus(nanoCpus: number): string {

@@ -2,9 +2,9 @@
 
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { compareVersions } from "../../../src/base/index.js";
 import { nouns, topVerbs } from "../../../src/cli/commands/index.js";
 import { commandSince, flagSince } from "../../../src/cli/flags/since.js";
-import { compareVersions } from "../../../src/cli/host.js";
 import { runCli } from "../../../src/cli/index.js";
 import { answer, fakeWorld } from "../support/world.js";
 

@@ -1,9 +1,9 @@
 // What a change of a node does to its tasks and its data.
+import { plural } from "../../../base/index.js";
 import type { DrainedService, DrainPlan, Node, NodeSpec, VolumeRecord } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { DaemonError } from "../../errors.js";
 import { stepLines } from "../service/data-text.js";
-import { plural } from "../service/explain-text.js";
 
 export function planOf(client: Client, { ID }: Node, spec: NodeSpec): Promise<DrainPlan> {
   return client.postOwn<DrainPlan>(`/skep/v1/nodes/${ID}/plan`, { body: spec });

@@ -1,5 +1,5 @@
 // Turns an explanation into sentences: how many tasks run, why others wait, what failed, and what would help.
-import { escapeControls } from "../../../base/index.js";
+import { escapeControls, plural } from "../../../base/index.js";
 import type {
   ExplainedFailure,
   ExplainedWait,
@@ -158,8 +158,4 @@ function moment(time: string, nowMs: number): string {
     .replace("T", " ");
   const distance = humanDuration(Math.abs(nowMs - atMs)).toLowerCase();
   return `${shown} UTC (${atMs > nowMs ? `in ${distance}` : `${distance} ago`})`;
-}
-
-export function plural(amount: number, noun: string): string {
-  return `${amount} ${noun}${amount === 1 ? "" : "s"}`;
 }

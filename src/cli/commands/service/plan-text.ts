@@ -1,11 +1,12 @@
 // Turns a plan into text: the changes, how many tasks they replace and in which order, where tasks go, and what a
 // failure does.
+import { plural } from "../../../base/index.js";
 import type { NodeRoom, Plan, PlannedRollout } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
 import { showDuration } from "../../flags/quantities.js";
 import { changeLines } from "./change-lines.js";
 import { stepLines } from "./data-text.js";
-import { helpLines, plural, waitLines } from "./explain-text.js";
+import { helpLines, waitLines } from "./explain-text.js";
 
 /** `end`: the last sentences. By default they name the command that makes the change. */
 export function planText(plan: Plan, paint: Paint, end = endText(plan)): string {

@@ -1,6 +1,7 @@
 // Finds the running tasks that a deploy would stop although no node can take their replacements. Pure.
+import { plural } from "../../../base/index.js";
 import type { Plan, Service } from "../../../docker/index.js";
-import { helpLines, plural } from "../service/explain-text.js";
+import { helpLines } from "../service/explain-text.js";
 import type { ServiceChange, StackChanges } from "./changes.js";
 import { nameOf } from "./members.js";
 

@@ -1,4 +1,5 @@
 // `skep stack rm`
+import { plural } from "../../../base/index.js";
 import type { Node, NodeVolumesReport, Task } from "../../../docker/index.js";
 import { segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
@@ -7,7 +8,6 @@ import { toggle } from "../../flags/basic.js";
 import { patiently } from "../../patience.js";
 import { despiteOutage, pollMs } from "../../progress/wait.js";
 import { compareNatural } from "../../words.js";
-import { plural } from "../service/explain-text.js";
 import { byName, membersOf, nameOf, type Parts } from "./members.js";
 
 /** The wait fails if no task stops for this long, plus the longest grace period. */

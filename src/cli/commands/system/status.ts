@@ -1,5 +1,6 @@
 // `skep system status`: the health of the cluster and of the asked node, in a few lines.
 
+import { plural } from "../../../base/index.js";
 import type {
   DataSummary,
   LocalNodeStatus,
@@ -109,10 +110,6 @@ function nodeText(node: LocalNodeStatus): string {
     ...(CertificateExpiry === undefined ? [] : [`certificate until ${CertificateExpiry.slice(0, 10)}`]),
     ...(Network.length === 0 ? [] : [Network.map(({ Name, Error }) => `${Name} ${Error ?? "ok"}`).join(", ")]),
   ].join(" · ");
-}
-
-function plural(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? "" : "s"}`;
 }
 
 /** Formats 12408 as 12,408. */

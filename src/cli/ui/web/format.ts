@@ -1,5 +1,6 @@
 // Numbers, times and states as the pages show them.
 
+import { plural } from "../../../base/index.js";
 import type { NodeOverview, ServiceOverview } from "../../../docker/index.js";
 import type { Health } from "../../board/board.js";
 import { capital, humanDuration } from "../../words.js";
@@ -17,8 +18,7 @@ export function rate(bytesPerSecond: number): string {
 }
 
 export function cores(nanoCpus: number): string {
-  const count = Number((nanoCpus / 1e9).toFixed(2));
-  return `${count} ${count === 1 ? "core" : "cores"}`;
+  return plural(Number((nanoCpus / 1e9).toFixed(2)), "core");
 }
 
 /** 100% is one busy core, as in `docker stats`. */

@@ -1,10 +1,10 @@
 // The first page: whether all is well, what is not, and where the tasks run.
 
+import { plural } from "../../../../base/index.js";
 import type { Capacity } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { changingText, type Problem, problemsOf, serviceHealth } from "../../../board/health.js";
 import { byName, waitingOf } from "../../../board/select.js";
-import { plural } from "../../../commands/service/explain-text.js";
 import { replicas, serviceState } from "../format.js";
 import { Mark, PageHead, Section } from "../parts/basics.js";
 import { EventList } from "../parts/event-list.js";

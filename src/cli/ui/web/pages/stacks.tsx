@@ -1,11 +1,11 @@
 // Each stack as a wiring diagram. A network is a vertical line, and a dot connects a service to it.
 
+import { plural } from "../../../../base/index.js";
 import type { NetworkOverview, ServiceOverview } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { serviceHealth } from "../../../board/health.js";
 import { byName, type Stack, stacksOf } from "../../../board/select.js";
 import { portRanges } from "../../../commands/ports.js";
-import { plural } from "../../../commands/service/explain-text.js";
 import { replicas } from "../format.js";
 import { Empty, Mark, PageHead, Section } from "../parts/basics.js";
 import { useFilter, useLimit } from "../parts/lists.js";
