@@ -1,7 +1,7 @@
 // The networks of this node's engine. For each overlay network of this node the engine has a bridge. Clients see the
 // overlay network instead.
 
-import { within } from "../base/index.js";
+import { errorMessageIn, within } from "../base/index.js";
 import { type Network, vxlanIdsOption } from "../docker/index.js";
 import { nodeLocalLabel } from "../model/index.js";
 import { askEngine } from "./ask-engine.js";
@@ -99,7 +99,7 @@ export async function askEngineFor<T>(
       const { status, body } = await askEngine(call, { method, path, query, signal });
       const text = await collect({ kind: "stream", stream: body });
       if (status === 200) return { found: JSON.parse(text) as T };
-      return { refusal: errorResponse(status, messageIn(text)), message: messageIn(text) };
+      return { refusal: errorResponse(status, errorMessageIn(text) ?? text), message: errorMessageIn(text) ?? text };
     },
     call.request.closed(),
   );
@@ -113,12 +113,4 @@ export function relayToEngine(call: Call, method: string, path: string, json?: s
     const text = await collect({ kind: "stream", stream: body });
     return { status, headers: text === "" ? {} : jsonHeaders, body: textBody(text) };
   });
-}
-
-function messageIn(text: string): string {
-  try {
-    return String((JSON.parse(text) as { readonly message?: unknown }).message);
-  } catch {
-    return text;
-  }
 }

@@ -1,7 +1,7 @@
 // Reads `?filters=`, which has two JSON encodings. One of a key's values must match, but all labels and all keys must
 // hold.
 
-import { SwarmError } from "../base/index.js";
+import { isRecord, SwarmError, tryParseJson } from "../base/index.js";
 import { printable } from "./decode/body.js";
 
 /** The maximum number of values of all keys together: no person sends more. */
@@ -58,14 +58,9 @@ function hasLabel(labels: Readonly<Record<string, string>>, wanted: string): boo
 }
 
 function parseObject(text: string): Readonly<Record<string, unknown>> {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(text);
-  } catch {
-    throw invalidFilter();
-  }
-  if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed)) throw invalidFilter();
-  return parsed as Readonly<Record<string, unknown>>;
+  const parsed = tryParseJson(text);
+  if (!isRecord(parsed)) throw invalidFilter();
+  return parsed;
 }
 
 /** `["v"]` or `{"v": true}`. In the second form every key counts, whatever its boolean. */

@@ -18,6 +18,7 @@ export * from "./go-quote.js";
 export * from "./ids.js";
 export * from "./invariant.js";
 export * from "./ip.js";
+export * from "./json.js";
 export * from "./lasting-trouble.js";
 export * from "./log.js";
 export * from "./maps.js";

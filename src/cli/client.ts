@@ -1,5 +1,5 @@
 // Calls the daemon: the handshake, Docker's paths, and errors. Each command has one instance.
-import { compareVersions, readAll } from "../base/index.js";
+import { compareVersions, errorMessageIn, readAll } from "../base/index.js";
 import { CliError, DaemonError } from "./errors.js";
 import { apiVersionMax, cannotConnect } from "./host.js";
 import { type Address, type HttpResponse, type World } from "./world.js";
@@ -177,19 +177,9 @@ function parseAnswer(text: string): unknown {
 
 /** The errors of a daemon name Docker's commands, such as `Use "docker swarm init" …`. Here they must name Skep's. */
 function messageIn(text: string, status: number): string {
-  const message = jsonMessage(text) ?? text.trim();
+  const message = (errorMessageIn(text) ?? text).trim();
   const shown = message === "" ? `request returned ${status} and no message` : message;
   return shown.replace(/"docker (swarm|node|service|info)\b/g, '"skep $1');
-}
-
-function jsonMessage(text: string): string | undefined {
-  try {
-    const parsed: unknown = JSON.parse(text);
-    const message = typeof parsed === "object" && parsed !== null ? (parsed as Record<string, unknown>)["message"] : "";
-    return typeof message === "string" ? message.trim() : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 function queryText(query: Query = {}): string {

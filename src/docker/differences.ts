@@ -1,5 +1,6 @@
 // The fields in which two JSON values differ, by path. A list is compared as a whole.
 
+import { isRecord } from "../base/index.js";
 import type { PlannedChange } from "./insight.js";
 
 /** The maximum number of fields listed: two specs written by people never differ in so many. */
@@ -10,20 +11,16 @@ export function differences(before: unknown, after: unknown): readonly PlannedCh
 }
 
 function walk(before: unknown, after: unknown, path: string): readonly PlannedChange[] {
-  if (isObject(before) && isObject(after)) {
+  if (isRecord(before) && isRecord(after)) {
     const names = new Set([...Object.keys(before), ...Object.keys(after)]);
     return [...names].flatMap((name) => walk(before[name], after[name], path === "" ? name : `${path}.${name}`));
   }
   // If a part is new or gone, each of its fields is listed. So the user need not read a whole object to find one
   // number.
-  if (isObject(before) && after === undefined) return walk(before, {}, path);
-  if (isObject(after) && before === undefined) return walk({}, after, path);
+  if (isRecord(before) && after === undefined) return walk(before, {}, path);
+  if (isRecord(after) && before === undefined) return walk({}, after, path);
   if (JSON.stringify(before) === JSON.stringify(after)) return [];
   return [
     { Field: path, ...(before === undefined ? {} : { Old: before }), ...(after === undefined ? {} : { New: after }) },
   ];
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -1,6 +1,6 @@
 // Reads the credentials in X-Registry-Auth. The header often has other contents: `{}`, a whole service spec, or an id.
 
-import { SwarmError } from "../../base/index.js";
+import { parseGoFields, SwarmError } from "../../base/index.js";
 import { decodeLooseBase64, encodeUrlBase64 } from "../../docker/index.js";
 
 const keys = ["username", "password", "auth", "email", "serveraddress", "identitytoken", "registrytoken"] as const;
@@ -16,7 +16,7 @@ export const valueLengthMax = 64 * 1024;
 export function decodeRegistryAuth(header: string | undefined): string {
   if (header === undefined || header === "") return "";
   const text = decodeLooseBase64(header);
-  const given = text === undefined ? undefined : parseObject(text);
+  const given = text === undefined ? undefined : parseGoFields(text);
   if (given === undefined) return "";
   const known = keys.flatMap((key) => {
     const value = given[key];
@@ -33,14 +33,4 @@ function tooLong(key: string, length: number): SwarmError {
     "InvalidArgument",
     `X-Registry-Auth: ${key} has ${length} characters, but registry credentials are limited to ${valueLengthMax}`,
   );
-}
-
-function parseObject(text: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    if (typeof value !== "object" || value === null) return undefined;
-    return Object.fromEntries(Object.entries(value).map(([key, item]) => [key.toLowerCase(), item]));
-  } catch {
-    return undefined;
-  }
 }

@@ -1,6 +1,6 @@
 // GET /events: merges the swarm's events with the engine's, one JSON object per line.
 
-import { type Clock, messageOf, within } from "../../base/index.js";
+import { type Clock, errorMessageIn, messageOf, within } from "../../base/index.js";
 import { isBelow, toJson } from "../../docker/index.js";
 import { askEngine } from "../ask-engine.js";
 import type { Answer, Call } from "../call.js";
@@ -118,15 +118,7 @@ async function engineEvents(call: Call, filters: Filters, signal: AbortSignal): 
 async function refused(engine: EngineResponse): Promise<Answer> {
   let text = "";
   for await (const chunk of engine.body) text += Buffer.from(chunk).toString();
-  return errorResponse(engine.status, printable(messageIn(text)));
-}
-
-function messageIn(text: string): string {
-  try {
-    return String((JSON.parse(text) as { readonly message?: unknown }).message);
-  } catch {
-    return text;
-  }
+  return errorResponse(engine.status, printable(errorMessageIn(text) ?? text));
 }
 
 async function* swarmLines(

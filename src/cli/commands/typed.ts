@@ -1,6 +1,7 @@
 // Gives Docker's JSON the behaviour of Go's structs for templates. Missing fields have their zero values, and durations
 // and times print as in Go. An unknown field is an error that names the type.
 
+import { isRecord } from "../../base/index.js";
 import { type Shape, shapeOf } from "../../docker/index.js";
 import { noField, TemplateObject } from "../../gotemplate/index.js";
 import { showDuration } from "../flags/quantities.js";
@@ -29,7 +30,7 @@ export function typedValue(type: string, json: unknown): unknown {
     case "duration":
       return new GoDuration(typeof json === "number" ? json : 0);
     default:
-      return new GoStruct(type, isJson(json) ? json : {});
+      return new GoStruct(type, isRecord(json) ? json : {});
   }
 }
 
@@ -186,15 +187,11 @@ export function goTime(rfc3339: string): string {
 
 function textOf(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(textOf).join(" ")}]`;
-  if (isJson(value) && !(value instanceof TemplateObject)) {
+  if (isRecord(value) && !(value instanceof TemplateObject)) {
     return `map[${Object.keys(value)
       .sort()
       .map((key) => `${key}:${textOf(value[key])}`)
       .join(" ")}]`;
   }
   return value === null || value === undefined ? "<nil>" : String(value as string);
-}
-
-function isJson(value: unknown): value is Json {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

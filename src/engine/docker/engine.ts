@@ -1,6 +1,6 @@
 // The client of a real Docker Engine. Each method of `Engine` is one bounded call of Docker's API.
 
-import { type Clock, isKind, SwarmError, sleep } from "../../base/index.js";
+import { type Clock, isKind, SwarmError, sleep, tryParseJson } from "../../base/index.js";
 import type { SocketAddress } from "../address.js";
 import type { AttachedContainer } from "../attached.js";
 import { bounds } from "../bounds.js";
@@ -30,7 +30,7 @@ import { pullFailure, unreachable, withoutCredentials } from "./errors.js";
 import { type ExecCalls, startExec } from "./exec.js";
 import { type Answer, type Call, EngineHttp, path, type Query } from "./http.js";
 import { infoOf } from "./info.js";
-import { items, object, parseJson, text } from "./json.js";
+import { items, object, text } from "./json.js";
 import { jsonValues } from "./json-stream.js";
 import { Liveness } from "./liveness.js";
 import { framedLines, rawLines } from "./logs.js";
@@ -69,7 +69,7 @@ export class DockerEngine implements Engine {
   async info(signal: AbortSignal): Promise<EngineInfo> {
     const answer = await this.#send("GET", "/info", { what: "info", signal, quick: true });
     this.#liveness.answered();
-    return infoOf(parseJson(answer.body), await this.#agree(signal));
+    return infoOf(tryParseJson(answer.body), await this.#agree(signal));
   }
 
   async hasImage(image: string, signal: AbortSignal): Promise<boolean> {
@@ -148,7 +148,7 @@ export class DockerEngine implements Engine {
   async inspect(idOrName: string, signal: AbortSignal): Promise<Container | undefined> {
     const request = { what: `inspect ${idOrName}`, signal, quick: true };
     const answer = await absentIsUndefined(this.#send("GET", path`/containers/${idOrName}/json`, request));
-    const found = answer && containerOf(parseJson(answer.body));
+    const found = answer && containerOf(tryParseJson(answer.body));
     // The engine also accepts an id prefix, and a name may look like one.
     return found?.id === idOrName || found?.name === idOrName ? found : undefined;
   }
@@ -156,20 +156,20 @@ export class DockerEngine implements Engine {
   async stats(id: string, signal: AbortSignal): Promise<ContainerStats | undefined> {
     const request = { what: `stats of ${id}`, signal, query: { stream: "0", "one-shot": "1" }, quick: true };
     const answer = await absentIsUndefined(this.#send("GET", path`/containers/${id}/stats`, request));
-    return answer && statsOf(parseJson(answer.body));
+    return answer && statsOf(tryParseJson(answer.body));
   }
 
   async list(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const query = { all: "1", filters: JSON.stringify({ label: labelFilter(labels) }) };
     const answer = await this.#send("GET", "/containers/json", { what: "list containers", signal, query, quick: true });
-    return items(parseJson(answer.body)).map(summaryOf);
+    return items(tryParseJson(answer.body)).map(summaryOf);
   }
 
   async outageOf(id: string, signal: AbortSignal): Promise<Outage | undefined> {
     const what = `the end of ${id}`;
     const info = await this.#send("GET", "/info", { what, signal, quick: true });
     // With live restore, containers outlive the engine.
-    if (object(parseJson(info.body))["LiveRestoreEnabled"] === true) return "none";
+    if (object(tryParseJson(info.body))["LiveRestoreEnabled"] === true) return "none";
     const query = { since: "1", until: (this.#clock.now() / 1000).toFixed(9) };
     const events: unknown[] = [];
     for await (const event of jsonValues(this.#stream("GET", "/events", { what, signal, query }))) events.push(event);
@@ -184,7 +184,7 @@ export class DockerEngine implements Engine {
   async *logs(id: string, options: LogOptions, signal: AbortSignal): AsyncGenerator<LogLine, void, undefined> {
     const what = `logs of ${id}`;
     const inspected = await this.#send("GET", path`/containers/${id}/json`, { what, signal, quick: true });
-    const tty = object(object(parseJson(inspected.body))["Config"])["Tty"] === true;
+    const tty = object(object(tryParseJson(inspected.body))["Config"])["Tty"] === true;
     const chunks = this.#stream("GET", path`/containers/${id}/logs`, { what, signal, query: logQuery(options) });
     yield* tty ? rawLines(chunks, options.details) : framedLines(chunks, options.details);
   }
@@ -192,7 +192,7 @@ export class DockerEngine implements Engine {
   async volumes(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly string[]> {
     const query = { filters: JSON.stringify({ label: labelFilter(labels) }) };
     const answer = await this.#send("GET", "/volumes", { what: "list volumes", signal, query, boundMs: bounds.workMs });
-    return items(object(parseJson(answer.body))["Volumes"]).map((volume) => text(object(volume)["Name"]));
+    return items(object(tryParseJson(answer.body))["Volumes"]).map((volume) => text(object(volume)["Name"]));
   }
 
   async describeVolumes(signal: AbortSignal, name?: string): Promise<readonly EngineVolume[]> {
@@ -200,7 +200,7 @@ export class DockerEngine implements Engine {
     const request = { what: "list volumes", signal, boundMs: bounds.workMs };
     const volumes = await this.#send("GET", "/volumes", request);
     const containers = await this.#send("GET", "/containers/json", { ...request, query: { all: "1" } });
-    return volumesOf(parseJson(volumes.body), parseJson(containers.body));
+    return volumesOf(tryParseJson(volumes.body), tryParseJson(containers.body));
   }
 
   async #describeVolume(name: string, signal: AbortSignal): Promise<readonly EngineVolume[]> {
@@ -209,7 +209,7 @@ export class DockerEngine implements Engine {
     if (volume === undefined) return [];
     const query = { all: "1", filters: JSON.stringify({ volume: [name] }) };
     const containers = await this.#send("GET", "/containers/json", { ...request, query });
-    return volumesOf({ Volumes: [parseJson(volume.body)] }, parseJson(containers.body));
+    return volumesOf({ Volumes: [tryParseJson(volume.body)] }, tryParseJson(containers.body));
   }
 
   async createVolume(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {
@@ -239,7 +239,7 @@ export class DockerEngine implements Engine {
   async #networkConfig(name: string, signal: AbortSignal): Promise<object> {
     const request = { what: `inspect network ${name}`, signal, quick: true };
     const answer = await absentIsUndefined(this.#send("GET", path`/networks/${name}`, request));
-    const config = answer && configOnlyOf(parseJson(answer.body));
+    const config = answer && configOnlyOf(tryParseJson(answer.body));
     if (config) return config;
     const remedy = "create it on this node with network create --config-only";
     throw new SwarmError("FailedPrecondition", `configuration network "${name}" does not exist: ${remedy}`);
@@ -253,7 +253,7 @@ export class DockerEngine implements Engine {
   async networks(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly EngineNetwork[]> {
     const query = { filters: JSON.stringify({ label: labelFilter(labels) }) };
     const answer = await this.#send("GET", "/networks", { what: "list networks", signal, query, quick: true });
-    return items(parseJson(answer.body)).map(networkOf);
+    return items(tryParseJson(answer.body)).map(networkOf);
   }
 
   async *removedNetworks(signal: AbortSignal): AsyncGenerator<string, void, undefined> {
@@ -268,9 +268,9 @@ export class DockerEngine implements Engine {
     const request = { what: "attached containers", signal, quick: true };
     const list = () => this.#send("GET", "/containers/json", { ...request, query: { all: "1" } });
     const found: AttachedContainer[] = [];
-    for (const id of idOrName === undefined ? candidatesIn(parseJson((await list()).body)) : [idOrName]) {
+    for (const id of idOrName === undefined ? candidatesIn(tryParseJson((await list()).body)) : [idOrName]) {
       const answer = await absentIsUndefined(this.#send("GET", path`/containers/${id}/json`, request));
-      if (answer) found.push(attachedOf(parseJson(answer.body)));
+      if (answer) found.push(attachedOf(tryParseJson(answer.body)));
     }
     return found;
   }
@@ -284,7 +284,7 @@ export class DockerEngine implements Engine {
   async disconnectAll(networkId: string, signal: AbortSignal): Promise<readonly string[]> {
     const request = { what: `disconnect containers from network ${networkId}`, signal, boundMs: bounds.workMs };
     const answer = await absentIsUndefined(this.#send("GET", path`/networks/${networkId}`, request));
-    const ids = Object.keys(object(object(answer && parseJson(answer.body))["Containers"]));
+    const ids = Object.keys(object(object(answer && tryParseJson(answer.body))["Containers"]));
     for (const id of ids) {
       const body = { Container: id, Force: true };
       await absentIsUndefined(this.#send("POST", path`/networks/${networkId}/disconnect`, { ...request, body }));
@@ -300,7 +300,7 @@ export class DockerEngine implements Engine {
   /** Returns the id of the new object. AlreadyExists when the name is taken. */
   async #create(to: string, request: Request): Promise<string> {
     try {
-      return text(object(parseJson((await this.#send("POST", to, request)).body))["Id"]);
+      return text(object(tryParseJson((await this.#send("POST", to, request)).body))["Id"]);
     } catch (error) {
       throw isKind(error, "FailedPrecondition") ? new SwarmError("AlreadyExists", error.message) : error;
     }

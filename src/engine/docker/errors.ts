@@ -1,8 +1,8 @@
 // Turns an engine's failures into SwarmErrors: error statuses, and the different ways of not answering.
 
-import { type ErrorKind, messageOf, redactAuthConfig, SwarmError } from "../../base/index.js";
+import { type ErrorKind, messageOf, redactAuthConfig, SwarmError, tryParseJson } from "../../base/index.js";
 import { engineAddressText, type SocketAddress } from "../address.js";
-import { object, parseJson, text } from "./json.js";
+import { object, text } from "./json.js";
 
 const kindOfStatus: Readonly<Record<number, ErrorKind>> = {
   400: "InvalidArgument",
@@ -20,7 +20,7 @@ export function refusal(status: number, body: string, what: string): SwarmError 
 }
 
 function wordsOf(status: number, body: string, what: string): string {
-  const message = text(object(parseJson(body))["message"]).trim();
+  const message = text(object(tryParseJson(body))["message"]).trim();
   return message || body.trim().slice(0, 500) || `${what}: the engine answered ${status}`;
 }
 
@@ -58,7 +58,7 @@ export function pullFailure(message: string): SwarmError {
 
 /** Removes the credentials of X-Registry-Auth from a pull's error, which ends up in the task's status. */
 export function withoutCredentials(error: SwarmError, registryAuth: string): SwarmError {
-  const config = object(parseJson(Buffer.from(registryAuth, "base64url").toString()));
+  const config = object(tryParseJson(Buffer.from(registryAuth, "base64url").toString()));
   const message = redactAuthConfig(error.message, config);
   return message === error.message ? error : new SwarmError(error.kind, message);
 }

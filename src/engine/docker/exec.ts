@@ -1,12 +1,12 @@
 // Runs a process in a container with Docker's calls: create, start on a raw connection, resize, and inspect.
 
 import type { Socket } from "node:net";
-import { type Clock, SwarmError, sleep, Wake } from "../../base/index.js";
+import { type Clock, SwarmError, sleep, tryParseJson, Wake } from "../../base/index.js";
 import { bounds } from "../bounds.js";
 import type { ExecConfig, ExecProcess } from "../exec.js";
 import { tooLong } from "./errors.js";
 import { type Answer, type Call, path, type RawConnection } from "./http.js";
-import { object, parseJson, text } from "./json.js";
+import { object, text } from "./json.js";
 import { frames } from "./logs.js";
 
 /** The engine may end the output a moment before it knows the exit code. */
@@ -25,7 +25,7 @@ export async function startExec(config: ExecConfig, calls: ExecCalls, signal: Ab
   const tty = terminal && { Tty: true, ConsoleSize: [terminal.rows, terminal.columns] };
   const body = { Cmd, Env, User, WorkingDir, AttachStdin: hasInput, AttachStdout: true, AttachStderr: true, ...tty };
   const created = await calls.send("POST", path`/containers/${containerId}/exec`, { ...call, body });
-  const id = text(object(parseJson(created.body))["Id"]);
+  const id = text(object(tryParseJson(created.body))["Id"]);
   const { socket, ended } = await calls.upgrade(path`/exec/${id}/start`, { ...call, body: { ...tty } });
   const chunks = chunksOf(socket, ended);
   return {
@@ -64,7 +64,7 @@ async function exitCodeOf(id: string, calls: ExecCalls, call: Call): Promise<num
       const isGone = error instanceof SwarmError && error.kind === "NotFound";
       throw isGone ? new SwarmError("Aborted", "the task's container has ended") : error;
     });
-    const { Running, ExitCode } = object(parseJson(body));
+    const { Running, ExitCode } = object(tryParseJson(body));
     if (Running === false && typeof ExitCode === "number") return ExitCode;
     await sleep(clock, exitPollMs, call.signal);
   }

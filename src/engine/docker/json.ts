@@ -1,19 +1,13 @@
 // Reads an engine's JSON without trusting it: a value that is missing or has another type counts as empty.
 
+import { isRecord } from "../../base/index.js";
+
 export type JsonObject = Readonly<Record<string, unknown>>;
 
 const none: JsonObject = {};
 
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    return undefined;
-  }
-}
-
 export function object(value: unknown): JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value) ? (value as JsonObject) : none;
+  return isRecord(value) ? value : none;
 }
 
 export function items(value: unknown): readonly unknown[] {

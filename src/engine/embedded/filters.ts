@@ -1,6 +1,6 @@
 // The filters of Docker's lists and streams, as far as the embedded engine supports them.
 
-import { SwarmError } from "../../base/index.js";
+import { SwarmError, tryParseJson } from "../../base/index.js";
 import type { EngineEvent } from "./events.js";
 import type { Machine } from "./machine.js";
 
@@ -75,12 +75,8 @@ function hasLabel({ config }: Machine, wanted: string): boolean {
 }
 
 function parsed(text: string): object {
-  try {
-    const value = JSON.parse(text) as unknown;
-    if (typeof value === "object" && value !== null) return value;
-  } catch {
-    // Text that is not JSON gets the same answer.
-  }
+  const value = tryParseJson(text);
+  if (typeof value === "object" && value !== null) return value;
   throw invalid();
 }
 

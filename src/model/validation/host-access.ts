@@ -1,6 +1,6 @@
 // Refuses host access that no engine would accept.
 
-import { rpcError } from "../../base/index.js";
+import { isRecord, rpcError, tryParseJson } from "../../base/index.js";
 import type { Device, DeviceRequest, HostAccess } from "../../gen/skep/v1/specs.js";
 
 export function validateHostAccess(access: HostAccess): void {
@@ -77,13 +77,7 @@ export function splitSecurityOption(option: string): readonly [key: string, valu
 }
 
 function isSeccompProfile(value: string): boolean {
-  if (value === "unconfined" || value === "builtin") return true;
-  try {
-    JSON.parse(value);
-    return value.trimStart().startsWith("{");
-  } catch {
-    return false;
-  }
+  return value === "unconfined" || value === "builtin" || isRecord(tryParseJson(value));
 }
 
 function validateMode(field: string, mode: string, modes: readonly string[]): void {

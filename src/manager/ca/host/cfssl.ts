@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
-import { messageOf, readAll, SwarmError } from "../../../base/index.js";
+import { messageOf, readAll, SwarmError, tryParseJson } from "../../../base/index.js";
 import type { ExternalCall, IssuedCertificate } from "../pki.js";
 import { type CertificateProfile, unitOf } from "../profile.js";
 import { canonical } from "./given-root.js";
@@ -59,20 +59,13 @@ interface Answer {
 
 async function certificateIn(response: IncomingMessage): Promise<string> {
   const tooLong = () => new Error(`the answer is longer than ${answerBytesMax} bytes`);
-  const { result, errors } = parseAnswer((await readAll(response, answerBytesMax, tooLong)).toString());
+  const text = (await readAll(response, answerBytesMax, tooLong)).toString();
+  const { result, errors } = (tryParseJson(text) ?? {}) as Answer;
   const certificate = typeof result?.certificate === "string" ? canonical(result.certificate) : undefined;
   if (certificate !== undefined) return certificate;
   const message = errors?.[0]?.message;
   const reason = typeof message === "string" ? message : "the URL of CFSSL ends in /api/v1/cfssl/sign";
   throw new Error(`status ${response.statusCode} without a certificate: ${reason}`);
-}
-
-function parseAnswer(text: string): Answer {
-  try {
-    return (JSON.parse(text) as Answer | null) ?? {};
-  } catch {
-    return {};
-  }
 }
 
 /** The node wrote the request. A CA that copied names from the request would let a worker act as a manager. */
