@@ -7,6 +7,7 @@
 export * from "./async.js";
 export * from "./backoff.js";
 export * from "./bytes.js";
+export * from "./certificate.js";
 export { childController } from "./child-controller.js";
 export * from "./clock.js";
 export * from "./component.js";

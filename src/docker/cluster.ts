@@ -1,6 +1,6 @@
 // The cluster itself: its spec and tokens, and the requests that make a node part of it.
 
-import { millis, SwarmError, wallTime } from "../base/index.js";
+import { millis, readIssuer, SwarmError, wallTime } from "../base/index.js";
 import type { Cluster, RootCa } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec } from "../gen/skep/v1/specs.js";
 import {
@@ -11,7 +11,6 @@ import {
   heartbeatMsOf,
   upgradedDataPolicy,
 } from "../model/index.js";
-import { issuerOf } from "./certificate.js";
 import {
   count,
   duration,
@@ -236,7 +235,7 @@ function decodeProtocol(from: Reader, name: string): string {
 function encodeRoot(root: RootCa | undefined): TLSInfo {
   if (root === undefined) return {};
   // Clients measure a rotation by the nodes whose issuer equals this issuer.
-  const issuer = issuerOf(root.rotation?.nextCertificate || root.certificate);
+  const issuer = readIssuer(root.rotation?.nextCertificate || root.certificate);
   if (issuer === undefined) return { TrustRoot: root.certificate };
   return {
     TrustRoot: root.certificate,

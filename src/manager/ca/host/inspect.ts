@@ -1,10 +1,9 @@
 // Reads certificates and checks signatures, with Node's own functions.
 
 import { createHash, createPrivateKey, sign, timingSafeEqual, verify, X509Certificate } from "node:crypto";
-import { messageOf, SwarmError } from "../../../base/index.js";
+import { invariant, messageOf, readIssuer, SwarmError } from "../../../base/index.js";
 import { NodeRole } from "../../../gen/skep/v1/specs.js";
 import { certificatesIn } from "../../../model/index.js";
-import { subjectOf } from "../der.js";
 import type { CertificateFacts } from "../pki.js";
 import { tokenDigest } from "../token.js";
 
@@ -41,8 +40,10 @@ export function digest(rootCertificate: string): string {
 
 export function issuerOf(rootCertificate: string): { readonly subject: Uint8Array; readonly publicKey: Uint8Array } {
   const root = parse(rootCertificate);
+  const issuer = readIssuer(root.toString());
+  invariant(issuer !== undefined, "a certificate has a subject");
   return {
-    subject: subjectOf(new Uint8Array(root.raw)),
+    subject: new Uint8Array(issuer.subject),
     publicKey: new Uint8Array(root.publicKey.export({ type: "spki", format: "der" })),
   };
 }

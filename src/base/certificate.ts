@@ -19,7 +19,7 @@ const sequenceTag = 0x30;
 const versionTag = 0xa0;
 
 /** From the first certificate in the PEM; undefined when there is none. */
-export function issuerOf(pem: string): Issuer | undefined {
+export function readIssuer(pem: string): Issuer | undefined {
   const [, base64] = /-----BEGIN CERTIFICATE-----([\s\S]+?)-----END CERTIFICATE-----/.exec(pem) ?? [];
   if (base64 === undefined) return undefined;
   const certificate = elementAt(Buffer.from(base64, "base64"), 0);
