@@ -12,6 +12,10 @@ export interface BackoffOptions {
  * so that peers do not all retry at once.
  */
 export function backoffMs(options: BackoffOptions, failures: number, random: Random): number {
-  const full = Math.min(options.maxMs, options.firstMs * (options.factor ?? 2) ** Math.max(0, failures - 1));
-  return full * (0.5 + random.next() / 2);
+  return exponentialMs(options, failures) * (0.5 + random.next() / 2);
+}
+
+/** The same wait without the random part. */
+export function exponentialMs({ firstMs, maxMs, factor = 2 }: BackoffOptions, failures: number): number {
+  return Math.min(maxMs, firstMs * factor ** Math.max(0, failures - 1));
 }

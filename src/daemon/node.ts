@@ -12,7 +12,7 @@ import {
   type SwarmNodeState,
   type UsageSource,
 } from "../api/index.js";
-import { type Clock, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
+import { type Clock, exponentialMs, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { Execs, NetworkAttacher, NodeVolumes, Quorum, VolumeArchives, VolumeMoves } from "../model/index.js";
@@ -306,7 +306,8 @@ export class LocalNode implements SwarmNode {
       over: "this node is a member of its swarm again",
     } as const;
     const trouble = new LastingTrouble(texts, log);
-    for (let waitMs = retryFirstMs; !signal.aborted; waitMs = Math.min(2 * waitMs, retryMaxMs)) {
+    for (let failures = 1; !signal.aborted; failures++) {
+      const waitMs = exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failures);
       try {
         this.#becomeActive(await this.#comeUp(() => starter.resume(membership, signal)));
         return trouble.over();

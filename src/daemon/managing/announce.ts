@@ -2,7 +2,7 @@
 // changed. It also asks after a while without a leader: it may have been removed while it was away, and then nobody
 // sends it anything.
 
-import { type Clock, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../../base/index.js";
+import { type Clock, exponentialMs, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../../base/index.js";
 import type { JoinMembersResponse } from "../../gen/skep/v1/members.js";
 
 /** Time between two checks whether a request is needed, without a leader and with a leader. */
@@ -73,7 +73,7 @@ export async function announce(modules: AnnounceModules, signal: AbortSignal): P
       if (error instanceof SwarmError && error.kind === "AlreadyExists") replaced();
       failures += 1;
       trouble.happened({ reason: messageOf(error) });
-      await sleep(clock, Math.min(retryFirstMs * 2 ** (failures - 1), retryMaxMs), signal);
+      await sleep(clock, exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failures), signal);
     }
   }
 }

@@ -1,6 +1,6 @@
 // Decides for one service which of its volumes should begin to move now. Pure.
 
-import { millis } from "../../base/index.js";
+import { exponentialMs, millis } from "../../base/index.js";
 import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
@@ -52,7 +52,7 @@ export function isBeforeUpdate({ failure }: Volume, service: Service): boolean {
 function mayTry(volume: Volume, service: Service, nowMs: number): boolean {
   const { failure } = volume;
   if (failure === undefined || failure.to === "" || failure.isRequested || isBeforeUpdate(volume, service)) return true;
-  const waitMs = Math.min(retryMaxMs, retryFirstMs * 2 ** (failure.count - 1));
+  const waitMs = exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failure.count);
   return Math.abs(nowMs - millis(failure.at)) >= waitMs;
 }
 

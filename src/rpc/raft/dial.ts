@@ -1,6 +1,6 @@
 // One attempt to reach another member, and the line that results. It is a new connection with the current credentials.
 
-import type { Clock, SwarmError, Timer } from "../../base/index.js";
+import { type Clock, exponentialMs, type SwarmError, type Timer } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import { Batch } from "../../gen/skep/raft/v1/transport.js";
 import type { Credentials } from "../connection/credentials.js";
@@ -65,7 +65,7 @@ export class RaftDial {
     this.#ends = ends;
     this.#clock = clock;
     this.#line = dialLine({ protocol: raftProtocol, addr, credentials, pingMs, pongMs }, { clock });
-    this.#late = clock.after(Math.min(openMaxMs, openFirstMs * 2 ** timeouts), () => {
+    this.#late = clock.after(exponentialMs({ firstMs: openFirstMs, maxMs: openMaxMs }, timeouts + 1), () => {
       this.#wasSilent = true;
       this.#line.destroy(new Error("ETIMEDOUT: the connection was not accepted"));
     });

@@ -1,7 +1,7 @@
 // The link to one other member: a line that is dialled again whenever it ends. Messages wait in a bounded queue. Those
 // that come while two batches are being written go into the next one.
 
-import { type Clock, type Log, messageOf, type SwarmError, type Timer } from "../../base/index.js";
+import { type Clock, exponentialMs, type Log, messageOf, type SwarmError, type Timer } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
 import type { Warn } from "../connection/sparse-log.js";
@@ -223,7 +223,7 @@ export class RaftLink {
     this.#lost += this.#queue.clear();
     this.#reportLost();
     this.#failures += 1;
-    const delayMs = Math.min(backoffMaxMs, backoffFirstMs * 2 ** (this.#failures - 1));
+    const delayMs = exponentialMs({ firstMs: backoffFirstMs, maxMs: backoffMaxMs }, this.#failures);
     this.#redial = this.#modules.clock.after(delayMs, () => {
       this.#redial = undefined;
       this.keep();

@@ -1,6 +1,6 @@
 // Lets a task finish its connections before it gets the stop signal. No balancer sends it new connections by now.
 
-import { type Clock, sleep } from "../../base/index.js";
+import { type Clock, exponentialMs, sleep } from "../../base/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { EndpointMode } from "../../gen/skep/v1/specs.js";
 import { drainMsOf } from "../../model/index.js";
@@ -29,7 +29,7 @@ export async function drain(task: TaskAssignment, modules: DrainModules, signal:
   const limitMs = drainMsOf(task.spec?.container);
   if (task.endpoint?.mode === EndpointMode.DNSRR) await sleep(clock, Math.min(cachedMs, limitMs), signal);
   let isReported = false;
-  for (let pauseMs = poll.firstMs; ; pauseMs = Math.min(2 * pauseMs, poll.maxMs)) {
+  for (let polls = 1; ; polls++) {
     const open = await count();
     const passedMs = clock.monotonic() - beganMs;
     if (open === 0 || passedMs >= limitMs) return open;
@@ -37,6 +37,6 @@ export async function drain(task: TaskAssignment, modules: DrainModules, signal:
       report(open === 1 ? "1 connection is finishing" : `${open} connections are finishing`);
       isReported = true;
     }
-    await sleep(clock, Math.ceil(Math.min(pauseMs, limitMs - passedMs)), signal);
+    await sleep(clock, Math.ceil(Math.min(exponentialMs(poll, polls), limitMs - passedMs)), signal);
   }
 }
