@@ -78,3 +78,9 @@ function badSize(value: string): string {
   const [, suffix] = /^\d+(?:\.\d+)? ?([a-z]+)$/i.exec(value) ?? [];
   return suffix === undefined ? `invalid size: '${value}'` : `invalid suffix: '${suffix.toLowerCase()}'`;
 }
+
+/** `200ms`, `1.5m`, `1m30s` → milliseconds; undefined for other text, and for a sign or a smaller unit. */
+export function plainDurationMs(text: string): number | undefined {
+  const parts = /^(\d{1,12}(\.\d{1,9})?(ms|s|m|h))+$/.test(text) ? [...text.matchAll(/([\d.]+)(\D+)/g)] : undefined;
+  return parts?.reduce((sum, [, count, unit = ""]) => sum + Number(count) * ((nanosecondsOf[unit] ?? 0) / 1e6), 0);
+}

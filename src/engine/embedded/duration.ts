@@ -1,18 +1,8 @@
-import { SwarmError } from "../../base/index.js";
-
-const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+import { plainDurationMs, SwarmError } from "../../base/index.js";
 
 /** `200ms`, `3s`, `1.5m`, `1m30s`, `0` → milliseconds. */
 export function parseDurationMs(text: string): number {
-  if (text === "0") return 0;
-  if (!/^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text)) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid duration ${JSON.stringify(text)}: want a number and ms, s, m or h`,
-    );
-  }
-  let sumMs = 0;
-  for (const [, number, unit] of text.matchAll(/([\d.]+)(ms|s|m|h)/g))
-    sumMs += Number(number) * (unitMs[unit ?? ""] ?? 0);
-  return sumMs;
+  const ms = text === "0" ? 0 : plainDurationMs(text);
+  if (ms !== undefined) return ms;
+  throw new SwarmError("InvalidArgument", `invalid duration ${JSON.stringify(text)}: want a number and ms, s, m or h`);
 }
