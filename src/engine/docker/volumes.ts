@@ -7,7 +7,7 @@ import { items, object, text, textMap } from "./json.js";
 
 /** From the bodies of `GET /volumes` and `GET /containers/json`. */
 export function volumesOf(volumes: unknown, containers: unknown): readonly EngineVolume[] {
-  const users = new Map<string, EngineVolume["containers"]>();
+  const users = new Map<string, EngineVolume["containers"][number][]>();
   for (const container of items(containers)) {
     const user = summaryOf(container);
     const names = new Set(items(object(container)["Mounts"]).map((mount) => text(object(mount)["Name"])));

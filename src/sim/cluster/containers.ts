@@ -1,6 +1,5 @@
 // The containers of a cluster's tasks, from its engines. All checks compare with these.
 
-import { getOrInsert } from "../../base/index.js";
 import type { CreateContainer, CreateNetwork } from "../../engine/index.js";
 import type { SimHost } from "./host.js";
 
@@ -52,7 +51,8 @@ export function containersOf(hosts: readonly SimHost[]): readonly SimContainer[]
 
 function containersOn(host: SimHost): readonly SimContainer[] {
   const bridges = new Map(host.engine.localNetworks.map(({ id, config }) => [id, vniOf(config)]));
-  const down = getOrInsert(downAddresses, host, () => new Set());
+  const down = downAddresses.get(host) ?? new Set();
+  downAddresses.set(host, down);
   return host.engine.machines.flatMap((machine) => {
     const labels = machine.config.Labels;
     const taskId = labels[taskLabel];
