@@ -47,10 +47,6 @@ const cases: Readonly<Record<string, Case>> = {
   "1000x1x10000": { nodes: 1_000, services: 1, tasksEach: 10_000 },
   "10000x1000": { nodes: 10_000, services: 1_000, tasksEach: 1 },
   "10000x1000-few": { nodes: 10_000, services: 1_000, tasksEach: 1, constraint: "few" },
-  "100000x1000": { nodes: 100_000, services: 1_000, tasksEach: 1 },
-  "100000x1000-half": { nodes: 100_000, services: 1_000, tasksEach: 1, constraint: "half" },
-  "100000x1000-few": { nodes: 100_000, services: 1_000, tasksEach: 1, constraint: "few" },
-  "100000x1000-one": { nodes: 100_000, services: 1_000, tasksEach: 1, constraint: "one" },
   "10000x1000000": { nodes: 10_000, services: 10_000, tasksEach: 100 },
 };
 

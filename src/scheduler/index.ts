@@ -6,10 +6,10 @@
  * C2  a task holds its node's resources from the decision on, until its observed state has passed RUNNING or its row is
  *     gone.
  * C3  nothing is written about a waiting task while its reason stays the same.
- * C4  an event leads to a new try only for the groups it can help; placing a task checks few nodes, not all.
+ * C4  an event leads to a new try only for the groups it can help.
  * C5  a task is placed away from the home of its data only under `prefer`, and the same transaction records that.
  *
- * decide/ is pure and synchronous: needs.ts (the needs of a revision), filters.ts, candidates.ts and place.ts. Start at
+ * decide/ is pure and synchronous: needs.ts (the needs of a revision), filters.ts, scorers.ts and place.ts. Start at
  * place.ts. scheduler.ts is the loop, cluster.ts its view of the cluster. outlook.ts tells other areas why a task waits
  * and where it would go; it writes nothing. homes/ keeps tasks with their data; start at stay.ts.
  */

@@ -2,8 +2,7 @@
 // that the node takes them. After a refusal it asks again only when that node changed.
 
 import { claimGeneric } from "../model/index.js";
-import { passesAll } from "./decide/candidates.js";
-import { countRefusals, explainBare } from "./decide/filters.js";
+import { countRefusals, explainBare, passesAll } from "./decide/filters.js";
 import type { NodeSet } from "./decide/node-set.js";
 import type { Group, Placement } from "./decide/place.js";
 

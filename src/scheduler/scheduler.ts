@@ -14,18 +14,15 @@ import {
   type Writer,
 } from "../store/index.js";
 import { ClusterState } from "./cluster.js";
-import { passesAll } from "./decide/candidates.js";
+import { passesAll } from "./decide/filters.js";
 import { Locator } from "./homes/locator.js";
 import type { Departure } from "./homes/record.js";
-import type { PendingGroup } from "./pending.js";
 import { Reasons, type Told } from "./reasons.js";
 import { Round, roundMax } from "./round.js";
 import { type Assignment, assign, explainWait, isSchedulable, shutDown } from "./write.js";
 
 /** The loop works for this long, then other work can run. */
 const sliceMs = 6;
-/** Nodes that are read for an index in one go. */
-const preparedNodes = 2_000;
 /**
  * Up to this many changed nodes are compared with each waiting group. If there are more, all groups are tried again.
  */
@@ -111,7 +108,7 @@ export class Scheduler implements ControlLoop {
       if (this.#locator.hasWork) await this.#follow(this.#locator.step());
       const { pending, preassigned, homebound } = this.#cluster;
       if (pending.hasHungry || preassigned.hasHungry || homebound.hasHungry)
-        await this.#follow(this.#write(await this.#decide()));
+        await this.#follow(this.#write(this.#decide()));
       else if (!this.#locator.hasWork) break;
     }
     await this.#writing;
@@ -154,7 +151,7 @@ export class Scheduler implements ControlLoop {
     }
   }
 
-  async #decide(): Promise<Round> {
+  #decide(): Round {
     const { pending, preassigned } = this.#cluster;
     const round = new Round(this.#cluster, this.#reasons);
     this.#decideHomebound(round);
@@ -162,7 +159,6 @@ export class Scheduler implements ControlLoop {
     while (!round.isFull && !this.#isSliceOver) {
       const group = pending.nextHungry();
       if (group === undefined) break;
-      await this.#prepare(group);
       round.decide(group, this.#modules.clock.now());
     }
     return round;
@@ -179,11 +175,6 @@ export class Scheduler implements ControlLoop {
     this.#locator.ask();
   }
 
-  /** Updates the indexes that find nodes for this group. */
-  async #prepare(group: PendingGroup): Promise<void> {
-    while (!this.#cluster.nodes.prepare(group, preparedNodes)) await this.#breathe();
-  }
-
   /** At most one write is under way while the next round is decided. */
   async #follow(write: Promise<void>): Promise<void> {
     const before = this.#writing;
@@ -191,7 +182,7 @@ export class Scheduler implements ControlLoop {
     // The next `await` of this write reports its failure.
     write.catch(() => undefined);
     await before;
-    await this.#breathe();
+    await this.#yieldIfDue();
   }
 
   async #write({ assignments: decided, told, refused }: Round): Promise<void> {
@@ -239,7 +230,7 @@ export class Scheduler implements ControlLoop {
   async #refreshReasons(): Promise<void> {
     for (const told of this.#reasons.refresh()) {
       if (told) await this.#tell(told, this.#now());
-      await this.#breathe();
+      await this.#yieldIfDue();
       // Placing tasks comes before writing why others wait.
       if (this.#cluster.freed.size > 0 || this.#mustRebuild) return;
     }
@@ -257,7 +248,7 @@ export class Scheduler implements ControlLoop {
   }
 
   /** Gives other work its turn once the slice is over. */
-  async #breathe(): Promise<void> {
+  async #yieldIfDue(): Promise<void> {
     if (!this.#isSliceOver) return;
     const { clock, nextTurn = (fn) => void clock.after(0, fn) } = this.#modules;
     await new Promise<void>((resolve) => nextTurn(resolve));

@@ -1,155 +1,88 @@
-// The nodes that may take a group's next task, best first. After each placement the node that was used comes back with
-// its new counts.
+// The best nodes for a group's next tasks, in a tree with one level for each placement preference (R-511). A task goes
+// down the branches with the fewest tasks of its service, counted over all nodes, suitable or not. Without preferences
+// the tree is a single leaf.
 
-import { spreadPath } from "../../model/index.js";
-import { NodeHeap, type Order } from "./heap.js";
-import type { LazyHeap } from "./lazy-heap.js";
-import { pathSeparator } from "./node-index.js";
+import type { Node } from "../../gen/skep/v1/objects.js";
+import { readerOf } from "../../model/index.js";
+import { type Filtered, passesAll } from "./filters.js";
 import type { NodeInfo } from "./node-info.js";
-import type { IndexAsk, NodeSet } from "./node-set.js";
+import type { NodeSet } from "./node-set.js";
+import type { Comparator } from "./scorers.js";
 
-export interface Candidates {
-  peek(): NodeInfo | undefined;
+interface Branch {
+  /** Tasks of the service in this branch. */
+  tasks: number;
+  readonly children: Map<string, Branch>;
+  /** In a leaf: its best suitable nodes, the best first. */
+  readonly nodes: NodeInfo[];
+}
+
+export class Candidates {
+  readonly #group: Filtered;
+  readonly #compare: Comparator;
+  readonly #taskCount: number;
+  /** Reads the label of each level. */
+  readonly #labels: readonly ((node: Node) => string)[];
+  readonly #root = newBranch();
+
+  /** `taskCount`: the number of tasks to place. A leaf needs no more nodes than that. */
+  constructor(nodes: NodeSet, group: Filtered, compare: Comparator, taskCount: number) {
+    this.#group = group;
+    this.#compare = compare;
+    this.#taskCount = taskCount;
+    this.#labels = group.needs.spread.flatMap((descriptor) => readerOf(descriptor) ?? []);
+    const holders = nodes.holders(group.serviceId);
+    for (const info of nodes.all()) this.add(info, holders?.has(info) ? info.countOf(group.serviceId) : 0);
+  }
+
   /** Takes out the best node. */
-  take(): NodeInfo | undefined;
-  /** Returns a node that took a task and still passes the filters. */
-  giveBack(info: NodeInfo): void;
-}
-
-export interface Ask extends IndexAsk {
-  readonly nowMs: number;
-}
-
-export function passesAll(info: NodeInfo, ask: Pick<Ask, "needs" | "serviceId" | "filters">): boolean {
-  for (const filter of ask.filters) if (!filter.passes(info, ask)) return false;
-  return true;
-}
-
-/**
- * Orders nodes, best first (R-503, R-504): fewer failures where there were many, fewer tasks of this service, fewer
- * tasks in all. Then Skep adds: more free resources, then the lower id, so that the order is deterministic.
- */
-export function preference(serviceId: string, penalties: ReadonlyMap<NodeInfo, number>): Order {
-  const byCounts: Order = (a, b) =>
-    a.countOf(serviceId) - b.countOf(serviceId) ||
-    a.total - b.total ||
-    b.freeScore - a.freeScore ||
-    (a.id < b.id ? -1 : 1);
-  if (penalties.size === 0) return byCounts;
-  return (a, b) => (penalties.get(a) ?? 0) - (penalties.get(b) ?? 0) || byCounts(a, b);
-}
-
-/**
- * All candidates of a group, by their place in the tree of its placement preferences. Without preferences that place is
- * "".
- */
-export interface Leaves {
-  readonly order: Order;
-  readonly byPath: ReadonlyMap<string, Leaf>;
-  /** Returns to the indexes the nodes that were taken from them. */
-  close(): void;
-}
-
-/**
- * Finds the candidates without a look at all nodes. If few nodes can match, each is checked. Otherwise only nodes with
- * tasks or failures of the service are checked, and the others come from the index as needed.
- */
-export function openLeaves(set: NodeSet, ask: Ask): Leaves {
-  while (!set.prepare(ask, Number.POSITIVE_INFINITY));
-  const penalties = set.failures.penalties(ask.key, ask.nowMs);
-  const order = preference(ask.serviceId, penalties);
-  const few = set.few(ask.needs);
-  const index = few === undefined ? set.index(ask) : undefined;
-  const special = few ?? specialNodes(set, ask, penalties);
-  const looked = lookAt(special, ask);
-  const byPath = new Map<string, Leaf>();
-  for (const path of new Set([...(index?.leaves.keys() ?? []), ...looked.keys()])) {
-    byPath.set(path, new Leaf(order, looked.get(path) ?? none, index?.leaves.get(path), special));
-  }
-  return { order, byPath, close: () => byPath.forEach((leaf) => leaf.close()) };
-}
-
-const none: readonly NodeInfo[] = [];
-const nobody: ReadonlySet<NodeInfo> = new Set();
-
-/**
- * Nodes whose rank for these tasks differs from their rank in the index. It is a copy: placing tasks adds to the set's
- * own.
- */
-function specialNodes(set: NodeSet, ask: Ask, penalties: ReadonlyMap<NodeInfo, number>): ReadonlySet<NodeInfo> {
-  const holders = set.ownsIndex(ask.serviceId) ? nobody : set.holders(ask.serviceId);
-  if (penalties.size === 0) return holders.size === 0 ? nobody : new Set(holders);
-  return new Set([...holders, ...penalties.keys()]);
-}
-
-/** The nodes that pass the filters, by their place in the tree. */
-function lookAt(infos: ReadonlySet<NodeInfo>, ask: Ask): ReadonlyMap<string, readonly NodeInfo[]> {
-  const byPath = new Map<string, NodeInfo[]>();
-  for (const info of infos) {
-    if (!passesAll(info, ask)) continue;
-    const path = spreadPath(info.node, ask.needs.spread).join(pathSeparator);
-    const nodes = byPath.get(path);
-    if (nodes) nodes.push(info);
-    else byPath.set(path, [info]);
-  }
-  return byPath;
-}
-
-/** The candidates at one place of the tree: some are sorted here, the others come from an index. */
-export class Leaf implements Candidates {
-  readonly #order: Order;
-  readonly #sorted: NodeHeap;
-  readonly #indexed: LazyHeap | undefined;
-  /** Nodes that are sorted here, so they are skipped in the index. */
-  readonly #special: ReadonlySet<NodeInfo>;
-  /** Nodes that were taken from the index: from then on they are sorted here too. */
-  #taken: Set<NodeInfo> | undefined;
-  /** Nodes that are removed from the index until `close`. */
-  #aside: NodeInfo[] | undefined;
-
-  constructor(
-    order: Order,
-    sorted: readonly NodeInfo[],
-    indexed: LazyHeap | undefined,
-    special: ReadonlySet<NodeInfo>,
-  ) {
-    this.#order = order;
-    this.#sorted = new NodeHeap(order, sorted);
-    this.#indexed = indexed;
-    this.#special = special;
-  }
-
-  peek(): NodeInfo | undefined {
-    const used = this.#sorted.peek();
-    const next = this.#nextIndexed();
-    if (used === undefined || next === undefined) return used ?? next;
-    return this.#order(used, next) < 0 ? used : next;
-  }
-
   take(): NodeInfo | undefined {
-    const best = this.peek();
-    if (best === undefined) return undefined;
-    if (best === this.#sorted.peek()) this.#sorted.pop();
-    else this.#taken = (this.#taken ?? new Set<NodeInfo>()).add(best);
-    return best;
+    return this.#bestLeaf(this.#root)?.shift();
   }
 
-  giveBack(info: NodeInfo): void {
-    this.#sorted.push(info);
-  }
-
-  close(): void {
-    for (const info of this.#aside ?? none) this.#indexed?.update(info);
-  }
-
-  /** A node that took a task sinks in the index. Only if it stays on top must it be put aside. */
-  #nextIndexed(): NodeInfo | undefined {
-    for (;;) {
-      const next = this.#indexed?.peek();
-      if (next === undefined || !(this.#special.has(next) || this.#taken?.has(next))) return next;
-      this.#indexed?.remove(next);
-      this.#aside ??= [];
-      this.#aside.push(next);
+  /** Counts `tasks` more in the node's branches, and ranks the node if it can take a task. */
+  add(info: NodeInfo, tasks: number): void {
+    let branch = this.#root;
+    for (const read of this.#labels) {
+      const value = read(info.node);
+      let child = branch.children.get(value);
+      if (child === undefined) branch.children.set(value, (child = newBranch()));
+      child.tasks += tasks;
+      branch = child;
     }
+    if (passesAll(info, this.#group)) this.#insert(branch.nodes, info);
   }
+
+  #insert(sorted: NodeInfo[], info: NodeInfo): void {
+    let low = 0;
+    let high = sorted.length;
+    // Most nodes are worse than the last node, so the binary search starts there.
+    for (let at = high - 1; low < high; at = (low + high) >> 1) {
+      if (this.#compare(info, sorted[at] as NodeInfo) < 0) high = at;
+      else low = at + 1;
+    }
+    if (low >= this.#taskCount) return;
+    sorted.splice(low, 0, info);
+    if (sorted.length > this.#taskCount) sorted.pop();
+  }
+
+  /** The nodes of the emptiest branch that has any. Among equal branches the better node decides. */
+  #bestLeaf({ children, nodes }: Branch): NodeInfo[] | undefined {
+    if (children.size === 0) return nodes;
+    let found: { readonly leaf: NodeInfo[]; readonly best: NodeInfo; readonly tasks: number } | undefined;
+    for (const child of children.values()) {
+      const { tasks } = child;
+      if (found !== undefined && tasks > found.tasks) continue;
+      const leaf = this.#bestLeaf(child);
+      const best = leaf?.[0];
+      if (leaf === undefined || best === undefined) continue;
+      const isBetter = found === undefined || tasks < found.tasks || this.#compare(best, found.best) < 0;
+      if (isBetter) found = { leaf, best, tasks };
+    }
+    return found?.leaf;
+  }
+}
+
+function newBranch(): Branch {
+  return { tasks: 0, children: new Map(), nodes: [] };
 }

@@ -124,6 +124,15 @@ export function activeFilters(needs: Needs): readonly Filter[] {
   return filters.filter((filter) => filter.isActive(needs));
 }
 
+/** Needs, with the filters that have something to check for them. */
+export interface Filtered extends Asked {
+  readonly filters: readonly Filter[];
+}
+
+export function passesAll(info: NodeInfo, asked: Filtered): boolean {
+  return asked.filters.every((filter) => filter.passes(info, asked));
+}
+
 /** How many nodes each filter was the first to refuse, the largest number first. */
 export interface RefusalCount {
   readonly filter: FilterName;

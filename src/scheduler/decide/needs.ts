@@ -18,7 +18,7 @@ import {
   levelNeedOf,
   matcherOf,
   nodeLocalNeed,
-  parseConstraints,
+  placementConstraints,
   spreadOf,
 } from "../../model/index.js";
 
@@ -47,8 +47,6 @@ export interface Needs {
   readonly encryption: boolean;
   /** Label descriptors to spread over, outermost first. */
   readonly spread: readonly string[];
-  /** The `==` constraints whose nodes can be found through an index. */
-  readonly equalities: readonly Constraint[];
   /** Equal for needs that the same nodes meet, `maxReplicas` aside. */
   readonly classKey: string;
 }
@@ -72,7 +70,7 @@ export function needsOf(
 ): Needs {
   const reserved = spec.task?.resources?.reservations;
   const placement = spec.task?.placement;
-  const constraints = constraintsOf(placement?.constraints ?? []);
+  const constraints = placementConstraints(spec);
   const needs = {
     cpus: reserved?.nanoCpus ?? 0,
     memory: reserved?.memoryBytes ?? 0,
@@ -89,7 +87,6 @@ export function needsOf(
     overlayMtu,
     encryption,
     spread: spreadOf(spec),
-    equalities: constraints.filter(({ key, equal }) => equal && key.toLowerCase() !== "node.ip"),
   };
   return { ...needs, classKey: classKeyOf(needs) };
 }
@@ -130,13 +127,4 @@ function pluginsOf(spec: ServiceSpec, networkDrivers: readonly string[]): readon
     ...networkDrivers.filter((name) => name !== "").map((name) => ({ type: "Network", name }) as const),
     ...(log === "" || log === "none" ? [] : [{ type: "Log", name: log } as const]),
   ];
-}
-
-/** Control refuses constraints that do not parse. If a stored one does not parse, all are ignored, as in Docker. */
-function constraintsOf(expressions: readonly string[]): readonly Constraint[] {
-  try {
-    return parseConstraints(expressions);
-  } catch {
-    return [];
-  }
 }

@@ -31,8 +31,6 @@ export class NodeInfo {
    * of 4 MiB.
    */
   freeScore = 0;
-  /** The beginning of the id as a number, in the same order. Whole ids are compared only where it is equal. */
-  readonly idOrder: number;
   /** Active tasks. */
   total = 0;
   /** Active tasks per service. */
@@ -40,12 +38,9 @@ export class NodeInfo {
   /** Host ports in use, with the number of tasks on each: during an update there may be two. */
   readonly hostPorts = new Map<string, number>();
   readonly occupants = new Map<string, Occupant>();
-  /** Grows with each change of this record. */
-  stamp = 1;
 
   constructor(node: Node) {
     this.id = node.id;
-    this.idOrder = idOrder(node.id);
     this.node = node;
     this.isReady = acceptsTasks(node);
     this.#recount();
@@ -56,14 +51,12 @@ export class NodeInfo {
     const previous = this.node;
     this.node = node;
     this.isReady = acceptsTasks(node);
-    this.stamp += 1;
     if (node.description?.resources !== previous.description?.resources) this.#recount();
   }
 
   /** The node is gone. A caller that still holds this record finds that the node takes no task. */
   leave(): void {
     this.isReady = false;
-    this.stamp += 1;
   }
 
   add(occupant: Occupant): void {
@@ -86,7 +79,6 @@ export class NodeInfo {
 
   #count(occupant: Occupant, by: 1 | -1): void {
     const { needs } = occupant;
-    this.stamp += 1;
     this.freeCpus -= by * needs.cpus;
     this.freeMemory -= by * needs.memory;
     this.#score();
@@ -115,7 +107,6 @@ export class NodeInfo {
   }
 
   #score(): void {
-    // Small integers: the heaps compare them without reading memory elsewhere.
     this.freeScore = ((this.freeCpus / 1e6) | 0) + ((this.freeMemory / 2 ** 22) | 0);
   }
 }
@@ -132,17 +123,6 @@ export function acceptsTasks(node: Node): boolean {
 /** Whether the node would take tasks if it were not paused. */
 export function isOnlyPaused({ status, spec }: Node): boolean {
   return status?.state === NodeState.READY && !status.suspended && spec?.availability === NodeAvailability.PAUSE;
-}
-
-/** The first four characters of the id, seven bits each. */
-function idOrder(id: string): number {
-  let order = 0;
-  for (let at = 0; at < 4; at++) {
-    const code = id.charCodeAt(at);
-    if (code > 127) return order << (7 * (4 - at));
-    order = (order << 7) | code;
-  }
-  return order;
 }
 
 function addTo(counts: Map<string, number>, key: string, by: number): void {

@@ -2,20 +2,15 @@
 
 import type { GenericResource } from "../../gen/skep/v1/specs.js";
 import { claimGeneric } from "../../model/index.js";
-import { type Candidates, type Leaves, openLeaves, passesAll } from "./candidates.js";
-import type { Filter } from "./filters.js";
-import type { Needs } from "./needs.js";
+import { Candidates } from "./candidates.js";
+import { type Filtered, passesAll } from "./filters.js";
 import type { NodeInfo } from "./node-info.js";
 import type { NodeSet } from "./node-set.js";
-import { SpreadCandidates } from "./preferences.js";
+import { activeScorers, comparator } from "./scorers.js";
 
-export interface Group {
-  readonly serviceId: string;
+export interface Group extends Filtered {
   /** Service and revision. */
   readonly key: string;
-  readonly needs: Needs;
-  /** The filters that have something to check for `needs`. */
-  readonly filters: readonly Filter[];
 }
 
 export interface Placement {
@@ -28,18 +23,25 @@ export interface Placement {
  * Places as many of `taskIds` as the nodes can take, in order, and counts them on their nodes at once. A task that is
  * missing in the result found no node.
  */
-export function place(set: NodeSet, group: Group, taskIds: Iterable<string>, nowMs: number): readonly Placement[] {
-  const { needs, serviceId, key, filters } = group;
-  const leaves = openLeaves(set, { needs, serviceId, key, filters, nowMs });
-  const candidates = needs.spread.length === 0 ? leaves.byPath.get("") : spreadOver(set, group, leaves);
+export function place(
+  nodes: NodeSet,
+  group: Group,
+  taskIds: readonly string[],
+  nowMs: number,
+  scorers = activeScorers(group.needs),
+): readonly Placement[] {
+  const context = { needs: group.needs, serviceId: group.serviceId, key: group.key, nodes, nowMs };
+  const ranksEachTask = scorers.some((scorer) => scorer.dependsOnOtherNodes);
   const placements: Placement[] = [];
+  let candidates: Candidates | undefined;
   for (const taskId of taskIds) {
-    const info = candidates?.take();
+    if (candidates === undefined || ranksEachTask)
+      candidates = new Candidates(nodes, group, comparator(context, scorers), ranksEachTask ? 1 : taskIds.length);
+    const info = candidates.take();
     if (info === undefined) break;
-    placements.push(putOn(set, group, taskId, info));
-    if (passesAll(info, group)) candidates?.giveBack(info);
+    placements.push(putOn(nodes, group, taskId, info));
+    candidates.add(info, 1);
   }
-  leaves.close();
   return placements;
 }
 
@@ -61,10 +63,6 @@ export function mayExceedLimit(info: NodeInfo, { serviceId, needs }: Group, repl
   return (
     replaced?.isActive === true && replaced.serviceId === serviceId && info.countOf(serviceId) <= needs.maxReplicas
   );
-}
-
-function spreadOver(set: NodeSet, { needs, serviceId }: Group, leaves: Leaves): Candidates {
-  return new SpreadCandidates(leaves, needs.spread, serviceId, set.holders(serviceId));
 }
 
 /** Counts the task on its node at once. */

@@ -14,11 +14,11 @@ import {
   type View,
   volumesToMove,
 } from "../../store/index.js";
-import { preference } from "../decide/candidates.js";
 import type { Filter, FilterName } from "../decide/filters.js";
 import { isOnlyPaused, type NodeInfo } from "../decide/node-info.js";
 import type { NodeSet } from "../decide/node-set.js";
 import { type Group, mayExceedLimit } from "../decide/place.js";
+import { comparator } from "../decide/scorers.js";
 import { lastPlaced, successorNode } from "./history.js";
 import { type DataWait, dataWait, homesText, nameOfNode, type Obstacle, obstacleAt, removedHome } from "./waits.js";
 
@@ -231,7 +231,7 @@ class Decision {
     if (forgotten.every(({ stale }) => stale.length === 0)) return undefined;
     this.watched.push(anyNode);
     const fitting = [...nodes.all()].filter((info) => this.#failedFilter(info) === undefined);
-    const order = preference(group.serviceId, nodes.failures.penalties(group.key, nowMs));
+    const order = comparator({ ...group, nodes, nowMs });
     const [best] = fitting.filter((info) => staleOn(info) === undefined).sort(order);
     if (best !== undefined) return { kind: "node", info: best };
     const id = (fitting.map(staleOn)[0] ?? forgotten[0])?.id ?? "";
@@ -252,7 +252,7 @@ class Decision {
       if (failed.name !== "ready" && failed.name !== "constraint" && this.#isStoppingOn(last.id))
         return waiting("full", this.#user.data[0]?.id ?? "", "the task it replaces is stopping");
     }
-    const order = preference(group.serviceId, penalties);
+    const order = comparator({ ...group, nodes, nowMs });
     const [best] = [...new Set(holders.flat())]
       .flatMap((id) => nodes.get(id) ?? [])
       .filter((info) => !penalties.has(info) && this.#failedFilter(info) === undefined)

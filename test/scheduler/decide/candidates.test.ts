@@ -1,4 +1,4 @@
-// Compares the fast search for a node with the simplest one, which checks every node for every task.
+// Compares the choice of nodes with a second implementation, which sorts all nodes for every task.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -96,14 +96,10 @@ const event = fc.oneof(
 );
 
 describe("choosing nodes while the cluster changes", () => {
-  test.each([
-    { title: "by indexes for all services", options: { fewMax: 0, holdersMax: 1_000 } },
-    { title: "by indexes of their own", options: { fewMax: 0, holdersMax: 1 } },
-    { title: "few nodes one by one", options: { fewMax: 1_000, holdersMax: 3 } },
-  ])("$title: the same as looking at every node for every task", ({ options }) => {
+  test("each task gets the same node as with a sort of all nodes", () => {
     fc.assert(
       fc.property(fc.array(event, { minLength: 5, maxLength: 40 }), (events) => {
-        const set = new NodeSet(options);
+        const set = new NodeSet();
         const running: string[] = [];
         let nowMs = 1_000_000;
         for (let n = 0; n < 4; n++) set.put(aNode({ id: `n${n}`, hostname: `n${n}`, nanoCpus: 4e9 }));
@@ -146,18 +142,4 @@ describe("choosing nodes while the cluster changes", () => {
     for (const [at, id] of chosen.entries()) set.get(id)?.remove(ids[at] ?? "");
     return chosen;
   }
-});
-
-test("a budget is kept to: a large cluster is looked at in slices, and what changes meanwhile is not missed", () => {
-  const set = new NodeSet({ fewMax: 0, holdersMax: 1 });
-  for (let n = 0; n < 1_000; n++) set.put(aNode({ id: `n${String(n).padStart(4, "0")}`, labels: { disk: "hdd" } }));
-  const needs = needsOf(aServiceSpec({ constraints: ["node.labels.disk==ssd"] }));
-  const group = { serviceId: "s", key: "s.1", needs, filters: activeFilters(needs) };
-  expect(set.prepare(group, 600)).toBe(false);
-  set.put(aNode({ id: "n0003", labels: { disk: "ssd" } }));
-  set.put(aNode({ id: "n0999", labels: { disk: "ssd" } }));
-  while (!set.prepare(group, 100));
-  expect(place(set, group, ["a", "b", "c"], 0).map(({ info }) => info.id)).toEqual(["n0003", "n0999", "n0003"]);
-  set.put(aNode({ id: "n0003", labels: { disk: "hdd" } }));
-  expect(place(set, group, ["d"], 0).map(({ info }) => info.id)).toEqual(["n0999"]);
 });

@@ -1,0 +1,66 @@
+// The scorers that rank the nodes which passed the filters (R-503, R-504). The first scorer that tells two nodes apart
+// decides. Docker has the first three.
+
+import type { Asked, Needs } from "./needs.js";
+import type { NodeInfo } from "./node-info.js";
+import type { NodeSet } from "./node-set.js";
+
+export interface Scorer {
+  readonly name: string;
+  /** Whether the scorer has anything to rank for tasks with these needs. Absent: always. */
+  isActive?(needs: Needs): boolean;
+  /**
+   * Set it if placing a task can change the score of other nodes, as a rule about a whole zone does. Then all nodes are
+   * ranked again for each task.
+   */
+  readonly dependsOnOtherNodes?: true;
+  /** Returns the function that scores a node. The lower score is better. */
+  prepare(context: ScoreContext): (info: NodeInfo) => number;
+}
+
+export interface ScoreContext extends Asked {
+  /** Service and revision. */
+  readonly key: string;
+  readonly nodes: NodeSet;
+  readonly nowMs: number;
+}
+
+export const scorers: readonly Scorer[] = [
+  {
+    name: "recent failures",
+    prepare({ nodes, key, nowMs }) {
+      const penalties = nodes.failures.penalties(key, nowMs);
+      return penalties.size === 0 ? () => 0 : (info) => penalties.get(info) ?? 0;
+    },
+  },
+  {
+    name: "tasks of the service",
+    // Most nodes have no such task, and one set answers faster than the counts of every node.
+    prepare:
+      ({ nodes, serviceId }) =>
+      (info) =>
+        nodes.holders(serviceId)?.has(info) ? info.countOf(serviceId) : 0,
+  },
+  { name: "all tasks", prepare: () => (info) => info.total },
+  { name: "free resources", prepare: () => (info) => -info.freeScore },
+];
+
+/** Negative if `a` is the better node. */
+export type Comparator = (a: NodeInfo, b: NodeInfo) => number;
+
+/** The scorers that have something to rank for tasks with these needs. */
+export function activeScorers(needs: Needs, table = scorers): readonly Scorer[] {
+  return table.filter((scorer) => scorer.isActive?.(needs) ?? true);
+}
+
+/** Sorts the best node first. Among equal nodes the lower id wins, so that the order is deterministic. */
+export function comparator(context: ScoreContext, active = activeScorers(context.needs)): Comparator {
+  const scores = active.map((scorer) => scorer.prepare(context));
+  return (a, b) => {
+    for (const score of scores) {
+      const difference = score(a) - score(b);
+      if (difference !== 0) return difference;
+    }
+    return a.id < b.id ? -1 : 1;
+  };
+}
