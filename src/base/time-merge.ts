@@ -2,6 +2,8 @@
 // goes out once every open source has a later one, or has been silent for the window. A line that comes too late for
 // its place goes out at once.
 
+import TinyQueue from "tinyqueue";
+
 export interface Stamped {
   /** It has a fixed width, so sorting it as text sorts by time. */
   readonly timestamp: string;
@@ -37,7 +39,9 @@ export class TimeMerge<Line extends Stamped> {
   readonly #options: TimeMergeOptions<Line>;
   readonly #sources = new Map<string, Source<Line>>();
   /** Sources with waiting lines, as a heap sorted by the time of their next line. */
-  readonly #heap: Source<Line>[] = [];
+  readonly #heap = new TinyQueue<Source<Line>>([], (a, b) =>
+    nextTimestamp(a) < nextTimestamp(b) ? -1 : Number(nextTimestamp(a) > nextTimestamp(b)),
+  );
 
   constructor(options: TimeMergeOptions<Line>) {
     this.#options = options;
@@ -73,9 +77,7 @@ export class TimeMerge<Line extends Stamped> {
     source.expectedUntilMs = undefined;
     source.batches.push({ lines, arrivedMs: nowMs });
     for (const line of lines) source.heldBytes += this.#options.bytesOf(line);
-    if (source.batches.length > 1) return;
-    this.#heap.push(source);
-    this.#rise(this.#heap.length - 1);
+    if (source.batches.length === 1) this.#heap.push(source);
   }
 
   /** No more lines come from the source. Those that wait still go out. */
@@ -93,7 +95,7 @@ export class TimeMerge<Line extends Stamped> {
     const lines: Line[] = [];
     let dueMs = this.#dueMs(nowMs);
     while (lines.length < max && dueMs !== undefined && dueMs <= nowMs) {
-      const [source] = this.#heap;
+      const source = this.#heap.pop();
       const batch = source?.batches[0];
       const line = batch?.lines[source?.next ?? 0];
       if (!source || !batch || !line) break;
@@ -106,7 +108,7 @@ export class TimeMerge<Line extends Stamped> {
         source.next = 0;
         source.silentSinceMs = nowMs;
       }
-      this.#sink();
+      if (source.batches.length > 0) this.#heap.push(source);
       // The next batch has another age, and one more source may be silent. So the due time is computed again.
       if (isBatchOver) dueMs = this.#dueMs(nowMs);
     }
@@ -128,47 +130,13 @@ export class TimeMerge<Line extends Stamped> {
   /** The earliest arrival time among the sources' next lines. */
   get #oldestMs(): number {
     let oldestMs = Number.POSITIVE_INFINITY;
-    for (const { batches } of this.#heap) oldestMs = Math.min(oldestMs, batches[0]?.arrivedMs ?? oldestMs);
+    for (const { batches } of this.#heap.data) oldestMs = Math.min(oldestMs, batches[0]?.arrivedMs ?? oldestMs);
     return oldestMs;
   }
+}
 
-  #rise(from: number): void {
-    for (let at = from; at > 0; ) {
-      const above = (at - 1) >> 1;
-      if (!this.#swapIfEarlier(at, above)) return;
-      at = above;
-    }
-  }
-
-  /** The first source has another next line: moves it to its place in the heap, or out of it. */
-  #sink(): void {
-    const [first] = this.#heap;
-    if (first && first.batches.length === 0) {
-      const last = this.#heap.pop();
-      if (!last || last === first) return;
-      this.#heap[0] = last;
-    }
-    for (let at = 0; ; ) {
-      const [left, right] = [2 * at + 1, 2 * at + 2];
-      const least = right < this.#heap.length && this.#timeAt(right) < this.#timeAt(left) ? right : left;
-      if (least >= this.#heap.length || !this.#swapIfEarlier(least, at)) return;
-      at = least;
-    }
-  }
-
-  #swapIfEarlier(lower: number, upper: number): boolean {
-    if (this.#timeAt(lower) >= this.#timeAt(upper)) return false;
-    const [a, b] = [this.#heap[lower], this.#heap[upper]];
-    if (!a || !b) return false;
-    this.#heap[lower] = b;
-    this.#heap[upper] = a;
-    return true;
-  }
-
-  #timeAt(at: number): string {
-    const source = this.#heap[at];
-    return source?.batches[0]?.lines[source.next]?.timestamp ?? "";
-  }
+function nextTimestamp({ batches, next }: Source<Stamped>): string {
+  return batches[0]?.lines[next]?.timestamp ?? "";
 }
 
 /** One nanosecond after a timestamp, as seconds since 1970 with a fraction. An engine continues there with `since`. */

@@ -1,6 +1,7 @@
 // Virtual time: a clock that moves only when told. Before the next timer runs, everything that the last one caused must
 // have settled. The whole microtask queue is drained in between, so code with promises seems to take no time.
 
+import TinyQueue from "tinyqueue";
 import type { Clock, Timer } from "../base/index.js";
 
 /** The beginning of virtual wall time: 2026-01-01T00:00:00Z. */
@@ -21,7 +22,7 @@ export class VirtualClock implements Clock {
   #monotonicMs = 0;
   #order = 0;
   #cancelled = 0;
-  #heap: Entry[] = [];
+  #heap = new TinyQueue<Entry>([], byTime);
 
   constructor(startMs: number = wallStartMs) {
     this.#wallOffsetMs = startMs;
@@ -39,7 +40,7 @@ export class VirtualClock implements Clock {
   after(delayMs: number, fn: () => void): Timer {
     if (delayMs === Number.POSITIVE_INFINITY) return { cancel() {} };
     const entry: Entry = { atMs: this.#monotonicMs + (delayMs > 0 ? delayMs : 0), order: this.#order++, fn };
-    push(this.#heap, entry);
+    this.#heap.push(entry);
     return { cancel: () => this.#cancel(entry) };
   }
 
@@ -56,13 +57,13 @@ export class VirtualClock implements Clock {
   /** Monotonic time of the next timer; undefined when none waits. */
   get nextAtMs(): number | undefined {
     this.#dropCancelled();
-    return this.#heap[0]?.atMs;
+    return this.#heap.peek()?.atMs;
   }
 
   /** Jumps to the next timer and runs it, synchronously; false when there is none. For code without promises. */
   step(): boolean {
     this.#dropCancelled();
-    const entry = pop(this.#heap);
+    const entry = this.#heap.pop();
     if (!entry) return false;
     this.#monotonicMs = Math.max(this.#monotonicMs, entry.atMs);
     const fn = entry.fn;
@@ -124,53 +125,19 @@ export class VirtualClock implements Clock {
   }
 
   #dropCancelled(): void {
-    while (this.#heap[0] && !this.#heap[0].fn) {
-      pop(this.#heap);
+    while (this.#heap.length > 0 && !this.#heap.peek()?.fn) {
+      this.#heap.pop();
       this.#cancelled -= 1;
     }
   }
 
   #rebuild(): void {
-    // A sorted array is a heap.
-    this.#heap = this.#heap.filter((entry) => entry.fn).sort((a, b) => (before(a, b) ? -1 : 1));
+    const waiting = this.#heap.data.filter((entry) => entry.fn);
+    this.#heap = new TinyQueue(waiting, byTime);
     this.#cancelled = 0;
   }
 }
 
-function before(a: Entry, b: Entry): boolean {
-  return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
-}
-
-function push(heap: Entry[], entry: Entry): void {
-  let at = heap.length;
-  while (at > 0) {
-    const parentAt = (at - 1) >> 1;
-    const parent = heap[parentAt];
-    if (!parent || before(parent, entry)) break;
-    heap[at] = parent;
-    at = parentAt;
-  }
-  heap[at] = entry;
-}
-
-function pop(heap: Entry[]): Entry | undefined {
-  const top = heap[0];
-  const last = heap.pop();
-  if (!top || !last || heap.length === 0) return top;
-  let at = 0;
-  for (;;) {
-    const childAt = smallerChild(heap, at);
-    const child = heap[childAt];
-    if (!child || before(last, child)) break;
-    heap[at] = child;
-    at = childAt;
-  }
-  heap[at] = last;
-  return top;
-}
-
-function smallerChild(heap: readonly Entry[], at: number): number {
-  const left = heap[2 * at + 1];
-  const right = heap[2 * at + 2];
-  return left && right && before(right, left) ? 2 * at + 2 : 2 * at + 1;
+function byTime(a: Entry, b: Entry): number {
+  return a.atMs - b.atMs || a.order - b.order;
 }

@@ -56,6 +56,7 @@ const purePackages: Readonly<Record<string, readonly string[]>> = {
   "protobufjs/minimal.js": ["gen"],
   yaml: ["*"],
   "ipaddr.js": ["base"],
+  tinyqueue: ["base", "sim"],
   "dns-packet": ["*"],
 };
 
