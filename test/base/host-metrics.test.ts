@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { openMetrics } from "../../src/base/host/index.js";
 
-test("what was counted, set and observed is in the text, by labels", async () => {
+test("the text has the values of counters, gauges and histograms, by labels", async () => {
   const metrics = openMetrics();
   const sent = metrics.counter("sent_total", "Sent.", ["peer"]);
   sent.add(2, { peer: "1" });
@@ -27,6 +27,17 @@ test("what was counted, set and observed is in the text, by labels", async () =>
     ...["0.0001 1", "0.0005 2", "0.001 2", "0.0025 2", "0.005 2", "0.01 2", "0.025 2", "0.05 2", "0.1 2", "0.25 2"],
     ...["0.5 3", "1 3", "2.5 3", "5 3", "10 3", "30 3", "60 3", "+Inf 4"],
   ]);
+});
+
+test("a collected metric has only its current samples", async () => {
+  const metrics = openMetrics();
+  let samples = [{ labels: {}, value: 0 }];
+  metrics.collected("risks", "Risks.", () => samples);
+  metrics.collected("used_total", "Used.", () => samples.map(() => ({ labels: { task: "a" }, value: 1.5 })));
+  const heads = ["# HELP risks Risks.\n# TYPE risks gauge\n", "# HELP used_total Used.\n# TYPE used_total counter\n"];
+  expect(await metrics.render()).toBe(`${heads[0]}risks 0\n\n${heads[1]}used_total{task="a"} 1.5\n`);
+  samples = [];
+  expect(await metrics.render()).toBe(heads.join("\n"));
 });
 
 test("one name is one kind of instrument", () => {

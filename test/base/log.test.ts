@@ -6,7 +6,8 @@ const cases: readonly [string, Record<string, unknown>, string][] = [
   ["task failed", { exit: 137, why: "out of memory" }, 'INFO  task failed exit=137 why="out of memory"'],
   ["empty", { text: "" }, 'INFO  empty text=""'],
   ["absent", { id: undefined, size: 1n }, "INFO  absent size=1"],
-  ["odd", { list: [1n] }, 'INFO  odd list="[not JSON]"'],
+  ["odd", { list: [1n] }, "INFO  odd list=[1]"],
+  ["format raised", { level: 3, time: "now" }, "INFO  format raised level=3 time=now"],
   ["nested", { list: [1, 2] }, "INFO  nested list=[1,2]"],
   ["quotes", { text: 'say "x"=y' }, 'INFO  quotes text="say \\"x\\"=y"'],
 ];

@@ -1,5 +1,6 @@
 // Runs one of Docker's credential helpers. No error quotes the helper's output, which may contain a secret.
 
+import { spawn } from "node:child_process";
 import type { Clock } from "../clock.js";
 import { SwarmError } from "../errors.js";
 import type { AskCredentialHelper, RegistryCredentials } from "../registry-credentials.js";
@@ -34,8 +35,6 @@ interface Ended {
 }
 
 function run(program: string, input: string, clock: Clock, signal: AbortSignal | undefined): Promise<Ended> {
-  // A static import would slow every command of the CLI.
-  const { spawn } = process.getBuiltinModule("node:child_process");
   return new Promise((resolve, reject) => {
     const child = spawn(program, ["get"], { stdio: ["pipe", "pipe", "ignore"], signal, killSignal: "SIGKILL" });
     const late = clock.after(helperMs, () => fail(`did not answer within ${helperMs / 1000} s`));

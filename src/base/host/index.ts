@@ -2,7 +2,6 @@
 export { systemClock } from "./clock.js";
 export { credentialHelpers } from "./credential-helper.js";
 export { openDisk } from "./disk.js";
-export { type LogFormat, openLog } from "./log.js";
+export { type LogFormat, type LogLevel, openLog } from "./log.js";
 export { type MetricsRegistry, openMetrics } from "./metrics.js";
 export { systemRandom } from "./random.js";
-export { type LogLevel, openTextLog } from "./text-log.js";
