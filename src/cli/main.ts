@@ -6,6 +6,4 @@ import type { DaemonModule } from "./world.js";
 /** `loadDaemon` imports the daemon's bundle. Only `skep daemon` calls it, so no other command loads gRPC. */
 export async function main(argv: readonly string[], loadDaemon: () => Promise<DaemonModule>): Promise<void> {
   process.exitCode = await runCli(argv, realWorld(loadDaemon));
-  // All output is written by then. Node would otherwise take its heap apart before it ends.
-  process.once("beforeExit", () => process.exit());
 }

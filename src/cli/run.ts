@@ -4,7 +4,8 @@
 import { nearest } from "../base/index.js";
 import { Client } from "./client.js";
 import type { Arity, HelpText, Noun, Verb } from "./command.js";
-import { frequentVerbs } from "./commands/frequent.js";
+import { nouns, topVerbs } from "./commands/index.js";
+import { complete } from "./completion/complete.js";
 import { CliError, FlagError, UnknownFlagError } from "./errors.js";
 import { list, text, toggle } from "./flags/basic.js";
 import type { FlagValues } from "./flags/flag.js";
@@ -44,12 +45,9 @@ async function dispatch(argv: readonly string[], world: World): Promise<number> 
   const { values, args, help } = parseGlobal(argv);
   const [first, ...rest] = args;
   if (values.version === true) return print(world, `Skep version ${cliVersion}\n`);
-  if (first === undefined || (help && args.length === 0)) return print(world, await topPage(world));
+  if (first === undefined || (help && args.length === 0)) return print(world, topPage(world));
   if (first === "__complete") return completeLine(rest, world);
   if (first === "help") return dispatch([...rest, "--help"], world);
-  const frequent = await frequentVerbs.get(`${first} ${rest[0]}`)?.();
-  if (frequent) return runVerb(frequent, [program, first, frequent.name], rest.slice(1), values, world);
-  const { nouns, topVerbs } = await import("./commands/index.js");
   const alone = findVerb(topVerbs, first);
   if (alone !== undefined) return runVerb(alone, [program, alone.name], rest, values, world);
   const noun = nouns.find(({ name }) => name === first);
@@ -63,8 +61,6 @@ async function dispatch(argv: readonly string[], world: World): Promise<number> 
 /** The hidden command for the shells' scripts. Flags such as `-H` count if the line contains them. */
 async function completeLine(words: readonly string[], world: World): Promise<number> {
   const client = (): Client => clientFor(parseGlobal(words).values, world);
-  const { nouns, topVerbs } = await import("./commands/index.js");
-  const { complete } = await import("./completion/complete.js");
   await complete(words, { flags: globalFlags, nouns, verbs: topVerbs }, world, client);
   return 0;
 }
@@ -181,8 +177,7 @@ function unknownCommand(path: readonly string[], parent: readonly string[], hint
   );
 }
 
-async function topPage(world: World): Promise<string> {
-  const { nouns, topVerbs } = await import("./commands/index.js");
+function topPage(world: World): string {
   const page = commandsPage(
     { path: program, about },
     [

@@ -31,12 +31,8 @@ export interface Token {
 
 const keywords = new Set(["if", "else", "end", "range", "with", "break", "continue", "define", "block", "template"]);
 
-/**
- * The rules are tried in this order at each position inside an action. Fields in ASCII have a rule of their own, because
- * V8 needs milliseconds to compile a pattern with all of Unicode's letters.
- */
+/** The rules are tried in this order at each position inside an action. */
 const rules: readonly (readonly [TokenKind, RegExp])[] = [
-  ["field", /\.[A-Za-z_]\w*(?![\w\u0080-\uffff])/y],
   ["space", /[ \t\r\n]+/y],
   ["declare", /:=/y],
   ["assign", /=/y],

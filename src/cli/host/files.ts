@@ -1,7 +1,6 @@
 // Reads the files of commands, and writes files that are secret.
 
-// Unlike "node:fs/promises", this loads the functions at their first use.
-import { promises as fs } from "node:fs";
+import * as fs from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 const ownerOnly = 0o600;

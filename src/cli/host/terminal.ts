@@ -1,4 +1,5 @@
 // The terminal of this process.
+import { spawnSync } from "node:child_process";
 import type { Terminal } from "../world.js";
 
 const sttyMs = 2_000;
@@ -10,7 +11,6 @@ export const realTerminal: Terminal = {
     signal.addEventListener("abort", () => process.stdout.off("resize", callback), { once: true });
   },
   async makeRaw() {
-    const { spawnSync } = await import("node:child_process");
     process.stdin.setRawMode(true);
     // Node's raw mode still adds a carriage return to each line feed, which misplaces the text of full-screen programs.
     spawnSync("stty", ["-opost"], { stdio: ["inherit", "ignore", "ignore"], timeout: sttyMs });

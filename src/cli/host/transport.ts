@@ -1,5 +1,6 @@
 // HTTP to a daemon over a unix socket or TCP, with Node's own client.
 import { Agent, type IncomingMessage, request as plainRequest, type RequestOptions } from "node:http";
+import { request as tlsRequest } from "node:https";
 import { pipeline, Readable } from "node:stream";
 import { decodePem, decodePemWith } from "../../base/index.js";
 import { CliError } from "../errors.js";
@@ -12,11 +13,8 @@ export function httpTransport(): HttpTransport {
   const agent = new Agent({ keepAlive: true, maxSockets: 8 });
   return async (address, request) => {
     const options = { ...(await connectionOf(address)), ...requestOptions(address, request) };
-    if (address.kind === "tcp" && address.tls !== undefined)
-      return send((await import("node:https")).request, options, request);
-    // Without a server name, Node compiles a large pattern for IPv6 addresses to derive that name.
-    const plain = { ...options, agent, servername: "" };
-    return send(plainRequest, plain, request);
+    const isTls = address.kind === "tcp" && address.tls !== undefined;
+    return isTls ? send(tlsRequest, options, request) : send(plainRequest, { ...options, agent }, request);
   };
 }
 

@@ -1,5 +1,5 @@
 // The real world: the streams, clock and files of this process, and the sockets of daemons.
-import type { Interface } from "node:readline";
+import { createInterface, type Interface } from "node:readline";
 import { addAbortSignal, Writable } from "node:stream";
 import { credentialHelpers, systemClock } from "../../base/host/index.js";
 import type { Input, Output, World } from "../world.js";
@@ -13,8 +13,8 @@ export function realWorld(loadDaemon: World["loadDaemon"]): World {
   return {
     env: process.env,
     stdin: realInput(),
-    stdout: realOutput("stdout"),
-    stderr: realOutput("stderr"),
+    stdout: realOutput(process.stdout),
+    stderr: realOutput(process.stderr),
     terminal: realTerminal,
     transport: httpTransport(),
     askCredentialHelper: credentialHelpers(systemClock),
@@ -28,21 +28,15 @@ export function realWorld(loadDaemon: World["loadDaemon"]): World {
   };
 }
 
-/** Node opens the stream at its first use, and most commands never need stderr. */
-function realOutput(name: "stdout" | "stderr"): Output {
-  let opened: NodeJS.WriteStream | undefined;
-  const stream = (): NodeJS.WriteStream => (opened ??= process[name].on("error", onOutputError));
+function realOutput(stream: NodeJS.WriteStream): Output {
+  stream.on("error", onOutputError);
   return {
-    get isTerminal() {
-      return stream().isTTY === true;
-    },
+    isTerminal: stream.isTTY === true,
     get columns() {
-      return stream().columns ?? defaultColumns;
+      return stream.columns ?? defaultColumns;
     },
-    drained: () => new Promise((resolve) => (stream().writableNeedDrain ? stream().once("drain", resolve) : resolve())),
-    write: (text) => {
-      stream().write(text);
-    },
+    drained: () => new Promise((resolve) => (stream.writableNeedDrain ? stream.once("drain", resolve) : resolve())),
+    write: (text) => void stream.write(text),
   };
 }
 
@@ -86,14 +80,12 @@ function onInterrupt(callback: () => void, signals: readonly string[] = ["SIGINT
   };
 }
 
-async function readLine(): Promise<string> {
-  const { createInterface } = await import("node:readline");
+function readLine(): Promise<string> {
   return oneLine(createInterface({ input: process.stdin }));
 }
 
 /** A line editor without output reads the characters; Ctrl-C cancels. */
 async function readSecret(prompt: string): Promise<string> {
-  const { createInterface } = await import("node:readline");
   process.stderr.write(prompt);
   const unseen = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({ input: process.stdin, output: unseen, terminal: process.stdin.isTTY === true });

@@ -4,11 +4,10 @@ import type { ServiceRevision, ServiceSpec } from "../../docker/index.js";
 import type { BoardUpdate } from "../board/board.js";
 import type { LogEntry } from "../board/log.js";
 import type { ChangedValues } from "../commands/service/change-lines.js";
-import type { PackedTasks } from "./packed-tasks.js";
 
-/** Only the first message of a stream has `start`. Its update applies to a board that has only the tasks. */
+/** Only the first message of a stream has `start`. Its update applies to an empty board. */
 export interface BoardMessage {
-  readonly start?: { readonly allowsChanges: boolean; readonly tasks: PackedTasks };
+  readonly start?: { readonly allowsChanges: boolean };
   /** Has no usage of single tasks. A table of tasks asks for its part. */
   readonly update: BoardUpdate;
 }

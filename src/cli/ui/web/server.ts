@@ -4,7 +4,6 @@ import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { messageOf } from "../../../base/index.js";
 import { applyUpdate, type Board, emptyBoard } from "../../board/board.js";
 import type { BoardMessage } from "../messages.js";
-import { unpackTasks } from "../packed-tasks.js";
 
 export interface Session {
   readonly board: Board;
@@ -30,7 +29,7 @@ export function useSession(): Session {
 }
 
 function applyMessage(old: Session, { start, update }: BoardMessage): Session {
-  const board = start ? { ...emptyBoard, tasks: unpackTasks(start.tasks) } : old.board;
+  const board = start ? emptyBoard : old.board;
   return { allowsChanges: (start ?? old).allowsChanges, board: applyUpdate(board, update) };
 }
 
