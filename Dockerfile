@@ -23,9 +23,8 @@ COPY --from=build /src/package.json /src/LICENSE /src/README.md /opt/skep/
 COPY --from=build /src/bin /opt/skep/bin
 COPY --from=build /src/dist /opt/skep/dist
 COPY --from=build /src/packaging /opt/skep/packaging
-# The first start of the daemon writes the code caches.
 RUN mkdir -p /usr/local/bin && ln -s /opt/skep/bin/skep /usr/local/bin/skep && \
-    skep daemon --help >/dev/null && skep completion bash >>/etc/bash.bashrc
+    skep completion bash >>/etc/bash.bashrc
 VOLUME /var/lib/docker /var/lib/skep
 EXPOSE 2377/tcp
 ENTRYPOINT ["/bin/sh", "/opt/skep/packaging/entry.sh"]

@@ -1,51 +1,68 @@
-// A file with named parts, of which a reader loads only some. Bundles and their code caches have this form.
-// The first line is JSON: a key that identifies the content, and the place of each part after that line.
+// Packs the chunks of a program into one file, and loads them on demand. The file stays open, so a running daemon can
+// still load its own release after npm has replaced the package.
+// The first line is JSON: a digest of the content, and the place of each chunk after that line.
 const fs = require("node:fs");
+const { createHash } = require("node:crypto");
+const { dirname } = require("node:path");
+const { compileFunction } = require("node:vm");
 
 const headBytesMax = 16 * 1024;
 
-module.exports = { packArchive, openArchive, archiveIn };
+module.exports = { packArchive, loadArchive };
 
-/** `parts` is a list of [name, Buffer]. */
-function packArchive(key, parts) {
+/** `chunks` is a list of [name, CommonJS source]. The program starts at "./index.js". */
+function packArchive(chunks) {
   const places = {};
   let bytes = 0;
-  for (const [name, { length }] of parts) {
-    places[name] = [bytes, length];
-    bytes += length;
+  for (const [name, source] of chunks) {
+    places[name] = [bytes, Buffer.byteLength(source)];
+    bytes += Buffer.byteLength(source);
   }
-  const head = Buffer.from(`${JSON.stringify({ key, bytes, places })}\n`);
-  if (head.length > headBytesMax) throw new Error(`an archive cannot list ${parts.length} parts`);
-  return Buffer.concat([head, ...parts.map(([, part]) => part)]);
+  const content = chunks.map(([, source]) => source).join("");
+  const head = `${JSON.stringify({ digest: createHash("sha256").update(content).digest("hex"), bytes, places })}\n`;
+  if (head.length > headBytesMax) throw new Error(`an archive cannot list ${chunks.length} chunks`);
+  return head + content;
 }
 
-/** The file stays open. So a process can still read its own release after an upgrade has replaced the file. */
-function openArchive(descriptor, { size }) {
-  return archiveOf(size, (start, length) => {
-    const part = Buffer.allocUnsafe(length);
-    return part.subarray(0, fs.readSync(descriptor, part, 0, length, start));
-  });
+/** Runs the archive's first chunk, and returns its exports. */
+function loadArchive(path) {
+  const readChunk = openArchive(path);
+  const loaded = new Map();
+  return load("./index.js");
+
+  function load(name) {
+    if (!name.startsWith("./")) return require(name);
+    if (loaded.has(name)) return loaded.get(name);
+    const run = compileFunction(readChunk(name), ["exports", "require", "__dirname"], {
+      filename: path + name.slice(1),
+    });
+    loaded.set(name, {});
+    try {
+      run(loaded.get(name), load, dirname(path));
+    } catch (error) {
+      loaded.delete(name);
+      throw error;
+    }
+    return loaded.get(name);
+  }
 }
 
-function archiveIn(buffer) {
-  return archiveOf(buffer.length, (start, length) => buffer.subarray(start, start + length));
-}
-
-/** Undefined: the archive is truncated or damaged. */
-function archiveOf(size, slice) {
-  const first = slice(0, headBytesMax);
-  const head = first.subarray(0, first.indexOf(0x0a) + 1);
-  const { key, bytes, places } = parse(head.toString("latin1")) ?? {};
-  if (head.length + bytes !== size) return undefined;
-  return {
-    key,
-    names: Object.keys(places),
-    /** Undefined: the file was overwritten in place. */
-    read(name) {
-      const [start, length] = places[name];
-      const part = slice(head.length + start, length);
-      return part.length === length && head.equals(slice(0, head.length)) ? part : undefined;
-    },
+/** Returns a function that reads the source of a chunk. */
+function openArchive(path) {
+  const descriptor = fs.openSync(path, "r");
+  const read = (start, length) => {
+    const buffer = Buffer.allocUnsafe(length);
+    return buffer.subarray(0, fs.readSync(descriptor, buffer, 0, length, start));
+  };
+  const first = read(0, headBytesMax);
+  const head = first.subarray(0, first.indexOf("\n") + 1);
+  const { bytes, places } = parse(head.toString()) ?? {};
+  if (head.length + bytes !== fs.fstatSync(descriptor).size) throw new Error(`${path} is damaged: install Skep again`);
+  return (name) => {
+    const [start, length] = places[name];
+    const chunk = read(head.length + start, length);
+    if (chunk.length === length && head.equals(read(0, head.length))) return chunk.toString();
+    throw new Error(`${path} was overwritten while Skep ran: restart Skep`);
   };
 }
 

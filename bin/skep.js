@@ -1,10 +1,9 @@
 #!/usr/bin/env -S node --max-semi-space-size=32 --
 // Starts the built CLI or daemon. bin/skep runs this file with a heap that suits the host, see docs/decisions.md.
 // The `--` above stops Node 20 from reading our `--env-file` as its own flag.
-// This folder is CommonJS, because Node's loader for ES modules slows every start.
 const { existsSync } = require("node:fs");
 const path = require("node:path");
-const { loadBundle, refreshCache, setFlags } = require("./code-cache.js");
+const { loadArchive } = require("./archive.js");
 
 const cli = path.join(__dirname, "../dist/cli.js");
 const daemon = path.join(__dirname, "../dist/daemon.js");
@@ -15,20 +14,15 @@ if (!existsSync(cli)) {
   process.exit(1);
 }
 
-// V8 accepts cached code, including Node's own, only with default flags. The heap keeps the sizes that it started with.
-if (process.execArgv.length > 0) setFlags("--max-semi-space-size=0 --max-old-space-size=0");
-
 process.on("uncaughtException", report);
-void (argv[0] === "daemon" ? runDaemon() : loadBundle(cli, "lazy").main(argv, loadDaemon));
+void (argv[0] === "daemon" ? runDaemon() : loadArchive(cli).main(argv, loadDaemon));
 
 async function runDaemon() {
-  // The CLI's users may not be allowed to write its cache.
-  refreshCache(cli);
   process.exitCode = await (await loadDaemon()).runDaemon(argv.slice(1));
 }
 
 async function loadDaemon() {
-  return loadBundle(daemon, "eager");
+  return loadArchive(daemon);
 }
 
 /** Node would print the line of source, which is most of a chunk. A running daemon has a handler of its own. */

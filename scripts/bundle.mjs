@@ -1,5 +1,4 @@
-// Builds a bundle for bin/code-cache.js: an archive of chunks. Each `import()` starts a chunk that loads on demand.
-import { createHash } from "node:crypto";
+// Builds a bundle for bin/archive.js: an archive of chunks. Each `import()` starts a chunk that loads on demand.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { build } from "rolldown";
@@ -16,8 +15,7 @@ export async function buildBundle(name, { root, define, alias = {}, external = [
     external,
     // protobufjs would get a second build of `long`.
     resolve: { alias: { ...alias, long: join(root, "node_modules/long/umd/index.js") } },
-    // `long` would compile WebAssembly at each start, for divisions that Skep never makes. It also works without.
-    transform: { target: "node20", define: { ...define, WebAssembly: "undefined" } },
+    transform: { target: "node20", define },
     plugins: [{ name: "inputs", moduleParsed: ({ id }) => void inputs.push(relative(root, id)) }],
     checks: { pluginTimings: false },
     // A warning can mean a missing package, or an `import()` of code that loads at the start anyway.
@@ -31,23 +29,15 @@ export async function buildBundle(name, { root, define, alias = {}, external = [
       // A process keeps its source in memory, so chunks are compact. They keep their names for stack traces and profiles.
       minify: { mangle: false, compress: { target: "node20", keepNames: { class: true, function: true } } },
       sourcemap: "hidden",
-      postBanner: '(function (exports, require, __dirname) { "use strict";',
-      postFooter: "})",
+      strict: true,
     },
   });
   mkdirSync(maps, { recursive: true });
-  const digest = createHash("sha256");
-  const parts = [];
+  const chunks = [];
   for (const { fileName, code, map } of output.filter(({ type }) => type === "chunk")) {
     if (map) writeFileSync(join(maps, `${fileName}.map`), map.toString());
-    digest.update(code);
-    parts.push([`./${fileName}`, Buffer.from(inAscii(code))]);
+    chunks.push([`./${fileName}`, code]);
   }
-  writeFileSync(join(root, "dist", `${name}.js`), packArchive(digest.digest("hex"), parts));
+  writeFileSync(join(root, "dist", `${name}.js`), packArchive(chunks));
   return inputs;
-}
-
-/** With any other character, V8 would keep the whole source in two bytes per character. */
-function inAscii(code) {
-  return code.replace(/[\u0080-\uffff]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

@@ -7,7 +7,6 @@ import { runInNewContext } from "node:vm";
 const out = new URL(import.meta.url).searchParams.get("out");
 
 process.on("SIGUSR2", () => {
-  // On the command line, this flag would make V8 reject the code cache.
   setFlagsFromString("--expose-gc");
   // It runs twice, because objects finalized by the first run are freed by the second.
   runInNewContext("gc(); gc()");

@@ -4,14 +4,7 @@
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
 import type { Server } from "node:http";
-import {
-  credentialHelpers,
-  openDisk,
-  openMetrics,
-  openTextLog,
-  systemClock,
-  systemRandom,
-} from "../base/host/index.js";
+import { credentialHelpers, openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
 import { type Log, messageOf } from "../base/index.js";
 import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
 import { createPki } from "../manager/ca/host/index.js";
@@ -22,7 +15,6 @@ import { findApiSocket } from "./api/socket-path.js";
 import { untilPlaced } from "./api/startup-wait.js";
 import { type DaemonOptions, parseDaemonFlags, UsageExit } from "./flags.js";
 import { LocalNode } from "./node.js";
-import { deferOptimizer, nodeRuntime } from "./optimizer.js";
 import { type HealthResult, serveHealth } from "./process/health.js";
 import { type LoopLag, lagMaxMs, watchLoopLag } from "./process/loop-lag.js";
 import { writePidfile } from "./process/pidfile.js";
@@ -60,7 +52,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
   } catch (error) {
     return refuse(error);
   }
-  const log = await logOf(options);
+  const log = openLog({ level: options.logLevel, format: options.logFormat });
   // Every session and stream listens to the signal that ends the daemon.
   setMaxListeners(0);
   process.on("uncaughtException", (error) => endWithBug(log, error));
@@ -78,12 +70,6 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
     log.error("the daemon did not start", { error: messageOf(error) });
     return exitCodes.refused;
   }
-}
-
-async function logOf({ logLevel: level, logFormat: format }: DaemonOptions): Promise<Log> {
-  if (format === "text") return openTextLog(level);
-  const { openLog } = await import("./on-demand/json-log.js");
-  return openLog({ level, format });
 }
 
 async function engineAt(address: EngineAddress): Promise<DockerEngine | EmbeddedEngine> {
@@ -151,8 +137,6 @@ class Daemon {
       await makePrivate(options.dataDir, log);
       const engine = await engineAt(address);
       opened.unshift(() => engine.close());
-      const startOptimizer = deferOptimizer(clock, nodeRuntime);
-      opened.unshift(startOptimizer);
       const version = SKEP_VERSION;
       const starter = new MemberStarter(
         {
@@ -175,7 +159,6 @@ class Daemon {
           ...(address.kind === "embedded" && { volumeFiles: memoryVolumeFiles(clock) }),
           payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),
-          onManagerStart: startOptimizer,
           pki: createPki(),
           askCredentialHelper: credentialHelpers(systemClock),
           random: systemRandom,

@@ -61,8 +61,6 @@ export interface MemberStarterModules {
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
-  /** Called before the manager's code loads. */
-  readonly onManagerStart?: () => void;
   /** Answers an API request that another manager received. */
   readonly answer: ForwardHandler;
 }
@@ -85,7 +83,7 @@ export class MemberStarter {
    */
   async init(options: InitOptions, signal: AbortSignal): Promise<Member> {
     const { random, clock, pki } = this.#modules;
-    const { createCluster } = await this.#managerCode();
+    const { createCluster } = await import("./on-demand/manager.js");
     const expiry = options.spec.ca?.nodeCertExpiry;
     const cluster = await createCluster(
       {
@@ -133,7 +131,7 @@ export class MemberStarter {
    */
   async restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<Member> {
     const { disk, log, random } = this.#modules;
-    const { readBackup, recreateCluster, restoredSnapshot, seedMember } = await this.#managerCode();
+    const { readBackup, recreateCluster, restoredSnapshot, seedMember } = await import("./on-demand/manager.js");
     const { unlockKey, listenAddr, advertiseAddr, dataPathAddr } = options;
     const sealerOf = (key: Uint8Array) => sealerFor("backup", key);
     const sealer = unlockKey === undefined ? undefined : sealerOf(parseUnlockKey(unlockKey));
@@ -245,11 +243,6 @@ export class MemberStarter {
     const identity = await loadIdentity({ ...this.#modules, keyAtRest: ring });
     if (identity) return { ring, identity };
     throw new SwarmError("FailedPrecondition", "the node's certificate is gone: leave the swarm and join again");
-  }
-
-  #managerCode() {
-    this.#modules.onManagerStart?.();
-    return import("./on-demand/manager.js");
   }
 
   #newRing(): KeyRing {

@@ -1,7 +1,7 @@
 // bin/skep starts Node with a heap that suits the host's memory.
 
 import { execFile } from "node:child_process";
-import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -42,36 +42,17 @@ describe("skep starts node", () => {
     { memory: "3900", heap: ["--max-semi-space-size=32"] },
     { memory: "64000", heap: ["--max-semi-space-size=32"] },
   ])("on a host of $memory MiB with $heap", async ({ memory, heap }) => {
-    expect((await started(memory)).args).toEqual(["--use-openssl-ca", ...heap, ...command]);
+    expect((await started(memory)).args).toEqual([...heap, ...command]);
   });
 
   test("with what the kernel says when nothing is given", async () => {
     const { args } = await started("");
-    expect(args[1]).toMatch(/^--max-semi-space-size=\d+$/);
+    expect(args[0]).toMatch(/^--max-semi-space-size=\d+$/);
     expect(args.slice(-command.length)).toEqual(command);
   });
 
   test("without heap sizes for other commands", async () => {
     expect((await started("512", ["node", "ls"])).args).toEqual(["--", resolve("bin/skep.js"), "node", "ls"]);
-  });
-
-  test("with Node's own roots for a command that only mentions the word daemon", async () => {
-    expect((await started("512", ["service", "ps", "daemon"])).args).not.toContain("--use-openssl-ca");
-  });
-
-  test("without a second choice of roots, which Node would refuse", async () => {
-    const { args } = await started("3900", daemon, { NODE_OPTIONS: "--use-bundled-ca" });
-    expect(args).toEqual(["--max-semi-space-size=32", ...command]);
-  });
-
-  test.each(["this", "another"])("with the linked program when npm's folder holds %s package", async (prefix) => {
-    for (const name of ["bin", "lib/node_modules"]) mkdirSync(join(folder, prefix, name), { recursive: true });
-    mkdirSync(join(folder, "bin"), { recursive: true });
-    writeFileSync(join(folder, "bin/skep"), "");
-    symlinkSync(prefix === "this" ? resolve(".") : folder, join(folder, prefix, "lib/node_modules/skep"));
-    symlinkSync(resolve("bin/skep"), join(folder, prefix, "bin/skep"));
-    const { args } = await started("", [], { link: `${prefix}/bin/skep` });
-    expect(realpathSync(args[1] ?? "")).toBe(resolve("bin/skep.js"));
   });
 
   test.each(["1g", "-5", "0"])("not with a memory of %s", async (memory) => {

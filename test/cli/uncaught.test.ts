@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
 const { packArchive } = createRequire(import.meta.url)("../../bin/archive.js") as {
-  packArchive: (key: string, parts: [string, Buffer][]) => Buffer;
+  packArchive: (chunks: [string, string][]) => string;
 };
 
 function run(main: string, env = {}) {
@@ -16,8 +16,8 @@ function run(main: string, env = {}) {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   cpSync("bin", join(folder, "bin"), { recursive: true });
   mkdirSync(join(folder, "dist"));
-  const chunk = Buffer.from(`(function (exports) { exports.main = async () => { ${main} }; })`);
-  writeFileSync(join(folder, "dist/cli.js"), packArchive("a", [["./index.js", chunk]]));
+  const chunk = `exports.main = async () => { ${main} };`;
+  writeFileSync(join(folder, "dist/cli.js"), packArchive([["./index.js", chunk]]));
   const { status, stderr } = spawnSync(process.execPath, [join(folder, "bin/skep.js")], { encoding: "utf8", env });
   return { status, stderr };
 }

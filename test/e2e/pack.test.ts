@@ -32,8 +32,6 @@ describe("the package that npm pack makes", () => {
         "LICENSE",
         "README.md",
         "bin/archive.js",
-        "bin/code-cache.js",
-        "bin/compile.js",
         "bin/package.json",
         "bin/skep",
         "bin/skep.js",

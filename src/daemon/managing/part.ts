@@ -39,8 +39,6 @@ export interface ManagerPartModules extends Omit<ManagingModules, "keys"> {
   readonly managers: () => readonly string[];
   /** Contains a manager's keys while the node is one. */
   readonly ring: KeyRing;
-  /** Called before the manager's code loads. */
-  readonly onManagerStart?: () => void;
   /** Called after a bug: the daemon cannot continue. */
   readonly onFatal: (error: Error) => void;
 }
@@ -186,8 +184,7 @@ export class ManagerPart {
   }
 
   async #start(beginning: Beginning, signal: AbortSignal): Promise<Managing> {
-    const { clock, ring, record, onManagerStart } = this.#modules;
-    onManagerStart?.();
+    const { clock, ring, record } = this.#modules;
     this.#failure = undefined;
     this.#retryAtMs = undefined;
     if (record.current.raftId === undefined) await this.#enrol(beginning, signal);
