@@ -1,7 +1,7 @@
 // One session with the leader, from the agent's side. After opening it, the agent receives assignments, reports
 // statuses, and sends a heartbeat every period.
 
-import { type Clock, deferred, millis, SwarmError, type Timer } from "../base/index.js";
+import { type Clock, deferred, millis, onAbort, SwarmError, type Timer } from "../base/index.js";
 import type { CopiesRequest } from "../gen/skep/v1/copies.js";
 import {
   type AgentMessage,
@@ -126,9 +126,7 @@ export class AgentSession {
     open: AgentSays,
     { patience, signal }: { readonly patience: number; readonly signal: AbortSignal },
   ): Promise<never> {
-    const onAbort = (): void => this.#broken.reject(signal.reason);
-    signal.addEventListener("abort", onAbort, { once: true });
-    if (signal.aborted) onAbort();
+    const unlisten = onAbort(signal, () => this.#broken.reject(signal.reason));
     try {
       const lateMs = patience * welcomeMs;
       this.#timer = this.#clock.after(lateMs, () =>
@@ -137,7 +135,7 @@ export class AgentSession {
       this.say(open);
       return await Promise.race([this.#broken.promise, this.#read()]);
     } finally {
-      signal.removeEventListener("abort", onAbort);
+      unlisten();
       this.#timer?.cancel();
       this.#lastWord?.cancel();
       this.#connection.close();

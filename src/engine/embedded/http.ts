@@ -2,7 +2,7 @@
 // logs, stop, kill). It is a pure handler; the api area connects it to a socket. Everything else answers 501 and says
 // so.
 
-import { frameOf, httpStatusOf, messageOf, SwarmError } from "../../base/index.js";
+import { frameOf, httpStatusOf, messageOf, onAbort, SwarmError } from "../../base/index.js";
 import { apiVersionMax } from "../bounds.js";
 import { absentLists } from "./absent.js";
 import { containerJson, eventJson, imageJson, infoJson, summaryJson, versionJson } from "./encode.js";
@@ -171,8 +171,7 @@ async function* eventBytes(
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const end = new AbortController();
-  const onAbort = (): void => end.abort(signal.reason);
-  signal.addEventListener("abort", onAbort, { once: true });
+  const unlisten = onAbort(signal, () => end.abort(signal.reason));
   const timer = engine.clock.after(untilMs - engine.clock.now(), () => end.abort());
   try {
     // As in Docker, `until` alone also asks for earlier events.
@@ -185,7 +184,7 @@ async function* eventBytes(
     if (!end.signal.aborted || signal.aborted) throw error;
   } finally {
     timer.cancel();
-    signal.removeEventListener("abort", onAbort);
+    unlisten();
   }
 }
 

@@ -1,7 +1,7 @@
 // Forwards requests to the leader. Short requests share a line, and each of the others has a gRPC stream.
 
 import { type ClientDuplexStream, Metadata, type ServiceError } from "@grpc/grpc-js";
-import { type Clock, type Log, SwarmError } from "../../base/index.js";
+import { type Clock, type Log, onAbort, SwarmError } from "../../base/index.js";
 import type { ForwardedAnswer, ForwardedRequest } from "../../gen/skep/v1/forward.js";
 import { ForwardClient } from "../../gen/skep/v1/forward_service.js";
 import type { Credentials } from "../connection/credentials.js";
@@ -75,15 +75,14 @@ export class LeaderLink {
       over.abort(reason);
       stream.cancel();
     };
-    const onAbort = (): void => end(signal.reason);
-    signal.addEventListener("abort", onAbort, { once: true });
+    const unlisten = onAbort(signal, () => end(signal.reason));
     stream.on("error", (error: ServiceError) => {
       const reason = asUnanswered(dialError(error, addr));
       if (!over.signal.aborted && !(reason instanceof NotTheLeader)) this.#drop(channel);
       over.abort(reason);
     });
     stream.once("status", () => {
-      signal.removeEventListener("abort", onAbort);
+      unlisten();
       channel.callEnded();
     });
     // An error in sending also shows in receiving.
