@@ -59,7 +59,7 @@ export interface Noun {
 type Declared<F extends FlagTable> = Omit<Verb, "flags" | "run"> & {
   readonly flags: F;
   /** The exit code; undefined is 0. */
-  run(invocation: Invocation<F>): Promise<number | undefined>;
+  run(invocation: Invocation<F>): Promise<number | undefined> | Promise<void>;
 };
 
 /** Connects the types of the flags with those that `run` gets. */

@@ -18,7 +18,6 @@ function scriptVerb(shell: string, script: string): Verb {
     flags: {},
     async run({ world }) {
       world.stdout.write(script);
-      return undefined;
     },
   });
 }

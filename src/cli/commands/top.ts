@@ -10,6 +10,5 @@ export const top = verb({
   async run({ client, world }) {
     const { runTop } = await import("../top/run.js");
     await runTop({ client, world });
-    return undefined;
   },
 });

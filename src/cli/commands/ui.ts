@@ -15,7 +15,6 @@ export const ui = verb({
   async run({ flags, client, world }) {
     const { runUi } = await import("../ui/run.js");
     await runUi({ port: flags.port ?? 0, allowsChanges: flags["allow-changes"] ?? false }, { client, world });
-    return undefined;
   },
 });
 

@@ -58,6 +58,5 @@ export const create = verb({
     };
     const { Id: id } = await client.post<{ readonly Id: string }>("/networks/create", { body: request });
     world.stdout.write(`${id}\n`);
-    return undefined;
   },
 });

@@ -19,6 +19,5 @@ export const inspect = verb({
     const fetch = (name: string): Promise<Network> => client.get<Network>(`/networks/${segment(name)}`, { query });
     const typed = (network: Network): GoStruct => new GoStruct("network.Inspect", { ...network });
     await inspectEach({ names: args, format: flags.format, fetch, typed }, world.stdout);
-    return undefined;
   },
 });

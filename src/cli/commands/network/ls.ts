@@ -30,7 +30,6 @@ export const ls = verb({
     const sorted = networks.toSorted((a, b) => compareNatural(a.Name, b.Name));
     const listing = listingOf(flags["no-trunc"] === true);
     world.stdout.write(renderListing(listing, sorted, { format: flags.format, quiet: flags.quiet ?? false }));
-    return undefined;
   },
 });
 

@@ -18,13 +18,12 @@ export const prune = verb({
     force: toggle("Do not prompt for confirmation", { short: "f" }),
   },
   async run({ flags, client, world }) {
-    if (flags.force !== true && !(await confirm(warning, world))) return undefined;
+    if (flags.force !== true && !(await confirm(warning, world))) return;
     const query = { filters: filtersParam(flags.filter ?? {}) };
     const report = await client.post<{ readonly NetworksDeleted: readonly string[] | null }>("/networks/prune", {
       query,
     });
     const names = report.NetworksDeleted ?? [];
     if (names.length > 0) world.stdout.write(`Deleted Networks:\n${names.map((name) => `${name}\n`).join("")}\n`);
-    return undefined;
   },
 });

@@ -30,7 +30,6 @@ export const rm = verb({
       }
       world.stdout.write(`${name}\n`);
     });
-    return undefined;
   },
 });
 

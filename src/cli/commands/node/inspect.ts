@@ -26,7 +26,6 @@ export const inspect = verb({
       const typed = (node: Node): GoStruct => new GoStruct("swarm.Node", { ...node });
       await inspectEach({ names: args, format, fetch, typed }, world.stdout);
     }
-    return undefined;
   },
 });
 

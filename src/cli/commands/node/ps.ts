@@ -30,6 +30,5 @@ export const ps = verb({
       await printTasks(tasks, taskTableOptions(flags), { client, world });
     }
     if (failures.length > 0) throw new CliError(failures.join("\n"));
-    return undefined;
   },
 });

@@ -20,6 +20,5 @@ export const rm = verb({
       world.stdout.write(`${name}\n`);
       for (const note of await removalNotes(client, name)) world.stderr.write(`${note}\n`);
     });
-    return undefined;
   },
 });

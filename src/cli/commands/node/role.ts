@@ -35,7 +35,6 @@ function roleVerb(name: string, role: NodeRole, about: string, done: string): Ve
             : `Node ${node} is already a ${role}.\n`,
         );
       }
-      return undefined;
     },
   });
 }

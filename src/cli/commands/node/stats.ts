@@ -19,7 +19,6 @@ export const stats = verb({
       ids.push((await client.get<Node>(`/nodes/${segment(await resolveNode(name, client))}`)).ID);
     if (ids.length > 0) world.stdout.write(renderStats(await taskRows(client, "node", ids), "Node", flags.format));
     else world.stdout.write(renderStats(await nodeRows(client), "Tasks", flags.format));
-    return undefined;
   },
 });
 

@@ -46,13 +46,12 @@ export const update = verb({
     if (given.plan === true) {
       const plan = await planOf(client, node, spec).catch(needsNewerManagers("node update --plan"));
       world.stdout.write(planText(node, spec, plan));
-      return undefined;
+      return;
     }
     const notes = await dataNotes(client, node, spec);
     await client.post(`/nodes/${node.ID}/update`, { query: { version: node.Version.Index }, body: spec });
     for (const note of notes) world.stderr.write(`${note}\n`);
     world.stdout.write(`${name}\n`);
-    return undefined;
   },
 });
 

@@ -33,7 +33,6 @@ export function create(kind: PayloadKind): Verb {
       };
       const { ID } = await client.post<{ readonly ID: string }>(`/${kind}s/create`, { body });
       world.stdout.write(`${ID}\n`);
-      return undefined;
     },
   });
 }

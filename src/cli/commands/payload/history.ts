@@ -17,7 +17,6 @@ export function history(kind: PayloadKind): Verb {
     async run({ flags: { format }, args: [name = ""], client, world }) {
       const versions = await fetchVersions(kind, name, client);
       world.stdout.write(renderListing(listingOf(kind, versions, world.now()), versions, { format, quiet: false }));
-      return undefined;
     },
   });
 }

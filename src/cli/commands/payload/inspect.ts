@@ -23,11 +23,10 @@ export function inspect(kind: PayloadKind): Verb {
       const fetch = (name: string): Promise<Payload> => client.get(`/${kind}s/${segment(name)}`);
       if (flags.pretty === true || flags.format === "pretty") {
         await forEach(args, async (name) => world.stdout.write(prettyTexts[kind](await fetch(name))));
-        return undefined;
+        return;
       }
       const typed = (payload: Payload): GoStruct => new GoStruct(`swarm.${capital(kind)}`, { ...payload });
       await inspectEach({ names: args, format: flags.format, fetch, typed }, world.stdout);
-      return undefined;
     },
   });
 }

@@ -24,7 +24,6 @@ export function ls(kind: PayloadKind): Verb {
       const all = await client.get<readonly Payload[]>(`/${kind}s`, { query: { filters: filtersParam(filters) } });
       const sorted = all.toSorted((a, b) => compareNatural(a.Spec.Name ?? "", b.Spec.Name ?? ""));
       world.stdout.write(renderListing(listingOf(kind, world.now()), sorted, { format, quiet }));
-      return undefined;
     },
   });
 }

@@ -19,7 +19,6 @@ export function rm(kind: PayloadKind): Verb {
         await client.delete(`/${kind}s/${segment(name)}`);
         world.stdout.write(`${name}\n`);
       });
-      return undefined;
     },
   });
 }
@@ -43,7 +42,6 @@ export function prune(kind: PayloadKind): Verb {
           world.stderr.write(`version ${kept.Number} of ${name} stays: it is in use by ${users}\n`);
         }
       });
-      return undefined;
     },
   });
 }

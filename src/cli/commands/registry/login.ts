@@ -28,7 +28,6 @@ export const login = verb({
     const body = { Registry, Username, Password, Helper, Refresh, NoVerify: flags["no-verify"] };
     await client.postOwn("/skep/v1/registries/login", { body }).catch(needsNewerManagers("registry login"));
     world.stdout.write(body.NoVerify ? "Login Stored\n" : "Login Succeeded\n");
-    return undefined;
   },
 });
 
@@ -43,7 +42,6 @@ export const logout = verb({
       .postOwn("/skep/v1/registries/logout", { body: { Registry } })
       .catch(needsNewerManagers("registry logout"));
     world.stdout.write(`Removing login credentials for ${Registry}\n`);
-    return undefined;
   },
 });
 

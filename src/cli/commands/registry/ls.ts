@@ -21,7 +21,6 @@ export const ls = verb({
       .catch(needsNewerManagers("registry ls"));
     const sorted = all.toSorted((a, b) => compareNatural(a.Registry, b.Registry));
     world.stdout.write(renderListing(listing(world.now()), sorted, { format, quiet }));
-    return undefined;
   },
 });
 

@@ -25,7 +25,6 @@ export const explain = verb({
         ? explanationText(answer, paintFor(world))
         : renderOne(flags.format, answer, () => goJson(answer)),
     );
-    return undefined;
   },
 });
 

@@ -16,7 +16,6 @@ export const history = verb({
   async run({ flags, args: [name = ""], client, world }) {
     const { Revisions } = await client.getOwn<ServiceHistory>(`/skep/v1/services/${segment(name)}/history`);
     world.stdout.write(renderListing(listing(world.now()), Revisions, { format: flags.format, quiet: false }));
-    return undefined;
   },
 });
 

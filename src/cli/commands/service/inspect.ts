@@ -22,11 +22,10 @@ export const inspect = verb({
     if (flags.pretty === true) {
       for (const name of args)
         world.stdout.write(prettyService(await fetch(name), await networkNames(client), world.now()));
-      return undefined;
+      return;
     }
     const typed = (service: Service): GoStruct => new GoStruct("swarm.Service", { ...service });
     await inspectEach({ names: args, format: flags.format, fetch, typed }, world.stdout);
-    return undefined;
   },
 });
 

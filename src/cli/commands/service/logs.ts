@@ -52,7 +52,6 @@ export const logs = verb({
       // With --follow, an open stream would keep the process alive.
       stop.abort();
     }
-    return undefined;
   },
 });
 

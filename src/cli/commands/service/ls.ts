@@ -23,7 +23,6 @@ export const ls = verb({
     const services = await client.get<readonly Service[]>("/services", { query });
     const sorted = services.toSorted((a, b) => compareNatural(a.Spec.Name ?? "", b.Spec.Name ?? ""));
     world.stdout.write(renderListing(serviceListing, sorted, { format: flags.format, quiet }));
-    return undefined;
   },
 });
 

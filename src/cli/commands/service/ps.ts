@@ -26,7 +26,6 @@ export const ps = verb({
     await printTasks(tasks, taskTableOptions(flags), { client, world });
     if (flags.quiet !== true && flags.format === undefined) pointToExplain(tasks, args, world);
     if (complaint !== "") throw new CliError(complaint);
-    return undefined;
   },
 });
 

@@ -16,6 +16,5 @@ export const rm = verb({
       await client.delete(`/services/${segment(name)}`);
       world.stdout.write(`${name}\n`);
     });
-    return undefined;
   },
 });

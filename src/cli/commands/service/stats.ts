@@ -17,7 +17,6 @@ export const stats = verb({
     for (const name of args) ids.push((await client.get<Service>(`/services/${segment(name)}`)).ID);
     if (ids.length > 0) world.stdout.write(renderStats(await taskRows(client, "service", ids), "Node", flags.format));
     else world.stdout.write(renderStats(await serviceRows(client), "Tasks", flags.format));
-    return undefined;
   },
 });
 

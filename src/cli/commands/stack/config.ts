@@ -35,6 +35,5 @@ export const config = verb({
         world.stderr.write(`WARNING: cannot be deployed as it is: ${error.message}\n`);
       }
     });
-    return undefined;
   },
 });

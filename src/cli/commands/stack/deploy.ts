@@ -49,6 +49,5 @@ export const deploy = verb({
       timeoutMs: flags.timeout ? flags.timeout / 1e6 : undefined,
     };
     await new Deployment(options, parts).run();
-    return undefined;
   },
 });

@@ -29,7 +29,6 @@ export const ls = verb({
     }
     const sorted = [...counts].sort(([a], [b]) => compareNatural(a, b));
     world.stdout.write(renderListing(listing, sorted, { format: flags.format, quiet: false }));
-    return undefined;
   },
 });
 
@@ -53,7 +52,6 @@ export const ps = verb({
     const tasks = await membersOf(stack, "tasks", client, { filters: await withNodes(flags.filter ?? {}, client) });
     if (tasks.length === 0) throw new CliError(`nothing found in stack: ${stack}`);
     await printTasks(tasks, taskTableOptions(flags), { client, world });
-    return undefined;
   },
 });
 
@@ -68,6 +66,5 @@ export const services = verb({
     const found = await membersOf(stack, "services", client, { filters, status: !quiet });
     if (found.length === 0) world.stderr.write(`Nothing found in stack: ${stack}\n`);
     else world.stdout.write(renderListing(serviceListing, byName(found), { format, quiet }));
-    return undefined;
   },
 });

@@ -42,7 +42,6 @@ export const plan = verb({
     world.stdout.write(
       flags.format === undefined ? `${lines.join("\n")}\n` : renderOne(flags.format, answer, () => goJson(answer)),
     );
-    return undefined;
   },
 });
 

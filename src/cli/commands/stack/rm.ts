@@ -33,7 +33,6 @@ export const rm = verb({
       const count = objects + (volumes ? await removeVolumes(stack, { client, world }) : 0);
       if (count === 0) world.stderr.write(`Nothing found in stack: ${stack}\n`);
     });
-    return undefined;
   },
 });
 

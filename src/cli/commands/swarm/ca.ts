@@ -38,7 +38,7 @@ export const ca = verb({
           throw new CliError(`\`--${name}\` flag requires the \`--rotate\` flag to update the CA`);
       }
       world.stdout.write(rootText(swarm));
-      return undefined;
+      return;
     }
     refuseIncomplete(given);
     const certificate = given["ca-cert"] === undefined ? undefined : await readPem(given["ca-cert"], world);
@@ -49,10 +49,9 @@ export const ca = verb({
         : { SigningCACert: certificate, ...(await signingKey(given["ca-key"], world)) };
     const body = { ...spec, CAConfig: { ...spec.CAConfig, ...root } };
     await client.post("/swarm/update", { query: rotateQuery(swarm.Version.Index), body });
-    if (given.detach === true) return undefined;
+    if (given.detach === true) return;
     const rotated = await waitForRotation(given.quiet === true, { client, world });
     if (rotated && given.quiet !== true) world.stdout.write(rootText(rotated));
-    return undefined;
   },
 });
 

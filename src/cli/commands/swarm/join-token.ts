@@ -24,10 +24,9 @@ export const joinToken = verb({
     const { JoinTokens } = await client.get<Swarm>("/swarm");
     if (flags.quiet === true) {
       world.stdout.write(`${role === "worker" ? JoinTokens.Worker : JoinTokens.Manager}\n`);
-      return undefined;
+      return;
     }
     const { Swarm: local } = await client.get<Info>("/info");
     world.stdout.write((await joinCommand(client, local.NodeID, role)) ?? "");
-    return undefined;
   },
 });

@@ -31,6 +31,5 @@ export const join = verb({
     await patiently(`the manager at ${remote}`, client.post("/swarm/join", { body }), world);
     const { Swarm } = await client.get<Info>("/info");
     world.stdout.write(`This node joined a swarm as a ${Swarm.ControlAvailable ? "manager" : "worker"}.\n`);
-    return undefined;
   },
 });

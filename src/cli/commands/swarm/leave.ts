@@ -13,6 +13,5 @@ export const leave = verb({
     const query = { force: flags.force === true ? 1 : undefined };
     await patiently("this node's tasks to stop", client.post("/swarm/leave", { query }), world);
     world.stdout.write("Node left the swarm.\n");
-    return undefined;
   },
 });

@@ -19,7 +19,6 @@ export const unlock = verb({
     if (local.LocalNodeState === "inactive") throw new CliError("Error: This node is not part of a swarm");
     if (local.LocalNodeState !== "locked") throw new CliError("Error: swarm is not locked");
     await client.post("/swarm/unlock", { body: { UnlockKey: await readKey(world) } });
-    return undefined;
   },
 });
 
@@ -50,6 +49,5 @@ export const unlockKey = verb({
     const { UnlockKey: key } = await client.get<UnlockKey>("/swarm/unlockkey");
     if (key === "") throw new CliError("no unlock key is set");
     world.stdout.write(flags.quiet === true ? `${key}\n` : unlockKeyText(key));
-    return undefined;
   },
 });

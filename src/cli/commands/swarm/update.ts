@@ -15,7 +15,7 @@ export const update = verb({
   async run({ flags, client, world, help }) {
     if (Object.keys(flags).length === 0) {
       world.stdout.write(help.page);
-      return undefined;
+      return;
     }
     const swarm = await client.get<Swarm>("/swarm");
     const body = await editedSpec(swarm.Spec, flags, world, swarm.TLSInfo.TrustRoot ?? "");
@@ -23,6 +23,5 @@ export const update = verb({
     world.stdout.write("Swarm updated.\n");
     const locksNow = body.EncryptionConfig.AutoLockManagers && !swarm.Spec.EncryptionConfig.AutoLockManagers;
     if (locksNow) world.stdout.write(await unlockText(client));
-    return undefined;
   },
 });

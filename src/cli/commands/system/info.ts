@@ -23,11 +23,10 @@ export const info = verb({
     if (flags.format !== undefined) {
       const data = { ...answer, ClientInfo: { Version: cliVersion } };
       world.stdout.write(renderOne(flags.format, new GoStruct("system.dockerInfo", data), () => goJson(data)));
-      return undefined;
+      return;
     }
     world.stdout.write(page(answer));
     for (const warning of answer.Warnings ?? []) world.stderr.write(`${warning}\n`);
-    return undefined;
   },
 });
 

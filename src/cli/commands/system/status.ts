@@ -28,7 +28,6 @@ export const status = verb({
         ? statusText(answer, world.now())
         : renderOne(flags.format, answer, () => goJson(answer));
     world.stdout.write(text);
-    return undefined;
   },
 });
 

@@ -56,7 +56,6 @@ export const backup = verb({
     }
     warn(outcome?.Warnings ?? [], world);
     if (!quiet) world.stderr.write(`backed up ${name} from ${outcome?.Hostname}\n`);
-    return undefined;
   },
 });
 

@@ -15,6 +15,5 @@ export const dismiss = verb({
       await client.postOwn(`/skep/v1/volumes/${segment(name)}/dismiss`).catch(needsNewerManagers("volume dismiss"));
       world.stdout.write(`${name}\n`);
     });
-    return undefined;
   },
 });

@@ -36,6 +36,5 @@ export const forget = verb({
       }
       world.stdout.write(`${name}\n`);
     });
-    return undefined;
   },
 });

@@ -24,6 +24,5 @@ export const inspect = verb({
     const typed = (volume: SwarmVolume) =>
       new GoStruct("SwarmVolume", { Home: null, Move: null, Failure: null, Warning: null, ...volume });
     await inspectEach({ names: args, format: flags.format, fetch, typed }, world.stdout);
-    return undefined;
   },
 });

@@ -40,7 +40,6 @@ export const ls = verb({
     const shown = quiet ? [...new Map(lines.map((line) => [line.copy.Name, line])).values()] : lines;
     world.stdout.write(renderListing(listing(world.now()), shown, { format, quiet }));
     warn(Warnings, world);
-    return undefined;
   },
 });
 

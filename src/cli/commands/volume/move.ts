@@ -31,14 +31,13 @@ export const move = verb({
     if (invocation.flags.cancel) {
       await client.postOwn(`${path}/cancel`);
       world.stdout.write(`${name}\n`);
-      return undefined;
+      return;
     }
     if (node === undefined) throw new CliError(`name the node that gets the volume: skep volume move ${name} NODE`);
     const begun = await client.postOwn<MoveBegun>(path, { query: { node } }).catch(needsNewerManagers("volume move"));
     world.stdout.write(`${begun.Volumes.join("\n")}\n`);
     if (begun.ID === "") world.stderr.write(`volume ${name} is on ${begun.Hostname} already\n`);
     else if (!invocation.flags.detach) await follow(path, begun, invocation);
-    return undefined;
   },
 });
 

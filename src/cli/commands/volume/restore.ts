@@ -60,7 +60,6 @@ export const restore = verb({
     world.stdout.write(`${name}\n`);
     if (!quiet) world.stderr.write(`restored on ${outcome.Hostname}\n`);
     if (outcome.Previous) world.stderr.write(`The previous data is in volume ${outcome.Previous}.\n`);
-    return undefined;
   },
 });
 

@@ -29,6 +29,5 @@ export const rm = verb({
       if (Errors.length > 0) throw new CliError(Errors.join("\n"));
       world.stdout.write(`${name}\n`);
     });
-    return undefined;
   },
 });
