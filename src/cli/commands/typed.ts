@@ -5,18 +5,19 @@ import { isRecord } from "../../base/index.js";
 import { type Shape, shapeOf } from "../../docker/index.js";
 import { noField, TemplateObject } from "../../gotemplate/index.js";
 import { showDuration } from "../flags/quantities.js";
+import { timeOf } from "../words.js";
 
 type Json = Readonly<Record<string, unknown>>;
 
 export function typedValue(type: string, json: unknown): unknown {
   if (type.startsWith("*"))
-    return json === undefined || json === null ? new NilPointer(type) : typedValue(type.slice(1), json);
+    return json === undefined || json === null ? nilPointer(type) : typedValue(type.slice(1), json);
   if (type.startsWith("[]")) return Array.isArray(json) ? json.map((item) => typedValue(type.slice(2), item)) : [];
   switch (type) {
     case "string":
       return json ?? "";
     case "bytes":
-      return new GoBytes(typeof json === "string" ? json : "");
+      return goBytes(typeof json === "string" ? json : "");
     case "int":
       return json ?? 0;
     case "bool":
@@ -26,9 +27,9 @@ export function typedValue(type: string, json: unknown): unknown {
     case "any":
       return json ?? null;
     case "time":
-      return new GoTime(typeof json === "string" ? json : "0001-01-01T00:00:00Z");
+      return goInstant(typeof json === "string" ? json : "0001-01-01T00:00:00Z");
     case "duration":
-      return new GoDuration(typeof json === "number" ? json : 0);
+      return goDuration(typeof json === "number" ? json : 0);
     default:
       return new GoStruct(type, isRecord(json) ? json : {});
   }
@@ -78,106 +79,65 @@ export class GoStruct extends TemplateObject {
   }
 }
 
-class NilPointer extends TemplateObject {
-  readonly typeName: string;
+interface Leaf {
+  readonly text: string;
+  readonly json: unknown;
+  readonly isZero?: boolean;
+  readonly field?: (name: string) => unknown;
+}
 
-  constructor(type: string) {
+/** A value of a Go type that is no struct. */
+class GoLeaf extends TemplateObject {
+  readonly typeName: string;
+  private readonly leaf: Leaf;
+
+  constructor(typeName: string, leaf: Leaf) {
     super();
-    this.typeName = type;
+    this.typeName = typeName;
+    this.leaf = leaf;
   }
 
   field(name: string): unknown {
-    throw new Error(`nil pointer evaluating ${this.typeName}.${name}`);
+    return this.leaf.field?.(name) ?? noField;
   }
 
   toString(): string {
-    return "<nil>";
+    return this.leaf.text;
   }
 
   toJSON(): unknown {
-    return null;
+    return this.leaf.json;
   }
 
   override get truth(): boolean {
-    return false;
+    return this.leaf.isZero !== true;
   }
+}
+
+function nilPointer(type: string): GoLeaf {
+  const field = (name: string): never => {
+    throw new Error(`nil pointer evaluating ${type}.${name}`);
+  };
+  return new GoLeaf(type, { text: "<nil>", json: null, isZero: true, field });
 }
 
 /** Prints as text, so that `{{printf "%s" .Spec.Data}}` shows a config. As JSON it is base64. */
-class GoBytes extends TemplateObject {
-  readonly typeName = "[]uint8";
-  private readonly base64: string;
-
-  constructor(base64: string) {
-    super();
-    this.base64 = base64;
-  }
-
-  field(): unknown {
-    return noField;
-  }
-
-  toString(): string {
-    return Buffer.from(this.base64, "base64").toString();
-  }
-
-  toJSON(): unknown {
-    return this.base64 || null;
-  }
-
-  override get truth(): boolean {
-    return this.base64 !== "";
-  }
+function goBytes(base64: string): GoLeaf {
+  const text = Buffer.from(base64, "base64").toString();
+  return new GoLeaf("[]uint8", { text, json: base64 || null, isZero: base64 === "" });
 }
 
-class GoDuration extends TemplateObject {
-  readonly typeName = "time.Duration";
-  private readonly nanoseconds: number;
-
-  constructor(nanoseconds: number) {
-    super();
-    this.nanoseconds = nanoseconds;
-  }
-
-  field(name: string): unknown {
-    if (name === "String") return this.toString();
-    return name === "Seconds" ? this.nanoseconds / 1e9 : noField;
-  }
-
-  toString(): string {
-    return showDuration(this.nanoseconds);
-  }
-
-  toJSON(): unknown {
-    return this.nanoseconds;
-  }
-
-  override get truth(): boolean {
-    return this.nanoseconds !== 0;
-  }
+function goDuration(nanoseconds: number): GoLeaf {
+  const text = showDuration(nanoseconds);
+  const field = (name: string) => (name === "String" ? text : name === "Seconds" ? nanoseconds / 1e9 : undefined);
+  return new GoLeaf("time.Duration", { text, json: nanoseconds, isZero: nanoseconds === 0, field });
 }
 
-class GoTime extends TemplateObject {
-  readonly typeName = "time.Time";
-  private readonly rfc3339: string;
-
-  constructor(rfc3339: string) {
-    super();
-    this.rfc3339 = rfc3339;
-  }
-
-  field(name: string): unknown {
-    if (name === "Unix") return Math.floor(Date.parse(this.rfc3339.replace(/(\.\d{3})\d*/, "$1")) / 1000);
-    return name === "String" ? this.toString() : noField;
-  }
-
-  toString(): string {
-    return goTime(this.rfc3339);
-  }
-
-  toJSON(): unknown {
-    return this.rfc3339;
-  }
+function goInstant(json: string): GoLeaf {
+  const text = goTime(json);
+  const field = (name: string) =>
+    name === "String" ? text : name === "Unix" ? Math.floor(timeOf(json) / 1000) : undefined;
+  return new GoLeaf("time.Time", { text, json, field });
 }
 
 /** Turns `2026-11-20T16:33:00.34Z` into `2026-11-20 16:33:00.34 +0000 UTC`, like Go's time.Time. */
