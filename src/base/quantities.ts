@@ -84,3 +84,11 @@ export function plainDurationMs(text: string): number | undefined {
   const parts = /^(\d{1,12}(\.\d{1,9})?(ms|s|m|h))+$/.test(text) ? [...text.matchAll(/([\d.]+)(\D+)/g)] : undefined;
   return parts?.reduce((sum, [, count, unit = ""]) => sum + Number(count) * ((nanosecondsOf[unit] ?? 0) / 1e6), 0);
 }
+
+const binaryUnits = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
+
+/** 1,536 bytes are 1.5 KiB. Each output rounds the value in its own way. */
+export function inBinaryUnit(bytes: number): readonly [value: number, unit: string] {
+  const power = binaryUnits.findLastIndex((_, at) => at === 0 || Math.abs(bytes) >= 1024 ** at);
+  return [bytes / 1024 ** power, binaryUnits[power] ?? ""];
+}

@@ -1,27 +1,6 @@
 // Short texts that many tables share: ages, short ids, and sorting by numbers in names.
 
-const second = 1000;
-const minute = 60 * second;
-const hour = 60 * minute;
-const day = 24 * hour;
-
-/** Formats milliseconds like go-units' HumanDuration: `5 seconds`, `About a minute`, `2 weeks`. */
-export function humanDuration(ms: number): string {
-  if (ms < second) return "Less than a second";
-  const seconds = Math.floor(ms / second);
-  if (seconds === 1) return "1 second";
-  if (ms < minute) return `${seconds} seconds`;
-  const minutes = Math.floor(ms / minute);
-  if (minutes === 1) return "About a minute";
-  if (minutes < 60) return `${minutes} minutes`;
-  const hours = Math.floor(ms / hour + 0.5);
-  if (hours === 1) return "About an hour";
-  if (hours < 48) return `${hours} hours`;
-  if (hours < 24 * 7 * 2) return `${Math.floor(hours / 24)} days`;
-  if (hours < 24 * 30 * 2) return `${Math.floor(hours / 24 / 7)} weeks`;
-  if (hours < 24 * 365 * 2) return `${Math.floor(hours / 24 / 30)} months`;
-  return `${Math.floor(ms / day / 365)} years`;
-}
+export { humanDuration } from "../base/index.js";
 
 /** `2026-11-20T16:30:26.9Z` in milliseconds; smaller fractions are dropped. */
 export function timeOf(rfc3339: string | undefined): number {

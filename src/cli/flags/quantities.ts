@@ -1,5 +1,5 @@
 // Durations, sizes and fractions of a CPU, in the forms of Go and Docker.
-import { parseBytes, parseDuration, parseNanoCpus } from "../../base/index.js";
+import { inBinaryUnit, parseBytes, parseDuration, parseNanoCpus } from "../../base/index.js";
 import { type Flag, flag } from "./flag.js";
 
 type Options = Parameters<typeof flag>[2];
@@ -46,15 +46,8 @@ function trimmed(value: number): string {
   return value.toFixed(9).replace(/\.?0+$/, "");
 }
 
-const binaryUnits = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-
 /** Like go-units' BytesSize, with four significant digits: `23.54GiB`. */
 export function showBytes(size: number): string {
-  let value = size;
-  let unit = 0;
-  while (value >= 1024 && unit < binaryUnits.length - 1) {
-    value /= 1024;
-    unit++;
-  }
-  return `${String(Number(value.toPrecision(4)))}${binaryUnits[unit]}`;
+  const [value, unit] = inBinaryUnit(size);
+  return `${Number(value.toPrecision(4))}${unit}`;
 }

@@ -1,5 +1,6 @@
 // Short forms of usage and time, for narrow columns.
 
+import { inBinaryUnit } from "../../base/index.js";
 import type { UsageHistory } from "../../docker/index.js";
 import { type Line, span } from "./text.js";
 
@@ -11,9 +12,8 @@ export function cpuText(nanoCpus: number): string {
 
 /** `1.5G`, in powers of 1,024. */
 export function bytesText(bytes: number): string {
-  const power = Math.floor(Math.log2(Math.max(1, bytes)) / 10);
-  const value = bytes / 1024 ** power;
-  return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)}${"BKMGTPE".charAt(power)}`;
+  const [value, unit] = inBinaryUnit(bytes);
+  return `${value.toFixed(unit !== "B" && value < 10 ? 1 : 0)}${unit.charAt(0)}`;
 }
 
 export function rateText(bytesPerSecond: number): string {

@@ -1,12 +1,13 @@
 // Writes the embedded engine's data as Docker's JSON.
 
+import { humanDuration } from "../../base/index.js";
 import { apiVersionMax } from "../bounds.js";
 import type { EmbeddedEngine } from "./engine.js";
 import type { EngineEvent } from "./events.js";
 import { type Image } from "./images.js";
 import { embeddedVersion } from "./info.js";
 import { type Machine, portsOf } from "./machine.js";
-import { rfc3339, upFor } from "./times.js";
+import { rfc3339 } from "./times.js";
 
 const zeroTime = "0001-01-01T00:00:00Z";
 const minApiVersion = "1.24";
@@ -117,10 +118,10 @@ function statusText({ phase }: Machine, nowMs: number): string {
       const health = phase.health
         ? ` (${phase.health.status === "starting" ? "health: starting" : phase.health.status})`
         : "";
-      return `Up ${upFor(nowMs - phase.startedWallMs)}${health}`;
+      return `Up ${humanDuration(nowMs - phase.startedWallMs)}${health}`;
     }
     case "exited":
-      return `Exited (${phase.code}) ${upFor(nowMs - phase.finishedWallMs)} ago`;
+      return `Exited (${phase.code}) ${humanDuration(nowMs - phase.finishedWallMs)} ago`;
     default:
       return phase satisfies never;
   }

@@ -1,6 +1,6 @@
 // Why one node refuses a task: the first filter it fails, with the figures the node has and the task needs.
 
-import { plural } from "../../base/index.js";
+import { inBinaryUnit, plural } from "../../base/index.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import {
@@ -140,14 +140,6 @@ function cpus(nanoCpus: number): string {
 }
 
 function bytes(amount: number): string {
-  for (const [unit, size] of sizes)
-    if (Math.abs(amount) >= size) return `${Math.round((amount / size) * 100) / 100} ${unit}`;
-  return `${amount} B`;
+  const [value, unit] = inBinaryUnit(amount);
+  return `${Math.round(value * 100) / 100} ${unit}`;
 }
-
-const sizes = [
-  ["TiB", 2 ** 40],
-  ["GiB", 2 ** 30],
-  ["MiB", 2 ** 20],
-  ["KiB", 2 ** 10],
-] as const;

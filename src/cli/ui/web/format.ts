@@ -1,16 +1,13 @@
 // Numbers, times and states as the pages show them.
 
-import { plural } from "../../../base/index.js";
+import { inBinaryUnit, plural } from "../../../base/index.js";
 import type { NodeOverview, ServiceOverview } from "../../../docker/index.js";
 import type { Health } from "../../board/board.js";
 import { capital, humanDuration } from "../../words.js";
 
-const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
-
 export function bytes(size: number): string {
-  const power = Math.min(Math.floor(Math.log2(Math.max(size, 1)) / 10), units.length - 1);
-  const value = size / 1024 ** power;
-  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${units[power]}`;
+  const [value, unit] = inBinaryUnit(size);
+  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${unit}`;
 }
 
 export function rate(bytesPerSecond: number): string {
