@@ -26,6 +26,7 @@ export * from "./maps.js";
 export * from "./merged-stream.js";
 export * from "./metrics.js";
 export * from "./nearest.js";
+export * from "./ports.js";
 export * from "./quantities.js";
 export * from "./queue.js";
 export * from "./random.js";

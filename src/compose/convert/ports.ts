@@ -1,7 +1,8 @@
 // The published ports of a stack.
+import { portRange } from "../../base/index.js";
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
 import { placeText } from "../messages.js";
-import { offsetsOf, portRange } from "../schema/ports.js";
+import { offsetsOf } from "../schema/ports.js";
 import type { Context } from "../schema/shape.js";
 import { textAt } from "../tree.js";
 import type { Scope } from "./scope.js";

@@ -1,11 +1,11 @@
 // `ports`: the long form, and `[[IP:]PUBLISHED:]TARGET[/PROTOCOL]` with ranges.
+import { portMax, portRange, splitShortPort } from "../../base/index.js";
 import { portsMax } from "../../model/index.js";
 import { refuse } from "../messages.js";
 import { itemsOf, list, scalar, type Tree, textAt, textOf, treeOf, withDefaults } from "../tree.js";
 import { type Context, needless, prepared, refuseValue, type Shape, setOf, struct } from "./shape.js";
 import { address, integer, oneOf, single, text } from "./values.js";
 
-const portMax = 65_535;
 const valuesPerPort = 4;
 
 const longPort = struct(
@@ -82,26 +82,20 @@ interface Run {
 
 const runOf = (tree: Tree): Run => (tree.kind === "mapping" ? { first: tree, length: 1 } : shortPorts(tree));
 
-export function portRange(typed: string): { readonly first: number; readonly length: number } | undefined {
-  const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(typed) ?? [];
-  const [first, last] = [Number(from), Number(to)];
-  return first <= last && last <= portMax ? { first, length: last - first + 1 } : undefined;
-}
-
 function shortPorts(tree: Tree): Run {
   const [numbers = "", protocol] = (textOf(tree) ?? "").trim().split(/\/(.*)/s);
-  const parts = numbers.split(":");
-  const targets = portRange(parts.pop() ?? "");
-  const published = parts.pop() || undefined;
+  const parts = splitShortPort(numbers);
+  const targets = portRange(parts.target);
+  const published = parts.published || undefined;
   const outer = portRange(published ?? "0");
   if (targets === undefined || outer === undefined) {
     refuseValue(tree, `[[IP:]PUBLISHED:]TARGET[/PROTOCOL] with ports up to ${portMax}, as "8080:80"`);
   }
   const isPaired = published !== undefined && targets.length > 1;
   if (isPaired && outer.length !== targets.length) refuseValue(tree, "two ranges of the same length");
-  const ip = parts.join(":").replace(/^\[(.*)\]$/, "$1") || undefined;
+
   const first = {
-    host_ip: ip,
+    host_ip: parts.ip || undefined,
     target: targets.first,
     published: isPaired ? outer.first : published,
     protocol: protocol || undefined,
