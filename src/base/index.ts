@@ -20,7 +20,7 @@ export * from "./ids.js";
 export * from "./invariant.js";
 export * from "./ip.js";
 export * from "./json.js";
-export * from "./lasting-trouble.js";
+
 export * from "./log.js";
 export * from "./maps.js";
 export * from "./merged-stream.js";
@@ -33,6 +33,7 @@ export * from "./random.js";
 export * from "./registry-credentials.js";
 export * from "./split-command.js";
 export * from "./text.js";
+export * from "./throttled-log.js";
+export { ProblemLog as LastingTrouble, ThrottledLog as ToldOnce } from "./throttled-log.js";
 export * from "./time-merge.js";
-export * from "./told-once.js";
 export * from "./wake.js";

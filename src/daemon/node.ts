@@ -12,7 +12,7 @@ import {
   type SwarmNodeState,
   type UsageSource,
 } from "../api/index.js";
-import { type Clock, exponentialMs, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
+import { type Clock, exponentialMs, type Log, messageOf, ProblemLog, SwarmError, sleep } from "../base/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { Execs, NetworkAttacher, NodeVolumes, Quorum, VolumeArchives, VolumeMoves } from "../model/index.js";
@@ -305,7 +305,7 @@ export class LocalNode implements SwarmNode {
       began: "cannot come up as a member of the swarm",
       over: "this node is a member of its swarm again",
     } as const;
-    const trouble = new LastingTrouble(texts, log);
+    const trouble = new ProblemLog(texts, log);
     for (let failures = 1; !signal.aborted; failures++) {
       const waitMs = exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failures);
       try {

@@ -1,15 +1,6 @@
 // The agent: keeps a session with the leader for as long as the daemon runs, and opens a new one whenever it breaks.
 
-import {
-  type Clock,
-  LastingTrouble,
-  type Log,
-  messageOf,
-  type Random,
-  sleep,
-  untilAborted,
-  Wake,
-} from "../base/index.js";
+import { type Clock, type Log, messageOf, ProblemLog, type Random, sleep, untilAborted, Wake } from "../base/index.js";
 import type { CopiesAnswer, CopiesRequest } from "../gen/skep/v1/copies.js";
 import {
   type AgentOpen,
@@ -89,7 +80,7 @@ export class Agent {
   /** Whether something changed between opening the session and its acceptance. The leader is told after that. */
   #isUntold = false;
   #isOver = false;
-  readonly #apart: LastingTrouble;
+  readonly #apart: ProblemLog;
 
   constructor(options: AgentOptions, modules: AgentModules) {
     this.#options = options;
@@ -99,7 +90,7 @@ export class Agent {
       began: "session with the manager is over",
       over: "session with a manager again",
     } as const;
-    this.#apart = new LastingTrouble(texts, modules.log);
+    this.#apart = new ProblemLog(texts, modules.log);
   }
 
   /** Whether this node has a session that a leader accepted. */

@@ -1,7 +1,7 @@
 // Follows what happens to this node's containers. The engine's events are only hints; lists of containers are
 // authoritative. It lists them after every connection to the engine, and periodically, because events get lost.
 
-import { backoffMs, type Clock, LastingTrouble, type Log, messageOf, type Random, sleep, Wake } from "../base/index.js";
+import { backoffMs, type Clock, type Log, messageOf, ProblemLog, type Random, sleep, Wake } from "../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine } from "../engine/index.js";
 
 /** Time between two lists of all containers. */
@@ -50,7 +50,7 @@ export class ContainerWatch {
   async #follow(signal: AbortSignal): Promise<void> {
     const { engine, clock, random, log, onSilence, isSilent } = this.#modules;
     const texts = { began: "events of the engine broke off", over: "events of the engine come again" };
-    const trouble = new LastingTrouble(texts, log);
+    const trouble = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
       const openedMs = clock.monotonic();
       const settled = clock.after(settleMs, () => this.refresh());

@@ -1,7 +1,7 @@
 // Writes to the node's memory, one batch at a time and in order. Changes that come meanwhile go into the next batch. If
 // the disk is full, the batch waits for room.
 
-import { type Clock, InvariantError, LastingTrouble, type Log, messageOf, sleep } from "../base/index.js";
+import { type Clock, InvariantError, type Log, messageOf, ProblemLog, sleep } from "../base/index.js";
 import type { LocalChange, LocalState } from "./state.js";
 
 /** Time between two tries to write a batch that failed. */
@@ -23,7 +23,7 @@ export interface JournalModules {
 
 export class Journal {
   readonly #modules: JournalModules;
-  readonly #trouble: LastingTrouble;
+  readonly #trouble: ProblemLog;
   readonly #ending = new AbortController();
   #pending: Pending[] = [];
   #isWriting = false;
@@ -38,7 +38,7 @@ export class Journal {
       began: "the node's memory cannot be written: changes of its tasks are told once it can",
       over: "the node's memory is written again",
     } as const;
-    this.#trouble = new LastingTrouble(texts, modules.log);
+    this.#trouble = new ProblemLog(texts, modules.log);
   }
 
   write(change: LocalChange, stored?: () => void): void {

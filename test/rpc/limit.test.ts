@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { type LogFields, silentLog } from "../../src/base/index.js";
-import { sparseWarn } from "../../src/rpc/connection/sparse-log.js";
+import { type Log, type LogFields, peerWarningMs, silentLog, ThrottledLog } from "../../src/base/index.js";
 import { CallLimit } from "../../src/rpc/server/limit.js";
 import { VirtualClock } from "../../src/sim/index.js";
 
@@ -45,10 +44,11 @@ describe("a warning strangers can cause at will", () => {
   test("is logged once in ten seconds, with how many were left out", async () => {
     const clock = new VirtualClock();
     const lines: LogFields[] = [];
-    const warn = sparseWarn({ ...silentLog, warn: (message, fields) => lines.push({ message, ...fields }) }, clock);
-    for (let count = 0; count < 100; count += 1) warn("refused", { address: "a" });
+    const log: Log = { ...silentLog, warn: (message, fields) => lines.push({ message, ...fields }) };
+    const warnings = new ThrottledLog({ log, clock }, peerWarningMs);
+    for (let count = 0; count < 100; count += 1) warnings.warn("refused", { address: "a" });
     await clock.advance(10_000);
-    warn("refused", { address: "b" });
+    warnings.warn("refused", { address: "b" });
     expect(lines).toEqual([
       { message: "refused", address: "a" },
       { message: "refused", address: "b", suppressed: 99 },

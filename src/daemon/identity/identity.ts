@@ -1,6 +1,6 @@
 // The node's current identity. It is renewed in time, and replaced without a restart.
 
-import { invariant, LastingTrouble, messageOf, SwarmError, Wake } from "../../base/index.js";
+import { invariant, messageOf, ProblemLog, SwarmError, Wake } from "../../base/index.js";
 import type { TlsInfo } from "../../gen/skep/v1/objects.js";
 import type { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { NewCluster } from "../../manager/ca/index.js";
@@ -108,7 +108,7 @@ export class NodeIdentity implements CredentialSource {
       began: "the node's certificate was not renewed",
       over: "the node's certificate can be renewed again",
     };
-    const trouble = new LastingTrouble(texts, log);
+    const trouble = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
       await this.#untilDue(signal);
       try {

@@ -1,6 +1,6 @@
 // The node's part in a root rotation. It stores the roots that the leader names, and gets a certificate from a new root.
 
-import { type Clock, LastingTrouble, type Log, messageOf, type Random, Wake } from "../../base/index.js";
+import { type Clock, type Log, messageOf, ProblemLog, type Random, Wake } from "../../base/index.js";
 import type { SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { NodeIdentity } from "./identity.js";
@@ -18,14 +18,14 @@ export interface RootFollowerModules {
 export class RootFollower {
   readonly #modules: RootFollowerModules;
   readonly #bell = new Wake();
-  readonly #trouble: LastingTrouble;
+  readonly #trouble: ProblemLog;
   #roots = "";
   #spreadMs = 0;
 
   constructor(modules: RootFollowerModules) {
     this.#modules = modules;
     const texts = { began: "the new root certificates were not stored", over: "the new root certificates are stored" };
-    this.#trouble = new LastingTrouble(texts, modules.log);
+    this.#trouble = new ProblemLog(texts, modules.log);
   }
 
   follow({ rootCa, renewalSpreadMs = 0 }: SessionState): void {

@@ -1,16 +1,7 @@
 // Keeps a manager's keys on disk in the form that the cluster row asks for. It locks them when locking turns on,
 // follows a new unlock key, and unlocks them when it turns off. It tries until the change is on disk.
 
-import {
-  backoffMs,
-  type Clock,
-  LastingTrouble,
-  type Log,
-  messageOf,
-  type Random,
-  sleep,
-  Wake,
-} from "../../base/index.js";
+import { backoffMs, type Clock, type Log, messageOf, ProblemLog, type Random, sleep, Wake } from "../../base/index.js";
 import type { UnlockKey } from "../../gen/skep/v1/objects.js";
 import type { Store } from "../../store/index.js";
 import type { NodeKeys } from "./node-keys.js";
@@ -64,7 +55,7 @@ export class KeyKeeper {
       began: "cannot store the node's keys as the swarm wants them",
       over: "the node's keys are stored as the swarm wants them",
     } as const;
-    const trouble = new LastingTrouble(texts, log);
+    const trouble = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
       if (failures === 0) await bell.wait(signal);
       try {

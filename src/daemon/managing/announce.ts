@@ -2,7 +2,7 @@
 // changed. It also asks after a while without a leader: it may have been removed while it was away, and then nobody
 // sends it anything.
 
-import { type Clock, exponentialMs, LastingTrouble, type Log, messageOf, SwarmError, sleep } from "../../base/index.js";
+import { type Clock, exponentialMs, type Log, messageOf, ProblemLog, SwarmError, sleep } from "../../base/index.js";
 import type { JoinMembersResponse } from "../../gen/skep/v1/members.js";
 
 /** Time between two checks whether a request is needed, without a leader and with a leader. */
@@ -53,7 +53,7 @@ export async function announce(modules: AnnounceModules, signal: AbortSignal): P
     began: "the leader did not take this manager in",
     over: "the leader took this manager in",
   } as const;
-  const trouble = new LastingTrouble(texts, log);
+  const trouble = new ProblemLog(texts, log);
   for (let failures = 0; ; ) {
     signal.throwIfAborted();
     const current = standing();

@@ -1,7 +1,7 @@
 // Lets a starting daemon wait for free space if its disk is full. If it ended instead, its supervisor would start it
 // every second, with a line in the log each time.
 
-import { type Clock, LastingTrouble, type Log, messageOf, sleep } from "../../base/index.js";
+import { type Clock, type Log, messageOf, ProblemLog, sleep } from "../../base/index.js";
 
 /** Time between two tries. */
 const retryMs = 1_000;
@@ -27,7 +27,7 @@ export async function onceThereIsRoom<T>(
     began: "the disk is full: the daemon waits for room",
     over: "the disk has room",
   } as const;
-  const trouble = new LastingTrouble(texts, log);
+  const trouble = new ProblemLog(texts, log);
   for (;;) {
     try {
       const opened = await open();

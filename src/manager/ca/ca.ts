@@ -13,7 +13,7 @@ import {
   type Random,
   SwarmError,
   sleep,
-  ToldOnce,
+  ThrottledLog,
   wallTime,
 } from "../../base/index.js";
 import type { IssueRequest, IssueResponse } from "../../gen/skep/v1/ca.js";
@@ -60,12 +60,12 @@ export class Ca {
   readonly #signer: Signer;
   readonly #issued: Counter;
   readonly #refused: Counter;
-  readonly #refusals: ToldOnce;
+  readonly #refusals: ThrottledLog;
 
   constructor(modules: CaModules) {
     this.#modules = modules;
     this.#signer = new Signer(modules);
-    this.#refusals = new ToldOnce(modules);
+    this.#refusals = new ThrottledLog(modules);
     this.#issued = modules.metrics.counter("skep_ca_issued_total", "Certificates issued.", ["kind"]);
     this.#refused = modules.metrics.counter("skep_ca_refused_total", "Requests for a certificate that were refused.");
   }

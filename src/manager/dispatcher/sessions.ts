@@ -11,7 +11,7 @@ import {
   type Random,
   SwarmError,
   splitHostPort,
-  ToldOnce,
+  ThrottledLog,
   type Wake,
 } from "../../base/index.js";
 import {
@@ -75,11 +75,11 @@ export class Sessions {
   #streams = 0;
   #isClosed = false;
 
-  readonly #refusals: ToldOnce;
+  readonly #refusals: ThrottledLog;
 
   constructor(modules: SessionsModules) {
     this.#modules = modules;
-    this.#refusals = new ToldOnce(modules);
+    this.#refusals = new ThrottledLog(modules);
     const { metrics, clock } = modules;
     this.#pace = new Pace(clock, () => this.#byNode.size);
     modules.logs.onChange((nodeId) => this.#byNode.get(nodeId)?.touchLogs());

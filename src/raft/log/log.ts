@@ -1,7 +1,7 @@
 // The log on disk: appends one batch at a time, and drops what a snapshot covers. This file handles disks that are
 // full, slow or cut off during a write. The pure files beside it decide what the bytes mean.
 
-import { type Disk, InvariantError, invariant, LastingTrouble, type Log, messageOf } from "../../base/index.js";
+import { type Disk, InvariantError, invariant, type Log, messageOf, ProblemLog } from "../../base/index.js";
 import type { HardState, Position } from "../../gen/skep/raft/v1/raft.js";
 import type { Sealer } from "../sealer.js";
 import { encodeFrame } from "./frame.js";
@@ -42,13 +42,13 @@ export class RaftLog {
   #preparing: Promise<void> | undefined;
   #appending = false;
   #broken: unknown;
-  readonly #noSegment: LastingTrouble;
+  readonly #noSegment: ProblemLog;
 
   constructor(options: LogOptions, modules: LogModules) {
     this.#options = options;
     this.#modules = modules;
     const texts = { began: "cannot prepare a log segment", over: "log segments are prepared again" };
-    this.#noSegment = new LastingTrouble(texts, modules.log);
+    this.#noSegment = new ProblemLog(texts, modules.log);
   }
 
   /** Reads the log. `snapshot`: the last entry of the newest snapshot, with index 0 when there is none. */

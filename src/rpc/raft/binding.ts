@@ -1,12 +1,19 @@
 // The receiving side of the consensus: lines for messages, and gRPC for snapshots.
 
 import type { ServerDuplexStream } from "@grpc/grpc-js";
-import { type Clock, invariant, type Log, messageOf, SwarmError } from "../../base/index.js";
+import {
+  type Clock,
+  invariant,
+  type Log,
+  messageOf,
+  peerWarningMs,
+  SwarmError,
+  ThrottledLog,
+} from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import { Batch, type SnapshotAnswer, type SnapshotPart } from "../../gen/skep/raft/v1/transport.js";
 import { TransportService } from "../../gen/skep/raft/v1/transport_service.js";
 import type { Line, LineEvents } from "../connection/line.js";
-import { sparseWarn, type Warn } from "../connection/sparse-log.js";
 import { statusOf } from "../connection/status.js";
 import { type StreamCall, serveStream } from "../connection/stream.js";
 import { managersOnly, type Peer } from "../server/access.js";
@@ -27,7 +34,7 @@ export interface RaftCalls extends MemberDirectory {
 /** Refuses messages for other members, and senders that are known to be another node than the certificate's. */
 export function raftBinding(calls: RaftCalls, modules: { readonly clock: Clock; readonly log: Log }): Binding {
   const { clock, log } = modules;
-  const troubles = { warn: sparseWarn(log, clock) };
+  const troubles = new ThrottledLog({ log, clock }, peerWarningMs);
   const links = new IncomingLinks(calls, troubles, log);
   const receiver = new SnapshotReceiver({
     clock,
@@ -51,12 +58,12 @@ export function raftBinding(calls: RaftCalls, modules: { readonly clock: Clock; 
 /** The links that other members have to this one. */
 class IncomingLinks {
   readonly #calls: RaftCalls;
-  readonly #troubles: { readonly warn: Warn };
+  readonly #troubles: ThrottledLog;
   readonly #log: Log;
   /** The newest line of each member. If an older one ends, it was replaced and did not break. */
   readonly #newest = new Map<number, Line>();
 
-  constructor(calls: RaftCalls, troubles: { readonly warn: Warn }, log: Log) {
+  constructor(calls: RaftCalls, troubles: ThrottledLog, log: Log) {
     this.#calls = calls;
     this.#troubles = troubles;
     this.#log = log;
@@ -135,7 +142,7 @@ interface SnapshotContext {
   readonly closing: AbortSignal;
   readonly calls: RaftCalls;
   readonly receiver: SnapshotReceiver;
-  readonly troubles: { readonly warn: Warn };
+  readonly troubles: ThrottledLog;
 }
 
 async function* takeSnapshot(

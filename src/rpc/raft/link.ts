@@ -1,10 +1,17 @@
 // The link to one other member: a line that is dialled again whenever it ends. Messages wait in a bounded queue. Those
 // that come while two batches are being written go into the next one.
 
-import { type Clock, exponentialMs, type Log, messageOf, type SwarmError, type Timer } from "../../base/index.js";
+import {
+  type Clock,
+  exponentialMs,
+  type Log,
+  messageOf,
+  type SwarmError,
+  ThrottledLog,
+  type Timer,
+} from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
-import type { Warn } from "../connection/sparse-log.js";
 import { RaftDial } from "./dial.js";
 import type { Ends } from "./messages.js";
 import { probe } from "./probe.js";
@@ -23,7 +30,7 @@ export interface RaftLinkModules {
   readonly clock: Clock;
   readonly log: Log;
   /** For warnings that may repeat very often. */
-  readonly troubles: { readonly warn: Warn };
+  readonly troubles: ThrottledLog;
   /** The peer's address, as far as it is known now. */
   readonly addr: () => string | undefined;
   readonly credentials: () => Credentials;

@@ -1,9 +1,8 @@
 // This member's links to the other members of the consensus. They implement the network that src/raft needs.
 
-import type { Clock, Counter, Log, Metrics, Timer } from "../../base/index.js";
+import { type Clock, type Counter, type Log, type Metrics, ThrottledLog, type Timer } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
-import { sparseWarn } from "../connection/sparse-log.js";
 import { RaftLink } from "./link.js";
 import { type LinkProbe, probe } from "./probe.js";
 import { sendSnapshot } from "./snapshot-sender.js";
@@ -133,7 +132,7 @@ export class RaftLinks {
         credentials: modules.credentials,
         log: modules.log,
         addr: () => modules.addressOf(raftId),
-        troubles: { warn: sparseWarn(modules.log, modules.clock, troublesMs) },
+        troubles: new ThrottledLog(modules, troublesMs),
         broken: () => modules.connectionBroken(raftId),
         removed: () => modules.removed?.(raftId),
         dropped: (messages) => {

@@ -9,8 +9,7 @@ import {
   type ServerListener,
   status,
 } from "@grpc/grpc-js";
-import { type Clock, invariant, type Log, type Timer, ToldOnce } from "../../base/index.js";
-import { sparseWarn, type Warn } from "../connection/sparse-log.js";
+import { type Clock, invariant, type Log, peerWarningMs, ThrottledLog, type Timer } from "../../base/index.js";
 import { type CallStatus, removedTrailer } from "../connection/status.js";
 import { type Access, type AccessContext, type Peer, refusalFor, removedText } from "./access.js";
 import type { ConnectionEnds } from "./front.js";
@@ -56,8 +55,8 @@ export function contextOf(call: AuthorizedCall): CallContext {
 
 export function authorization(modules: AuthorizationModules): ServerInterceptor {
   const limit = new CallLimit();
-  const flooded = sparseWarn(modules.log, modules.clock);
-  const refusals = new ToldOnce(modules);
+  const flooded = new ThrottledLog(modules, peerWarningMs);
+  const refusals = new ThrottledLog(modules);
   return (method, call) => {
     const peer = modules.peerAt(call.getConnectionInfo());
     const refusal =
@@ -74,8 +73,8 @@ function refusalOf(
   given: {
     readonly peer: Peer;
     readonly limit: CallLimit;
-    readonly flooded: Warn;
-    readonly refusals: ToldOnce;
+    readonly flooded: ThrottledLog;
+    readonly refusals: ThrottledLog;
     readonly modules: AuthorizationModules;
   },
 ): PartialStatusObject | undefined {
@@ -84,7 +83,7 @@ function refusalOf(
   const access = modules.accessTo(path);
   if (access === undefined) return { code: status.UNIMPLEMENTED, details: `unknown method ${path}` };
   if (peer.node === undefined && !limit.take(peer.address, nowMs)) {
-    flooded("call refused: too many a second", { address: peer.address, method: path });
+    flooded.warn("call refused: too many a second", { address: peer.address, method: path });
     return { code: status.RESOURCE_EXHAUSTED, details: `too many calls from ${peer.address}: try again in a second` };
   }
   const details = refusalFor(peer, access, { ...modules.swarm(), nowMs: modules.clock.now() });

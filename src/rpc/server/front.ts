@@ -8,11 +8,9 @@ import { constants } from "node:crypto";
 import { once } from "node:events";
 import net from "node:net";
 import tls from "node:tls";
-import type { Clock, Log } from "../../base/index.js";
-import { SwarmError } from "../../base/index.js";
+import { type Clock, type Log, peerWarningMs, SwarmError, ThrottledLog } from "../../base/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { CredentialSource, Credentials } from "../connection/credentials.js";
-import { sparseWarn, type Warn } from "../connection/sparse-log.js";
 import type { Peer, PeerNode } from "./access.js";
 import { Distrust } from "./distrust.js";
 import { Handshakes } from "./handshakes.js";
@@ -92,13 +90,13 @@ export class Front {
   readonly #strangers = new Set<Connection>();
   readonly #stopSwapping: () => void;
   readonly #distrust: Distrust;
-  readonly #crowded: Warn;
+  readonly #crowded: ThrottledLog;
   readonly #onEmpty: (() => void)[] = [];
 
   constructor(options: FrontOptions, modules: FrontModules) {
     this.#options = options;
     this.#modules = modules;
-    this.#crowded = sparseWarn(modules.log, modules.clock);
+    this.#crowded = new ThrottledLog(modules, peerWarningMs);
     this.#handshakes = new Handshakes<Connection>(
       { helloMs: options.handshakeMs ?? handshakeMs },
       {
@@ -108,8 +106,9 @@ export class Front {
           this.#tls.emit("connection", socket);
         },
         refuse: ({ address, socket }, why) => {
-          if (why === "late") this.#crowded("connection refused: its handshake could not begin in time", { address });
-          if (why === "crowded") this.#crowded("connection refused: too many in their handshake", { address });
+          if (why === "late")
+            this.#crowded.warn("connection refused: its handshake could not begin in time", { address });
+          if (why === "crowded") this.#crowded.warn("connection refused: too many in their handshake", { address });
           socket.destroy();
         },
       },
@@ -221,7 +220,7 @@ export class Front {
 
   #admitStranger(connection: Connection, socket: tls.TLSSocket): boolean {
     if (this.#strangers.size >= strangersMax) {
-      this.#crowded("connection refused: too many without a certificate", { address: connection.address });
+      this.#crowded.warn("connection refused: too many without a certificate", { address: connection.address });
       socket.destroy();
       return false;
     }

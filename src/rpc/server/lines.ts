@@ -2,8 +2,8 @@
 
 import type { TLSSocket } from "node:tls";
 import { status } from "@grpc/grpc-js";
+import { peerWarningMs, ThrottledLog } from "../../base/index.js";
 import { Line, type LineEvents } from "../connection/line.js";
-import { sparseWarn, type Warn } from "../connection/sparse-log.js";
 import { type Access, type Peer, refusalFor, removedText } from "./access.js";
 import { type AuthorizationModules, type CallContext, denied } from "./authorization.js";
 
@@ -30,14 +30,14 @@ export class Lines {
   readonly #bindings: ReadonlyMap<string, LineBinding>;
   readonly #modules: LinesModules;
   /** Limited, because strangers can come as often as they like. */
-  readonly #refused: Warn;
+  readonly #refused: ThrottledLog;
   /** The open lines by protocol and node, the oldest first. */
   readonly #open = new Map<string, Set<Line>>();
 
   constructor(bindings: readonly LineBinding[], modules: LinesModules) {
     this.#bindings = new Map(bindings.map((binding) => [binding.protocol, binding]));
     this.#modules = modules;
-    this.#refused = sparseWarn(modules.log, modules.clock);
+    this.#refused = new ThrottledLog(modules, peerWarningMs);
   }
 
   get protocols(): readonly string[] {
@@ -53,7 +53,7 @@ export class Lines {
     const reason = refusalFor(peer, binding.access, { ...swarm(), nowMs: clock.now() });
     if (reason === undefined) line.start(this.#admitted(line, peer, binding));
     else {
-      this.#refused("call refused", { address: peer.address, method: binding.protocol, reason });
+      this.#refused.warn("call refused", { address: peer.address, method: binding.protocol, reason });
       line.start({ message: () => {}, ended: () => {} });
       line.end(denied(reason, peer, this.#modules));
     }

@@ -1,14 +1,6 @@
 // Keeps the log subscriptions that are read equal to those that the leader wants: starts new ones, and ends the others.
 
-import {
-  type Clock,
-  childController,
-  LastingTrouble,
-  type Log,
-  messageOf,
-  type Random,
-  sleep,
-} from "../../base/index.js";
+import { type Clock, childController, type Log, messageOf, ProblemLog, type Random, sleep } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import type { LogBatch, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { ownLabels } from "../container/names.js";
@@ -87,7 +79,7 @@ export class LogReadings {
       began: "logs could not be sent to the manager",
       over: "logs are sent again",
     } as const;
-    const trouble = new LastingTrouble(texts, log);
+    const trouble = new ProblemLog(texts, log);
     while (!signal.aborted) {
       const attempt = childController(signal);
       try {

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { LastingTrouble, type Log, silentLog, ToldOnce } from "../../src/base/index.js";
+import { type Log, ProblemLog, silentLog, ThrottledLog } from "../../src/base/index.js";
 import { VirtualClock } from "../../src/sim/index.js";
 
 let lines: string[];
@@ -12,7 +12,7 @@ beforeEach(() => {
 });
 
 test("what lasts is one line when it begins and one when it is over", () => {
-  const trouble = new LastingTrouble({ began: "it is gone", over: "it is back" }, log);
+  const trouble = new ProblemLog({ began: "it is gone", over: "it is back" }, log);
   trouble.over();
   for (let time = 0; time < 1_000; time += 1) trouble.happened({ error: `try ${time}` });
   trouble.over();
@@ -27,7 +27,7 @@ test("what lasts is one line when it begins and one when it is over", () => {
 
 test("the same refusal of the same peer is one line an hour", async () => {
   const clock = new VirtualClock();
-  const once = new ToldOnce({ log, clock });
+  const once = new ThrottledLog({ log, clock });
   for (let time = 0; time < 5; time += 1) once.warn("refused", { address: "a" });
   once.warn("refused", { address: "b" });
   await clock.advance(3_600_000);
