@@ -2,7 +2,7 @@
 import { isAddress, splitCommand } from "../../base/index.js";
 import type { Ulimit } from "../../docker/index.js";
 import { parseInt64 } from "./basic.js";
-import { type Flag, type FlagType, flag } from "./flag.js";
+import { type Flag, type FlagType, flag, repeated } from "./flag.js";
 
 export function checkEnv(value: string): string {
   if (value.split("=")[0] === "") throw new Error(`invalid environment variable: ${value}`);
@@ -49,10 +49,7 @@ export function checkPair(what: string): (value: string) => string {
 }
 
 export function placementPreferences(usage: string): Flag<readonly string[]> {
-  return flag(
-    { label: "pref", parse: (text, before: readonly string[] = []) => [...before, parsePreference(text)] },
-    usage,
-  );
+  return repeated("pref", (text) => [parsePreference(text)], usage);
 }
 
 /** The label over which tasks are spread; spread is the only strategy. */

@@ -54,3 +54,14 @@ type Options = Omit<Flag<unknown>, "type" | "usage">;
 export function flag<T>(type: FlagType<T>, usage: string, options: Options = {}): Flag<T> {
   return { type, usage, ...options };
 }
+
+/** A flag that may be repeated. Each use adds the values that `parse` finds in it. */
+export function repeated<T>(
+  label: string,
+  parse: (text: string) => readonly T[],
+  usage: string,
+  options: Options = {},
+) {
+  const add = (text: string, before: readonly T[] = []): readonly T[] => [...before, ...parse(text)];
+  return flag({ label, parse: add }, usage, options);
+}

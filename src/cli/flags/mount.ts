@@ -3,11 +3,11 @@
 import { parseBytes } from "../../base/index.js";
 import type { BindOptions, Mount, MountType, TmpfsOptions, VolumeOptions } from "../../docker/index.js";
 import { parseBool, parseUint } from "./basic.js";
-import { type Flag, flag } from "./flag.js";
+import { type Flag, repeated } from "./flag.js";
 import { csvFields, cut } from "./pairs.js";
 
 export function mounts(usage: string): Flag<readonly Mount[]> {
-  return flag({ label: "mount", parse: (text, before: readonly Mount[] = []) => [...before, parseMount(text)] }, usage);
+  return repeated("mount", (text) => [parseMount(text)], usage);
 }
 
 /** The fields as given, before it is checked which of them can be combined. */

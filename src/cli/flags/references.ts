@@ -1,7 +1,7 @@
 // `--secret`, `--config` and `--network`: the names of other objects, and how the container sees them.
 import type { FileTarget } from "../../docker/index.js";
 import { parseUint } from "./basic.js";
-import { type Flag, flag } from "./flag.js";
+import { type Flag, repeated } from "./flag.js";
 import { csvFields } from "./pairs.js";
 
 /** A secret or config by name, before its id is known. */
@@ -11,11 +11,7 @@ export interface FileReference {
 }
 
 export function fileReferences(kind: "secret" | "config", usage: string): Flag<readonly FileReference[]> {
-  const parse = (text: string, before: readonly FileReference[] = []): FileReference[] => [
-    ...before,
-    parseFileReference(kind, text),
-  ];
-  return flag({ label: kind, parse }, usage, { offers: { names: [kind] } });
+  return repeated(kind, (text) => [parseFileReference(kind, text)], usage, { offers: { names: [kind] } });
 }
 
 const defaultMode = 0o444;
@@ -61,11 +57,7 @@ export interface NetworkReference {
 }
 
 export function networkReferences(usage: string): Flag<readonly NetworkReference[]> {
-  const parse = (text: string, before: readonly NetworkReference[] = []): NetworkReference[] => [
-    ...before,
-    parseNetwork(text),
-  ];
-  return flag({ label: "network", parse }, usage, { offers: { names: ["network"] } });
+  return repeated("network", (text) => [parseNetwork(text)], usage, { offers: { names: ["network"] } });
 }
 
 export function parseNetwork(text: string): NetworkReference {

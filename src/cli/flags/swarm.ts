@@ -1,6 +1,6 @@
 // The types of flags that only `swarm` has: listen addresses, address pools, external CAs.
 import { ipv4Text, parseCidr } from "../../base/index.js";
-import { type Flag, flag } from "./flag.js";
+import { type Flag, flag, repeated } from "./flag.js";
 import { csvFields } from "./pairs.js";
 
 const defaultListenHost = "0.0.0.0";
@@ -24,11 +24,7 @@ export function parseListenAddress(text: string): string {
 
 /** `10.0.0.0/8`; several are repeated or separated by commas. */
 export function addressPools(usage: string): Flag<readonly string[]> {
-  const parse = (text: string, before: readonly string[] = []): string[] => [
-    ...before,
-    ...text.split(",").map(parsePool),
-  ];
-  return flag({ label: "ipNetSlice", parse }, usage, { shown: "[]" });
+  return repeated("ipNetSlice", (text) => text.split(",").map(parsePool), usage, { shown: "[]" });
 }
 
 /** Turns 10.1.2.3/16 into 10.1.0.0/16. */
@@ -47,11 +43,11 @@ export interface ExternalCaFlag {
 }
 
 export function externalCas(): Flag<readonly ExternalCaFlag[]> {
-  const parse = (text: string, before: readonly ExternalCaFlag[] = []): ExternalCaFlag[] => [
-    ...before,
-    parseExternalCa(text),
-  ];
-  return flag({ label: "external-ca", parse }, "Specifications of one or more certificate signing endpoints");
+  return repeated(
+    "external-ca",
+    (text) => [parseExternalCa(text)],
+    "Specifications of one or more certificate signing endpoints",
+  );
 }
 
 export function parseExternalCa(text: string): ExternalCaFlag {

@@ -1,16 +1,12 @@
 // Flags with several values, `--subnet a,b`, and flags that fill a map, `--opt key=value`.
-import { type Flag, flag } from "./flag.js";
+import { type Flag, flag, repeated } from "./flag.js";
 import { csvFields, cut } from "./pairs.js";
 
 type Options = Parameters<typeof flag>[2];
 
 /** Values separated by commas; the flag may also be repeated. */
 export function words(usage: string, options: Options = {}): Flag<readonly string[]> {
-  const parse = (text: string, before: readonly string[] = []): readonly string[] => [
-    ...before,
-    ...(text === "" ? [] : csvFields(text)),
-  ];
-  return flag({ label: "strings", parse }, usage, options);
+  return repeated("strings", (text) => (text === "" ? [] : csvFields(text)), usage, options);
 }
 
 /** The last value of a key counts. */
