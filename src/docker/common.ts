@@ -1,10 +1,5 @@
 // Small types of requests and answers that belong to no object.
 
-/** The body of every error answer. */
-export interface ErrorResponse {
-  readonly message: string;
-}
-
 /** `filters` as the CLI sends it. docker-py and dockerode send lists instead of the inner maps. */
 export type Filters = Readonly<Record<string, Readonly<Record<string, boolean>>>>;
 

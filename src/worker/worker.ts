@@ -186,10 +186,6 @@ export class Worker {
     return this.#modules.engine.attached ? this.#attachments : undefined;
   }
 
-  get isEngineSilent(): boolean {
-    return this.#engineWatch.isSilent;
-  }
-
   /** The running Skep containers of this engine that no known daemon looks after. */
   get leftovers(): readonly Leftover[] {
     return this.#tasks.others.leftovers;

@@ -287,10 +287,6 @@ export class EmbeddedEngine implements Engine {
     this.#images.add(image, `sha256:${this.#hexId()}`, this.clock.now());
   }
 
-  removeImage(image: string): void {
-    this.#images.remove(image);
-  }
-
   // The methods that cause faults follow.
 
   /** From now on pulls of this image fail this way; undefined: they work again. */
