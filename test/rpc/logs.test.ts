@@ -66,13 +66,12 @@ test("the manager ends the stream when it wants no more, though the node has not
 
 test("the manager learns that the node is gone", async () => {
   let gone: unknown;
+  const stop = new AbortController();
   const { addr } = await serve(async (_, batches, until) => {
     until.addEventListener("abort", () => (gone = until.reason));
-    for await (const _batch of batches) continue;
+    for await (const _batch of batches) stop.abort(new Error("gone"));
   });
-  const stop = new AbortController();
   const publishing = publishLogs({ addr, credentials: worker }, each([batch("a")], true), stop.signal);
-  setTimeout(() => stop.abort(new Error("gone")), 100);
   await expect(publishing).rejects.toThrow("gone");
   await expect.poll(() => gone).toBeDefined();
 });
