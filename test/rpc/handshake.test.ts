@@ -66,7 +66,8 @@ beforeAll(async () => {
 });
 /** A second passes before each test, because calls per second are limited. */
 beforeEach(() => timers.advance(1_000));
-afterAll(() => server.close());
+/** The close gives open connections a moment, and that moment must pass too. */
+afterAll(() => Promise.all([server.close(), timers.advance(dueMs)]));
 
 const empty = {
   nodeId: "",
