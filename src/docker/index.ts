@@ -2,10 +2,10 @@
  * Docker's JSON: one table per object, with each field's name, type, API version, and place in the model.
  *
  * What must stay true:
- * D1  only this area connects the fields of Docker's objects with their places in the model.
- * D2  a field is in one table; decoder, encoder, order of keys, types and template fields all follow from that table.
- * D3  a table that leaves out a field of the model does not compile.
- * D4  a client can send back an object as it was shown, without changing anything.
+ * DJ1 only this area connects the fields of Docker's objects with their places in the model.
+ * DJ2 a field is in one table; decoder, encoder, order of keys, types and template fields all follow from that table.
+ * DJ3 a table that leaves out a field of the model does not compile.
+ * DJ4 a client can send back an object as it was shown, without changing anything.
  *
  * Start at service-spec.ts; table.ts and fields.ts provide the parts of tables.
  */

@@ -2,12 +2,12 @@
  * The scheduler: it gives each PENDING task a node, or says why no node takes the task.
  *
  * What must stay true:
- * C1  a placement is written only if the task still waits and its node still takes tasks (write.ts).
- * C2  a task holds its node's resources from the decision on, until its observed state has passed RUNNING or its row is
+ * SC1 a placement is written only if the task still waits and its node still takes tasks (write.ts).
+ * SC2 a task holds its node's resources from the decision on, until its observed state has passed RUNNING or its row is
  *     gone.
- * C3  nothing is written about a waiting task while its reason stays the same.
- * C4  an event leads to a new try only for the groups it can help.
- * C5  a task is placed away from the home of its data only under `prefer`, and the same transaction records that.
+ * SC3 nothing is written about a waiting task while its reason stays the same.
+ * SC4 an event leads to a new try only for the groups it can help.
+ * SC5 a task is placed away from the home of its data only under `prefer`, and the same transaction records that.
  *
  * decide/ is pure and synchronous: needs.ts (the needs of a revision), filters.ts, scorers.ts and place.ts. Start at
  * place.ts. scheduler.ts is the loop, cluster.ts its view of the cluster. outlook.ts tells other areas why a task waits

@@ -1,5 +1,5 @@
 // Decides the next step of one task from its desired state, its last status and its container. Pure. The caller carries
-// out one step and asks again. The rules are numbered R1 to R6, and tests cite them.
+// out one step and asks again. The rules are numbered ST1 to ST6, and tests cite them.
 
 import type { Container, ContainerState } from "../engine/index.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
@@ -122,14 +122,14 @@ export function mayRun(status: TaskStatus, container: Observed, isWanted: boolea
   return isUnknown(container) || (!isWanted && stateOf(container)?.kind === "created");
 }
 
-/** R6: stops the container of a removed task, then removes it. */
+/** ST6: stops the container of a removed task, then removes it. */
 function removalStep(container: Observed): Step {
   if (isUnknown(container)) return look;
   if (isAbsent(container)) return { kind: "forget" };
   return doesRun(container) ? stop : { kind: "remove" };
 }
 
-/** R1: stops the running container, then reports it. */
+/** ST1: stops the running container, then reports it. */
 function shutdownStep({ desired, status, container, writesData }: StepInput): Step {
   if (doesRun(container)) return stop;
   if (status.state >= TaskState.COMPLETE) return leftoverStep(desired, container);
@@ -141,13 +141,13 @@ function shutdownStep({ desired, status, container, writesData }: StepInput): St
   return report(TaskState.SHUTDOWN);
 }
 
-/** R1: a stopped container stays for its logs, unless its task is to be deleted. */
+/** ST1: a stopped container stays for its logs, unless its task is to be deleted. */
 function leftoverStep(desired: TaskState, container: Observed): Step {
   return desired === TaskState.REMOVE && stateOf(container) ? { kind: "remove" } : wait;
 }
 
 /**
- * R3: PREPARING → READY once the container exists. A second create finds the first container, so no check is needed
+ * ST3: PREPARING → READY once the container exists. A second create finds the first container, so no check is needed
  * before.
  */
 function preparingStep({ container, isConfirmed }: StepInput): Step {
@@ -155,7 +155,7 @@ function preparingStep({ container, isConfirmed }: StepInput): Step {
   return isConfirmed ? { kind: "prepare" } : wait;
 }
 
-/** R3, R5: STARTING → RUNNING once the container runs. With a healthcheck it must be healthy, too. */
+/** ST3, ST5: STARTING → RUNNING once the container runs. With a healthcheck it must be healthy, too. */
 function startingStep(input: StepInput): Step {
   const { container, status } = input;
   if (isUnknown(container)) return look;
@@ -181,7 +181,7 @@ function startingStep(input: StepInput): Step {
   }
 }
 
-/** R3, R4: RUNNING → COMPLETE or FAILED when the container ends. */
+/** ST3, ST4: RUNNING → COMPLETE or FAILED when the container ends. */
 function runningStep(input: StepInput): Step {
   const { container, status } = input;
   if (isUnknown(container)) return look;
@@ -232,7 +232,7 @@ function report(state: keyof typeof messages): Step {
   return { kind: "report", report: { state, message: messages[state] } };
 }
 
-/** R4: states that need no work, so the task only reports them. */
+/** ST4: states that need no work, so the task only reports them. */
 function following(state: TaskState): TaskState & keyof typeof messages {
   if (state <= TaskState.ASSIGNED) return TaskState.ACCEPTED;
   return state === TaskState.ACCEPTED ? TaskState.PREPARING : TaskState.STARTING;

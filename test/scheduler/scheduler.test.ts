@@ -309,7 +309,7 @@ describe("R-515 all is looked at again in slices", () => {
   });
 });
 
-describe("C1 what is true when the placement is written decides", () => {
+describe("SC1 what is true when the placement is written decides", () => {
   const spec = aServiceSpec();
   const rows = [
     { title: "all as it was", node: aNode({ id: "n1" }), task: {}, expected: true },

@@ -64,7 +64,7 @@ const rebooted = { isInterrupted: true, isConfirmed: false };
 const removed = { isRemoved: true };
 
 const rows: readonly Row[] = [
-  // R1: the desired state is SHUTDOWN or REMOVE.
+  // ST1: the desired state is SHUTDOWN or REMOVE.
   { rule: "never begun", desired: SHUTDOWN, state: ASSIGNED, container: unknown, step: says(SHUTDOWN) },
   { rule: "a container may be there: look", desired: SHUTDOWN, state: PREPARING, container: unknown, step: look },
   { rule: "created only", desired: SHUTDOWN, state: READY, container: created, step: says(SHUTDOWN) },
@@ -89,23 +89,23 @@ const rows: readonly Row[] = [
   { rule: "to be deleted: remove", desired: REMOVE, state: SHUTDOWN, container: exited(0), step: { kind: "remove" } },
   { rule: "to be deleted: nothing left", desired: REMOVE, state: SHUTDOWN, container: absent, step: wait },
 
-  // R2: a task does not go beyond its desired state.
+  // ST2: a task does not go beyond its desired state.
   { rule: "held at READY", desired: READY, state: READY, container: created, step: wait },
   { rule: "ended", desired: RUNNING, state: COMPLETE, container: exited(0), step: wait },
   { rule: "ended, seen by nobody", desired: RUNNING, state: FAILED, container: unknown, step: wait },
   { rule: "ended, but it runs", desired: RUNNING, state: FAILED, container: running(), step: stop },
 
-  // R4: some states only need a report.
+  // ST4: some states only need a report.
   { rule: "accept", desired: RUNNING, state: ASSIGNED, container: unknown, step: says(ACCEPTED) },
   { rule: "prepare", desired: READY, state: ACCEPTED, container: unknown, step: says(PREPARING) },
   { rule: "released", desired: RUNNING, state: READY, container: created, step: says(STARTING) },
 
-  // R3: preparing.
+  // ST3: preparing.
   { rule: "create", desired: RUNNING, state: PREPARING, container: unknown, step: { kind: "prepare" } },
   { rule: "create again", desired: RUNNING, state: PREPARING, container: absent, step: { kind: "prepare" } },
   { rule: "created", desired: RUNNING, state: PREPARING, container: created, step: says(READY) },
 
-  // R3, R5: starting.
+  // ST3, ST5: starting.
   { rule: "adopted while starting", desired: RUNNING, state: STARTING, container: unknown, step: look },
   { rule: "start", desired: RUNNING, state: STARTING, container: created, step: { kind: "start" } },
   { rule: "runs", desired: RUNNING, state: STARTING, container: running(), step: says(RUNNING) },
@@ -142,7 +142,7 @@ const rows: readonly Row[] = [
     step: fails(FAILED, "starting", "dockerexec: container destroyed"),
   },
 
-  // R3, R4: running.
+  // ST3, ST4: running.
   { rule: "runs on", desired: RUNNING, state: RUNNING, container: running("healthy"), step: wait },
   { rule: "paused runs on", desired: RUNNING, state: RUNNING, container: paused, step: wait },
   { rule: "adopted", desired: RUNNING, state: RUNNING, container: unknown, step: look },
@@ -248,7 +248,7 @@ const rows: readonly Row[] = [
     step: says(SHUTDOWN),
   },
 
-  // R6: removed assignments.
+  // ST6: removed assignments.
   { rule: "removed, unseen", desired: RUNNING, state: RUNNING, container: unknown, but: removed, step: look },
   { rule: "removed, running", desired: RUNNING, state: RUNNING, container: running(), but: removed, step: stop },
   {

@@ -1,4 +1,4 @@
-// Makes credentials from three PEM texts, if they belong together (I3).
+// Makes credentials from three PEM texts, if they belong together (ID3).
 
 import { type Clock, type Disk, type Log, messageOf, type Random, SwarmError } from "../../base/index.js";
 import type { CertificateFacts, Pki } from "../../manager/ca/index.js";

@@ -34,7 +34,7 @@ const nextPath = `${folder}/swarm-node.next`;
 
 /**
  * The stored texts with the unencrypted key; undefined when there are none. Finishes a replacement that a crash cut
- * short (I2).
+ * short (ID2).
  */
 export async function loadPems(disk: Disk, atRest = plainKey): Promise<Pems | undefined> {
   const stored = await loadStored(disk);

@@ -89,7 +89,7 @@ export class NodeIdentity implements CredentialSource {
     return this.#held.root.startsWith(this.#held.issuer);
   }
 
-  /** Trusts these roots from now on. Rejects if none of them signed the current certificate (I3). */
+  /** Trusts these roots from now on. Rejects if none of them signed the current certificate (ID3). */
   async trust(roots: string): Promise<void> {
     await this.#store(() => heldFrom({ ...this.#held, root: roots }, this.#modules.pki, "the node's certificate"));
     this.#notify();
@@ -227,6 +227,6 @@ export async function adopt(
   const held = heldFrom(credentials, modules.pki, "the new certificate", { nodeId, clusterId });
   await storePems(modules.disk, held, modules.keyAtRest);
   const stored = await loadPems(modules.disk, modules.keyAtRest);
-  invariant(stored?.certificate === held.certificate, "what was stored is there (I2)");
+  invariant(stored?.certificate === held.certificate, "what was stored is there (ID2)");
   return new NodeIdentity(held, modules);
 }

@@ -84,7 +84,7 @@ async function joinAt(addr: string, { token, request, options, modules }: Joinin
   return { identity: new NodeIdentity(held, modules), managerAddr: addr };
 }
 
-/** I4. */
+/** ID4. */
 function checkDigest(addr: string, token: ParsedToken, digest: string): void {
   if (digest === token.digest) return;
   throw new SwarmError(

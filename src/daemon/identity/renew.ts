@@ -1,4 +1,4 @@
-// Carries out one renewal: makes a new key and a request, and gets a certificate for it (I1, I3).
+// Carries out one renewal: makes a new key and a request, and gets a certificate for it (ID1, ID3).
 
 import { messageOf, SwarmError } from "../../base/index.js";
 import { IssueRequest, type IssueResponse } from "../../gen/skep/v1/ca.js";

@@ -3,13 +3,13 @@
  * networks their subnets, services their virtual addresses, and each node an address in the networks of its tasks.
  *
  * What must stay true:
- * A1  a task leaves NEW only through the allocator, with everything it needs or with nothing; `task.wait` says why it
+ * AL1 a task leaves NEW only through the allocator, with everything it needs or with nothing; `task.wait` says why it
  *     waits.
- * A2  an address is a row of its own, so it is given once; no other row says who has it.
- * A3  an address ends when its owner has ended as the owner's node sees it, so a partition gives it to nobody else.
+ * AL2 an address is a row of its own, so it is given once; no other row says who has it.
+ * AL3 an address ends when its owner has ended as the owner's node sees it, so a partition gives it to nobody else.
  *     Then it rests for 30 s.
- * A4  the last addresses of a network are kept for the nodes that get its tasks.
- * A5  an ingress port belongs to one service. Nodes take part in the ingress network only while such a port exists.
+ * AL4 the last addresses of a network are kept for the nodes that get its tasks.
+ * AL5 an ingress port belongs to one service. Nodes take part in the ingress network only while such a port exists.
  *
  * Start at allocator.ts. reconcile.ts says what each row needs, subnets.ts, ports.ts and grant.ts decide (pure), pool.ts
  * finds free addresses.

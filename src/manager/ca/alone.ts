@@ -20,7 +20,7 @@ export interface AloneModules {
   readonly pki: Pki;
 }
 
-/** A new certificate for this manager itself (C5). Writes nothing: the first leader records the renewal. */
+/** A new certificate for this manager itself (CA5). Writes nothing: the first leader records the renewal. */
 export async function issueAlone(
   nodeId: string,
   certificate: string,

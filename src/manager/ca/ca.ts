@@ -71,7 +71,7 @@ export class Ca {
   }
 
   /**
-   * Answers the request of a joining or renewing node. C4: the log of a failure has the address and never the token.
+   * Answers the request of a joining or renewing node. CA4: the log of a failure has the address and never the token.
    */
   async issue(caller: Caller, request: IssueRequest): Promise<IssueResponse> {
     try {
@@ -165,7 +165,7 @@ export class Ca {
     return { kind: "expired", nodeId: facts.nodeId, fingerprint: facts.fingerprint };
   }
 
-  /** Decides and signs, then decides again in the transaction that records the certificate (C2, C3). */
+  /** Decides and signs, then decides again in the transaction that records the certificate (CA2, CA3). */
   async #issueTo(shown: Shown, csr: string, request: JoinFacts): Promise<IssueResponse> {
     const { store, clock, random } = this.#modules;
     for (let tries = 1; ; tries += 1) {

@@ -23,7 +23,7 @@ export interface GrantContext {
   sameSecret(a: string, b: string): boolean;
 }
 
-/** C1. Throws the refusal that the caller gets. */
+/** CA1. Throws the refusal that the caller gets. */
 export function grantFor(shown: Shown, context: GrantContext): CertificateGrant {
   switch (shown.kind) {
     case "certificate":

@@ -1,4 +1,4 @@
-// Decides the steps of a root rotation (C6). Pure.
+// Decides the steps of a root rotation (CA6). Pure.
 //
 // 1. A user names the next root. Nodes trust it beside the current root.
 // 2. Every node trusts the next root. It becomes the current root, and nodes renew their certificates.

@@ -3,18 +3,18 @@
  * stores their reports, and judges which nodes are alive.
  *
  * What must stay true:
- * D1  a node becomes DOWN only if it said that it leaves, or if it or its engine was silent for its grace period. This
+ * DP1 a node becomes DOWN only if it said that it leaves, or if it or its engine was silent for its grace period. This
  *     leader's clock measures that period. A broken stream, a new leader or a stall of this process is no reason.
- * D2  an agent is sent the difference between what it holds and the store, worked out when the stream can take it. So a
+ * DP2 an agent is sent the difference between what it holds and the store, worked out when the stream can take it. So a
  *     reconnect, a new leader and a lost memory work the same way, and a slow agent queues nothing here.
- * D3  a status is stored only if it belongs to the node's own task and does not go back. It is acknowledged once it is
+ * DP3 a status is stored only if it belongs to the node's own task and does not go back. It is acknowledged once it is
  *     committed.
- * D4  a node has one session; the newer one wins.
- * D5  a node's status is decided inside the transaction that writes it, so an old judgement never overwrites a newer
+ * DP4 a node has one session; the newer one wins.
+ * DP5 a node's status is decided inside the transaction that writes it, so an old judgement never overwrites a newer
  *     one.
- * D6  a node knows a task's overlay networks and addresses before it hears of the task. Both sides compute a digest of
+ * DP6 a node knows a task's overlay networks and addresses before it hears of the task. Both sides compute a digest of
  *     each network's rows, so a difference is noticed and the network is sent again.
- * D7  a running task is told to stop only after all nodes of its networks have removed it from their balancers and
+ * DP7 a running task is told to stop only after all nodes of its networks have removed it from their balancers and
  *     names. This wait ends after 2 s.
  *
  * Start at dispatcher.ts. These parts are pure: presence.ts and liveness.ts judge nodes, task-set.ts works out the

@@ -202,7 +202,7 @@ function withdraw(tx: Transaction, nodeId: string): void {
   tx.put("node", { ...node, manager: undefined, role: NodeRole.WORKER });
 }
 
-/** M4. Another manager may have joined since the step was decided. */
+/** MB4. Another manager may have joined since the step was decided. */
 function raiseLevel(tx: Transaction, ingressId: string): void {
   const level = commonLevel(tx.table("node").by("manager", anyManager));
   if (tx.cluster === undefined || level <= tx.cluster.level) return;
@@ -212,7 +212,7 @@ function raiseLevel(tx: Transaction, ingressId: string): void {
   if (!hadOverlays) tx.put("network", defaultIngress(ingressId));
 }
 
-/** M1. */
+/** MB1. */
 export function writeOff(tx: Transaction, raftIds: readonly number[]): void {
   const { cluster } = tx;
   if (cluster) tx.put("cluster", withWrittenOff(cluster, raftIds));

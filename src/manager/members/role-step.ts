@@ -1,11 +1,11 @@
 // Decides the next step towards the managers that users want, from the node rows and the members of the consensus.
 // Pure.
 //
-// M1 A raft id is retired (`removedRaftIds`) before its member is removed. So it never becomes a member again: the
+// MB1 A raft id is retired (`removedRaftIds`) before its member is removed. So it never becomes a member again: the
 //    node may have dropped its log by then.
-// M2 A member votes only once it has caught up. One is removed only while the others have a quorum that answers.
-// M3 The leader never removes itself: it hands over, and the next leader removes it.
-// M4 The swarm's level rises once every member announced that it reads the new one, and never falls.
+// MB2 A member votes only once it has caught up. One is removed only while the others have a quorum that answers.
+// MB3 The leader never removes itself: it hands over, and the next leader removes it.
+// MB4 The swarm's level rises once every member announced that it reads the new one, and never falls.
 
 import { type ConfChange, ConfChangeKind } from "../../gen/skep/raft/v1/raft.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
@@ -134,7 +134,7 @@ function addLearner({ nodes, voters, learners, removedRaftIds }: RoleContext): R
   return undefined;
 }
 
-/** M2. Takes the first learner that may vote. One that is not ready does not hold up the others. */
+/** MB2. Takes the first learner that may vote. One that is not ready does not hold up the others. */
 function addVoter(context: RoleContext): RoleStep | undefined {
   const wanted = context.learners.filter((each) => isWantedMember(each, context));
   const ready = wanted.find((each) => context.progressOf(each).isReachable && context.progressOf(each).isCaughtUp);
@@ -145,7 +145,7 @@ function addVoter(context: RoleContext): RoleStep | undefined {
   return { kind: "wait", raftId: first, reason };
 }
 
-/** M4. */
+/** MB4. */
 function raiseLevel({ nodes, level }: RoleContext): RoleStep | undefined {
   const common = commonLevel(nodes);
   return common > level ? { kind: "raise level", level: common } : undefined;
@@ -157,7 +157,7 @@ export function commonLevel(nodes: Iterable<Node>): number {
   return announced.length === 0 ? 0 : Math.min(...announced);
 }
 
-/** M1, M2. */
+/** MB1, MB2. */
 function removal(raftId: number, { removedRaftIds }: RoleContext): RoleStep {
   if (!removedRaftIds.includes(raftId)) return { kind: "write off", raftId };
   return change(ConfChangeKind.REMOVE, raftId);

@@ -2,10 +2,10 @@
  * The mover: it carries volumes to another node, when a user asks for it or when their tasks must leave their home.
  *
  * What must stay true:
- * M1  a home changes only after the last pass was verified and flushed, and no task of the volume ran since it began.
- * M2  volumes that tasks use together change their home in one transaction.
- * M3  a move never changes the source. After a failure the home is the same, and the tasks run there.
- * M4  a move's phase is in the rows, so a new leader repeats the step at which the old leader stopped.
+ * MV1 a home changes only after the last pass was verified and flushed, and no task of the volume ran since it began.
+ * MV2 volumes that tasks use together change their home in one transaction.
+ * MV3 a move never changes the source. After a failure the home is the same, and the tasks run there.
+ * MV4 a move's phase is in the rows, so a new leader repeats the step at which the old leader stopped.
  *
  * Start at move.ts (the steps of one move). mover.ts is the loop that begins moves. group.ts finds the volumes that
  * move together and target.ts chooses their node; both are pure. The orchestrator stops the tasks, and the scheduler

@@ -29,7 +29,7 @@ describe("the files of an identity", () => {
   });
 
   test.each(["nothing", "everything", "torn"] as const)(
-    "are the old or the new ones together, wherever a crash falls (I2); of what was unsynced survives %s",
+    "are the old or the new ones together, wherever a crash falls (ID2); of what was unsynced survives %s",
     async (survival) => {
       const outcomes = new Set<string>();
       for (let at = 1; ; at += 1) {

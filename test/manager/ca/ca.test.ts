@@ -186,7 +186,7 @@ describe("rotating tokens", () => {
     await ca.issue({ address: "", nodeId: created.nodeId }, joining({ joinToken: "" }));
   });
 
-  test("while a certificate is being made refuses the old token (C2)", async () => {
+  test("while a certificate is being made refuses the old token (CA2)", async () => {
     const slow = newCa({
       ...pki,
       issue: async (...args) => {
@@ -237,7 +237,7 @@ describe("a renewal", () => {
     await expect(ca.issue(caller, joining())).rejects.toMatchObject({ kind: "PermissionDenied", message: says });
   });
 
-  test("is refused to a node removed while it is made (C2)", async () => {
+  test("is refused to a node removed while it is made (CA2)", async () => {
     const joined = await ca.issue(stranger, joining());
     const slow = newCa({
       ...pki,

@@ -131,7 +131,7 @@ if (has("openssl")) {
     });
   });
 
-  test("in any order of rotations, reports and renewals, every node trusts every other node (C6)", () => {
+  test("in any order of rotations, reports and renewals, every node trusts every other node (CA6)", () => {
     const random = new SeededRandom(7);
     const pick = <T>(items: readonly T[]) => items[Math.floor(random.next() * items.length)] as T;
     const plain = { ...pki, issuerOf: (pem: string) => ({ subject: Buffer.of(), publicKey: Buffer.from(pem) }) };

@@ -1,4 +1,4 @@
-// Delays the order to stop a task until no node sends the task new connections (D7). None of this is stored: a new
+// Delays the order to stop a task until no node sends the task new connections (DP7). None of this is stored: a new
 // leader asks the nodes again.
 
 import type { Clock, Counter, Log, Metrics, Timer } from "../../../base/index.js";
