@@ -11,6 +11,7 @@ import {
   messageOf,
   type Random,
   SwarmError,
+  settledWithin,
 } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { type Pki, parseUnlockKey } from "../manager/ca/index.js";
@@ -27,7 +28,6 @@ import { isManager, Member } from "./member.js";
 import { sha256 } from "./storage/digest.js";
 import { MembershipRecord, moved } from "./storage/membership-record.js";
 import { folders, type State, type SwarmMembership } from "./storage/state.js";
-import { settledWithin } from "./within.js";
 
 /** A new swarm must have a leader and a ready first node within this time. */
 const initMs = 20_000;

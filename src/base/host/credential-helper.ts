@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import type { Clock } from "../clock.js";
 import { SwarmError } from "../errors.js";
+import { parseGoFields } from "../json.js";
 import type { AskCredentialHelper, RegistryCredentials } from "../registry-credentials.js";
 
 const helperMs = 10_000;
@@ -62,21 +63,10 @@ function run(program: string, input: string, clock: Clock, signal: AbortSignal |
 }
 
 function credentialsIn(output: string, program: string): RegistryCredentials | undefined {
-  const { username = "", secret } = fieldsOf(output);
+  const { username = "", secret } = parseGoFields(output) ?? {};
   if (typeof username !== "string" || typeof secret !== "string")
     throw failure(program, "printed no JSON with Username and Secret");
   return secret === "" ? undefined : { username, secret };
-}
-
-/** Docker ignores the case of the names. */
-function fieldsOf(json: string): Readonly<Record<string, unknown>> {
-  try {
-    return Object.fromEntries(
-      Object.entries(JSON.parse(json) as object).map(([key, value]) => [key.toLowerCase(), value]),
-    );
-  } catch {
-    return {};
-  }
 }
 
 function failure(program: string, text: string): SwarmError {

@@ -50,5 +50,3 @@ export function stacksOf(board: Tables): readonly Stack[] {
       return { name, services, networks: byName(new Set([...used, ...((name && made.get(name)) || [])])) };
     });
 }
-
-export { groupBy };

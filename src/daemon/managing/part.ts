@@ -6,8 +6,8 @@ import {
   type Disk,
   InvariantError,
   joinAddress,
-  LastingTrouble,
   messageOf,
+  ProblemLog,
   type Random,
   SwarmError,
   sleep,
@@ -57,7 +57,7 @@ export class ManagerPart {
   #isAlone = false;
   /** Monotonic; undefined: no further try is planned. */
   #retryAtMs: number | undefined;
-  readonly #trouble: LastingTrouble;
+  readonly #trouble: ProblemLog;
 
   constructor(modules: ManagerPartModules) {
     this.#modules = modules;
@@ -66,7 +66,7 @@ export class ManagerPart {
       began: "the manager broke, the worker goes on",
       over: "the manager runs again",
     } as const;
-    this.#trouble = new LastingTrouble(texts, modules.log);
+    this.#trouble = new ProblemLog(texts, modules.log);
   }
 
   /** The running manager; absent on a worker, and while the part is broken. */

@@ -34,10 +34,6 @@ export class Images {
     this.#all.set(name, { name, id: this.#all.get(name)?.id ?? newId, pulledWallMs });
   }
 
-  remove(image: string): void {
-    this.#all.delete(familiarName(image));
-  }
-
   fail(image: string, fault: PullFault | undefined): void {
     if (fault) this.#faults.set(familiarName(image), fault);
     else this.#faults.delete(familiarName(image));

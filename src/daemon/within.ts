@@ -1,1 +1,0 @@
-export { settledWithin } from "../base/index.js";
