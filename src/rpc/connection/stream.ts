@@ -2,7 +2,7 @@
 // reader asks for it. One is written only after the last write was taken.
 
 import type { Readable, Writable } from "node:stream";
-import { Metadata, type ServerDuplexStream } from "@grpc/grpc-js";
+import { Metadata, type ServerDuplexStream, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
 import { type Log, onAbort, orAborted, SwarmError, Wake } from "../../base/index.js";
 import type { Peer } from "../server/access.js";
 import { contextOf } from "../server/authorization.js";
@@ -15,6 +15,16 @@ export interface StreamCall<In> {
   readonly incoming: AsyncIterable<In>;
   /** Aborted when the peer is gone or this server stops. */
   readonly signal: AbortSignal;
+}
+
+/** The handler of a method with one request and one answer. */
+export function serveUnary<In, Out>(answer: (call: ServerUnaryCall<In, Out>) => Promise<Out>, log: Log) {
+  return (call: ServerUnaryCall<In, Out>, send: sendUnaryData<Out>): void => {
+    answer(call).then(
+      (response) => send(null, response),
+      (error: unknown) => send(statusOf(error, log)),
+    );
+  };
 }
 
 /** Answers a stream with the messages of `answer`, and ends it after the last one. Never rejects. */

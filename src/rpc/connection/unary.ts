@@ -2,6 +2,7 @@
 
 import { type CallOptions, type Client, type ClientUnaryCall, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { dialError } from "./dial-error.js";
+import { NotTheLeader } from "./status.js";
 
 /** Starts the call on a generated client. */
 type Start<Response> = (
@@ -36,5 +37,20 @@ export async function callOnce<Response>(
   } finally {
     signal.removeEventListener("abort", cancel);
     client.close();
+  }
+}
+
+/** A manager that does not lead names the leader. That one may have lost the leadership since. */
+const redirectsMax = 3;
+
+/** Calls `addr`. If that is another manager and knows the leader, the leader is called. */
+export async function callLeader<Response>(addr: string, call: (addr: string) => Promise<Response>): Promise<Response> {
+  for (let at = addr, redirects = 0; ; redirects += 1) {
+    try {
+      return await call(at);
+    } catch (error) {
+      at = error instanceof NotTheLeader ? error.leaderAddr : "";
+      if (at === "" || redirects >= redirectsMax) throw error;
+    }
   }
 }

@@ -4,11 +4,11 @@ import type { ServerUnaryCall, sendUnaryData } from "@grpc/grpc-js";
 import { type Log, SwarmError } from "../../base/index.js";
 import type { GetRootRequest, GetRootResponse, IssueRequest, IssueResponse } from "../../gen/skep/v1/ca.js";
 import { CaService } from "../../gen/skep/v1/ca_service.js";
-import { NotTheLeader, statusOf } from "../connection/status.js";
+import { serveUnary } from "../connection/stream.js";
 import { strangerText } from "../server/access.js";
 import { contextOf } from "../server/authorization.js";
 import { type Binding, defineBinding } from "../server/binding.js";
-import type { ManagerCalls } from "./manager-calls.js";
+import { leaderOf, type ManagerCalls } from "./manager-calls.js";
 
 export function caBinding(manager: ManagerCalls, log: Log): Binding {
   return defineBinding(
@@ -17,12 +17,7 @@ export function caBinding(manager: ManagerCalls, log: Log): Binding {
     {
       getRoot: (_call: ServerUnaryCall<GetRootRequest, GetRootResponse>, answer: sendUnaryData<GetRootResponse>) =>
         answer(null, { certificate: manager.root() }),
-      issue: (call: ServerUnaryCall<IssueRequest, IssueResponse>, answer: sendUnaryData<IssueResponse>) => {
-        issue(call, manager).then(
-          (response) => answer(null, response),
-          (error: unknown) => answer(statusOf(error, log)),
-        );
-      },
+      issue: serveUnary<IssueRequest, IssueResponse>((call) => issue(call, manager), log),
     },
   );
 }
@@ -32,8 +27,7 @@ async function issue(
   manager: ManagerCalls,
 ): Promise<IssueResponse> {
   const { peer } = contextOf(call);
-  const leader = manager.leader();
-  if (leader === undefined) throw new NotTheLeader(manager.leaderAddr());
+  const leader = leaderOf(manager);
   if (peer.node === undefined && peer.problem !== undefined && call.request.expiredCertificate === "") {
     throw new SwarmError("PermissionDenied", strangerText(peer.problem));
   }

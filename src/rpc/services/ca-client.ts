@@ -3,15 +3,12 @@
 import type { GetRootResponse, IssueRequest, IssueResponse } from "../../gen/skep/v1/ca.js";
 import { CaClient } from "../../gen/skep/v1/ca_service.js";
 import { clientTo, type Trust } from "../connection/dial.js";
-import { NotTheLeader } from "../connection/status.js";
-import { callOnce } from "../connection/unary.js";
+import { callLeader, callOnce } from "../connection/unary.js";
 
 /** The bound of each try, as in Docker. */
 const rootMs = 5_000;
 /** Longer, because a certificate must be committed first. */
 const issueMs = 10_000;
-/** A manager that does not lead names the leader. That one may have lost the leadership since. */
-const redirectsMax = 3;
 
 /**
  * The root certificate that the manager shows, as PEM. The connection was not verified, so compare it with the token's
@@ -31,16 +28,9 @@ export async function issueCertificate(
   request: IssueRequest,
   signal: AbortSignal,
 ): Promise<IssueResponse> {
-  let at = addr;
-  for (let redirects = 0; ; redirects += 1) {
-    try {
-      const client = clientTo(CaClient, at, trust);
-      const options = { addr: at, deadlineMs: issueMs, signal };
-      return await callOnce<IssueResponse>(client, (...call) => client.issue(request, ...call), options);
-    } catch (error) {
-      const next = error instanceof NotTheLeader ? error.leaderAddr : "";
-      if (next === "" || redirects >= redirectsMax) throw error;
-      at = next;
-    }
-  }
+  return await callLeader(addr, (at) => {
+    const client = clientTo(CaClient, at, trust);
+    const options = { addr: at, deadlineMs: issueMs, signal };
+    return callOnce<IssueResponse>(client, (...call) => client.issue(request, ...call), options);
+  });
 }

@@ -4,11 +4,10 @@ import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { asError, invariant, type Log, Queue } from "../../base/index.js";
 import type { LogBatch, LogPublished } from "../../gen/skep/v1/logs.js";
 import { LogsService } from "../../gen/skep/v1/logs_service.js";
-import { NotTheLeader } from "../connection/status.js";
 import { type StreamCall, serveStream } from "../connection/stream.js";
 import { members } from "../server/access.js";
 import { type Binding, defineBinding } from "../server/binding.js";
-import type { ManagerCalls } from "./manager-calls.js";
+import { leaderOf, type ManagerCalls } from "./manager-calls.js";
 
 /** The maximum number of batches that a node may send without an answer: one is read while the other is sent. */
 export const batchesUnderWayMax = 2;
@@ -30,8 +29,7 @@ export function logsBinding(manager: ManagerCalls, log: Log): Binding {
 async function* answer(stream: StreamCall<LogBatch>, manager: ManagerCalls): AsyncGenerator<LogPublished, void, void> {
   const { node } = stream.peer;
   invariant(node !== undefined, "a publisher is a member (R1)");
-  const leader = manager.leader();
-  if (leader === undefined) throw new NotTheLeader(manager.leaderAddr());
+  const leader = leaderOf(manager);
   const answers = new Queue<LogPublished>("answers to a node that publishes logs", answersMax);
   const batches = answered(stream.incoming, () => answers.push({}));
   leader.logs.publish(node.nodeId, batches, stream.signal).then(

@@ -5,6 +5,7 @@ import type { AgentMessage, ManagerMessage } from "../../gen/skep/v1/dispatcher.
 import type { LogBatch } from "../../gen/skep/v1/logs.js";
 import type { JoinMembersRequest, JoinMembersResponse } from "../../gen/skep/v1/members.js";
 import type { SessionPeer } from "../../model/index.js";
+import { NotTheLeader } from "../connection/status.js";
 
 export interface CaCalls {
   issue(
@@ -50,4 +51,11 @@ export interface ManagerCalls {
   leader(): LeaderCalls | undefined;
   /** host:port of the leader as this manager knows it; "" when it knows none. */
   leaderAddr(): string;
+}
+
+/** Throws NotTheLeader, with the leader's address, while this manager does not lead. */
+export function leaderOf(manager: ManagerCalls): LeaderCalls {
+  const leader = manager.leader();
+  if (leader === undefined) throw new NotTheLeader(manager.leaderAddr());
+  return leader;
 }

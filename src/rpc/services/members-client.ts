@@ -4,13 +4,10 @@ import type { JoinMembersRequest, JoinMembersResponse, LeaveMembersResponse } fr
 import { MembersClient } from "../../gen/skep/v1/members_service.js";
 import type { Credentials } from "../connection/credentials.js";
 import { clientTo } from "../connection/dial.js";
-import { NotTheLeader } from "../connection/status.js";
-import { callOnce, type UnaryOptions } from "../connection/unary.js";
+import { callLeader, callOnce, type UnaryOptions } from "../connection/unary.js";
 
 /** Joining waits for a commit. Leaving waits until the caller no longer counts as a member. */
 const membersMs = 10_000;
-/** A manager that does not lead names the leader. That one may have lost the leadership since. */
-const redirectsMax = 3;
 
 /**
  * Asks to join the consensus, or announces another address for the same raft id. AlreadyExists: the raft id was a
@@ -23,32 +20,25 @@ export function joinMembers(
   request: JoinMembersRequest,
   signal: AbortSignal,
 ): Promise<JoinMembersResponse> {
-  return callLeader(addr, as, signal, (client, options) =>
+  return callMembers(addr, as, signal, (client, options) =>
     callOnce<JoinMembersResponse>(client, (...call) => client.join(request, ...call), options),
   );
 }
 
 /** Leaves the consensus for good. Resolves once this node no longer counts as a member. */
 export async function leaveMembers(addr: string, as: Credentials, signal: AbortSignal): Promise<void> {
-  await callLeader(addr, as, signal, (client, options) =>
+  await callMembers(addr, as, signal, (client, options) =>
     callOnce<LeaveMembersResponse>(client, (...call) => client.leave({}, ...call), options),
   );
 }
 
-async function callLeader<Response>(
+async function callMembers<Response>(
   addr: string,
   as: Credentials,
   signal: AbortSignal,
   call: (client: InstanceType<typeof MembersClient>, options: UnaryOptions) => Promise<Response>,
 ): Promise<Response> {
-  let at = addr;
-  for (let redirects = 0; ; redirects += 1) {
-    try {
-      return await call(clientTo(MembersClient, at, { as }), { addr: at, deadlineMs: membersMs, signal });
-    } catch (error) {
-      const next = error instanceof NotTheLeader ? error.leaderAddr : "";
-      if (next === "" || redirects >= redirectsMax) throw error;
-      at = next;
-    }
-  }
+  return await callLeader(addr, (at) =>
+    call(clientTo(MembersClient, at, { as }), { addr: at, deadlineMs: membersMs, signal }),
+  );
 }
