@@ -1,8 +1,8 @@
 // Puts together everything that runs only while this manager leads: the loops, the dispatcher, the CA and control.
 
-import { type AskCredentialHelper, type Clock, type Log, type Metrics, type Random, Scope } from "../base/index.js";
+import { type AskCredentialHelper, type Random, Scope } from "../base/index.js";
 import { Scheduler } from "../scheduler/index.js";
-import type { Store, Writer } from "../store/index.js";
+import { type LoopModules, type Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
@@ -28,13 +28,8 @@ export interface LeadingOptions {
   readonly onFailure: (component: string, error: Error) => void;
 }
 
-export interface LeadingModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
+export interface LeadingModules extends LoopModules {
   readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
   readonly pki: Pki;
   readonly askCredentialHelper?: AskCredentialHelper;
   readonly self: KnownManager;

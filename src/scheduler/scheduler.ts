@@ -1,17 +1,16 @@
 // The scheduler's loop. A round places the tasks that may find a node and writes that; the others learn why they wait.
 // All work is done in slices, so that a large cluster or service does not hold the process.
 
-import { type Clock, type Counter, type Log, type Metrics, Wake, type WallTime, wallTime } from "../base/index.js";
+import { type Counter, Wake, type WallTime, wallTime } from "../base/index.js";
 import type { NodeVolumes } from "../model/index.js";
 import {
   type ControlLoop,
   dataUserOf,
+  type LoopModules,
   type RowChange,
   runControlLoop,
-  type Store,
   type Transaction,
   type View,
-  type Writer,
 } from "../store/index.js";
 import { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/filters.js";
@@ -28,12 +27,7 @@ const sliceMs = 6;
  */
 const freedMax = 64;
 
-export interface SchedulerModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly metrics: Metrics;
+export interface SchedulerModules extends LoopModules {
   readonly volumes: Pick<NodeVolumes, "list">;
   /** Calls `fn` once everything that is ready now has run. Absent: the clock's next moment is used. */
   readonly nextTurn?: (fn: () => void) => void;

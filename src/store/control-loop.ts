@@ -1,13 +1,22 @@
 // The skeleton of every loop on the leader. It reads all rows once, follows the commits, and works when it is woken.
 
-import { type Clock, childController, SwarmError, sleep, Wake } from "../base/index.js";
+import { type Clock, childController, type Log, type Metrics, SwarmError, sleep, Wake } from "../base/index.js";
 import { UnknownOutcome } from "./log.js";
 import type { TableName } from "./schema.js";
-import type { Store } from "./store.js";
+import { type Store, type Writer } from "./store.js";
 import type { Reader, RowChange } from "./watch.js";
 
 /** How long a loop waits after a failed write before it looks at all rows again. */
 const retryMs = 100;
+
+/** The modules that the leader gives to each of its parts. */
+export interface LoopModules {
+  readonly store: Store;
+  readonly writer: Writer;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: Metrics;
+}
 
 export interface ControlLoop {
   readonly tables: readonly TableName[];

@@ -11,7 +11,7 @@
  *
  * Start at store.ts; draft.ts holds transactions, watch.ts tells loops what was committed, schema.ts lists the tables.
  */
-export { type ControlLoop, runControlLoop } from "./control-loop.js";
+export { type ControlLoop, type LoopModules, runControlLoop } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";
 export { asWritten, levelIn, levelRefusal, mayWrite, newestLevel, requireWhole, requireWritable } from "./format.js";

@@ -2,11 +2,8 @@
 // run out.
 
 import {
-  type Clock,
   type Counter,
   invariant,
-  type Log,
-  type Metrics,
   messageOf,
   millis,
   newId,
@@ -20,7 +17,7 @@ import type { IssueRequest, IssueResponse } from "../../gen/skep/v1/ca.js";
 import { Node, NodeState, type RootCa } from "../../gen/skep/v1/objects.js";
 import { type CaConfig, NodeAvailability, type NodeRole } from "../../gen/skep/v1/specs.js";
 import { trustedRoots } from "../../model/index.js";
-import { NotLeader, type Store, type Transaction, UnknownOutcome, type View, type Writer } from "../../store/index.js";
+import { type LoopModules, NotLeader, type Transaction, UnknownOutcome, type View } from "../../store/index.js";
 import { type CertificateGrant, grantFor, type Shown } from "./grant.js";
 import type { IssuedCertificate, SigningRoot } from "./pki.js";
 import { nodeProfile } from "./profile.js";
@@ -46,13 +43,8 @@ export interface Caller {
   readonly nodeId?: string | undefined;
 }
 
-export interface CaModules extends SignerModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
+export interface CaModules extends SignerModules, LoopModules {
   readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
 }
 
 export class Ca {

@@ -1,22 +1,12 @@
 // The dispatcher on the leader. It tells sessions what changed in the store, judges which nodes are alive, and stores
 // the agents' reports.
 
-import {
-  type Clock,
-  childController,
-  type Gauge,
-  type Log,
-  type Metrics,
-  type Random,
-  sleep,
-  Wake,
-  wallTime,
-} from "../../base/index.js";
+import { childController, type Gauge, type Random, sleep, Wake, wallTime } from "../../base/index.js";
 import type { AgentMessage, ManagerMessage, ManagerPeer, UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { type Attachment, type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import type { TransferOrder, TransferReport } from "../../gen/skep/v1/transfer.js";
 import type { SessionPeer } from "../../model/index.js";
-import { type RowChange, runControlLoop, type Store, type TableName, type Writer } from "../../store/index.js";
+import { type LoopModules, type RowChange, runControlLoop, type TableName } from "../../store/index.js";
 import { Liveness } from "./liveness.js";
 import { type LogRequests, noLogs } from "./log-requests.js";
 import { AttachmentReports } from "./networks/attachments.js";
@@ -41,13 +31,8 @@ const nodesMax = 100;
 /** The number of rows read before the loop yields to other work. */
 const lookedMax = 1_000;
 
-export interface DispatcherModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
+export interface DispatcherModules extends LoopModules {
   readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
   /** The managers and their present addresses, which agents remember. */
   managers(): readonly ManagerPeer[];
   /** The logs that nodes are asked for; absent: none. */

@@ -1,19 +1,18 @@
 // Keeps node roles and the members of the consensus as users want them. It checks them, takes one step (role-step.ts),
 // and checks again.
 
-import { type Clock, type Log, newId, type Random, sleep, type Timer, Wake } from "../../base/index.js";
+import { newId, type Random, sleep, type Timer, Wake } from "../../base/index.js";
 import { type ConfChange, ConfChangeKind } from "../../gen/skep/raft/v1/raft.js";
 import type { Cluster, Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import {
   anyManager,
+  type LoopModules,
   mayWrite,
   type RowChange,
   runControlLoop,
-  type Store,
   type TableName,
   type Transaction,
-  type Writer,
 } from "../../store/index.js";
 import { defaultIngress } from "../control/index.js";
 import { asStoreError, type Consensus } from "./consensus.js";
@@ -36,15 +35,11 @@ const waitMs = 10_000;
 /** The maximum number of removed raft ids that are remembered. A log older than that fits no cluster any more. */
 export const removedRaftIdsMax = 1_000;
 
-export interface RoleManagerModules {
+export interface RoleManagerModules extends Omit<LoopModules, "metrics"> {
   readonly self: KnownManager;
-  readonly store: Store;
-  readonly writer: Writer;
   readonly consensus: Consensus;
   readonly heard: Heard;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: Log;
 }
 
 export class RoleManager {

@@ -1,19 +1,10 @@
 // The steps of one move: copy while the tasks run, stop them, copy the rest, and change the home.
 
-import {
-  type Clock,
-  childController,
-  isKind,
-  type Log,
-  messageOf,
-  SwarmError,
-  sleep,
-  wallTime,
-} from "../../base/index.js";
+import { childController, isKind, messageOf, SwarmError, sleep, wallTime } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type VolumeMove } from "../../gen/skep/v1/volume.js";
 import { type CopyProgress, nodeName, type VolumeCopier } from "../../model/index.js";
-import type { Store, Transaction, View, Writer } from "../../store/index.js";
+import { type LoopModules, type Transaction, type View } from "../../store/index.js";
 import { groupOf, mustLeave } from "./group.js";
 import { beginSwitch, dropMove, failMove, finishMove, volumesOfMove } from "./rows.js";
 import { tasksStopped } from "./stopped.js";
@@ -26,11 +17,7 @@ const retryMs = 500;
 const shortPassMs = 5_000;
 const passesMax = 4;
 
-export interface MoveModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
-  readonly log: Log;
+export interface MoveModules extends Omit<LoopModules, "metrics"> {
   readonly copier: VolumeCopier;
 }
 

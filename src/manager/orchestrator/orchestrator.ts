@@ -1,9 +1,9 @@
 // The control loop of all services. It queues what a committed change concerns and reconciles it. Later it does so
 // again when a delay is over.
 
-import { type Clock, type Log, newId, type Random, type Timer, Wake } from "../../base/index.js";
+import { newId, type Random, type Timer, Wake } from "../../base/index.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
-import { type ControlLoop, type RowChange, runControlLoop, type Store, type Writer } from "../../store/index.js";
+import { type ControlLoop, type LoopModules, type RowChange, runControlLoop } from "../../store/index.js";
 import { ChangeFilter } from "./change-filter.js";
 import { type ReconcileResult, reconcile } from "./reconcile.js";
 import { SlotCaches, type SlotCachesOptions } from "./slot-caches.js";
@@ -19,12 +19,8 @@ const reconcileMs = 3;
  */
 const shareMax = 500;
 
-export interface OrchestratorModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
+export interface OrchestratorModules extends Omit<LoopModules, "metrics"> {
   readonly random: Random;
-  readonly log: Log;
 }
 
 export class Orchestrator implements ControlLoop {
