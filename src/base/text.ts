@@ -5,6 +5,12 @@ export function plural(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
+/** `a, b and 7 more`: the first `max` names, of `total` in all. */
+export function listSome(names: readonly string[], max: number, total = names.length): string {
+  const shown = names.slice(0, max);
+  return shown.join(", ") + (total > shown.length ? ` and ${total - shown.length} more` : "");
+}
+
 /** Cuts a text to `length` UTF-16 units; the last one is then an ellipsis. */
 export function truncate(text: string, length: number): string {
   return text.length <= length ? text : `${text.slice(0, length - 1)}…`;

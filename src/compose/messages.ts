@@ -1,5 +1,5 @@
 // Errors and warnings. Each starts with the file, the line and the key (Y1).
-import { nearest } from "../base/index.js";
+import { listSome, nearest } from "../base/index.js";
 import type { Place } from "./tree.js";
 
 export class ComposeError extends Error {
@@ -56,8 +56,8 @@ export class Warnings {
         const where = place.file === file ? `line ${place.line}` : placeText({ ...place, key: "" });
         return place.line === 0 ? subject : `${subject} (${where})`;
       });
-      const more = others.length > shown.length ? ` and ${others.length - shown.length} more` : "";
-      return `${text.replace(/\.?$/, text.endsWith("?") ? "" : ".")} Likewise: ${shown.join(", ")}${more}`;
+
+      return `${text.replace(/\.?$/, text.endsWith("?") ? "" : ".")} Likewise: ${listSome(shown, shown.length, others.length)}`;
     });
   }
 }

@@ -1,5 +1,6 @@
 // The warnings of `system status` about the containers of this node. Pure.
 
+import { listSome } from "../../base/index.js";
 import type { Leftover, Standing } from "../../worker/index.js";
 
 /** The most tasks or containers that one warning names. */
@@ -29,6 +30,5 @@ export function leftoverTexts(leftovers: readonly Leftover[]): readonly string[]
 }
 
 function listed(parts: readonly string[]): string {
-  const more = parts.length > namedMax ? ` and ${parts.length - namedMax} more` : "";
-  return `${parts.toSorted().slice(0, namedMax).join(", ")}${more}`;
+  return listSome(parts.toSorted(), namedMax);
 }

@@ -1,6 +1,6 @@
 // Where the swarm's data is, and what is wrong with it.
 
-import type { Metrics } from "../../base/index.js";
+import { listSome, type Metrics } from "../../base/index.js";
 import {
   type DataSummary,
   type ExplainedData,
@@ -104,9 +104,9 @@ function riskWarning(view: View, atRisk: readonly Service[]): readonly string[] 
     .filter((each) => specOf(view, each).annotations?.labels[dataLabel] !== "prefer")
     .map(({ name }) => name);
   if (names.length === 0) return [];
-  const more = names.length > volumesListedMax ? ` and ${names.length - volumesListedMax} more` : "";
+
   return [
-    `${names.slice(0, volumesListedMax).join(", ")}${more} would start without data on another node after a failure or a drain, because the swarm's data policy is prefer. 'skep swarm update --data-policy follow' keeps each task with its data.`,
+    `${listSome(names, volumesListedMax)} would start without data on another node after a failure or a drain, because the swarm's data policy is prefer. 'skep swarm update --data-policy follow' keeps each task with its data.`,
   ];
 }
 

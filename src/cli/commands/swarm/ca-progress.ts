@@ -1,4 +1,5 @@
 // Waits for the end of a root rotation. It shows the current step on stderr, and names the nodes that hold it up.
+import { listSome } from "../../../base/index.js";
 import type { Node, Swarm } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";
@@ -92,7 +93,5 @@ function hasKey(bundle: string | undefined, key: string): boolean {
 }
 
 function namesOf(nodes: readonly Node[]): string {
-  const names = nodes.map(({ ID, Description }) => Description.Hostname ?? ID).sort();
-  const more = names.length > namedNodesMax ? ` and ${names.length - namedNodesMax} more` : "";
-  return names.slice(0, namedNodesMax).join(", ") + more;
+  return listSome(nodes.map(({ ID, Description }) => Description.Hostname ?? ID).sort(), namedNodesMax);
 }

@@ -1,6 +1,6 @@
 // `skep system status`: the health of the cluster and of the asked node, in a few lines.
 
-import { plural } from "../../../base/index.js";
+import { listSome, plural } from "../../../base/index.js";
 import type {
   DataSummary,
   LocalNodeStatus,
@@ -89,8 +89,7 @@ function tasksText({ Running, Pending, Failing, FailingSince, Waiting }: TasksSu
 const atRiskShown = 10;
 
 function dataText({ Volumes, Moving, Problems, AtRisk }: DataSummary): string {
-  const more = AtRisk.length > atRiskShown ? ` and ${AtRisk.length - atRiskShown} more` : "";
-  const risk = AtRisk.length === 0 ? [] : [`at risk: ${AtRisk.slice(0, atRiskShown).join(", ")}${more}`];
+  const risk = AtRisk.length === 0 ? [] : [`at risk: ${listSome(AtRisk, atRiskShown)}`];
   return [plural(Volumes, "volume"), `${Moving} moving`, plural(Problems, "problem"), ...risk].join(" · ");
 }
 
