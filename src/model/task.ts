@@ -1,7 +1,7 @@
 // The life of a task: its states, the parts that may change them, and how a new task looks.
 
 import { millis, type WallTime } from "../base/index.js";
-import { type RestartRecord, type Task, TaskState } from "../gen/skep/v1/objects.js";
+import { type RestartRecord, type Task, TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
 
 /** The parts that write a task's status (see docs/architecture.md, "Who writes what"). */
 export type StatusWriter = "allocator" | "scheduler" | "agent" | "orphaning" | "enforcer";
@@ -133,4 +133,10 @@ export function newTask(task: NewTask): Task {
     jobIteration: task.jobIteration,
     networkIds: [],
   };
+}
+
+/** The status that a manager gives to a task. The facts of the task's container stay. */
+export function managerStatus(task: Task, now: WallTime, change: Partial<TaskStatus>): TaskStatus {
+  const none = { state: TaskState.PENDING, message: "", container: undefined, ports: [] };
+  return { ...none, ...task.status, err: "", timestamp: now, appliedAt: now, ...change };
 }

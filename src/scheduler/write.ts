@@ -1,8 +1,8 @@
 // The scheduler's writes. Each is checked once more inside the transaction, against the rows at that moment.
 
 import type { WallTime } from "../base/index.js";
-import { type Task, TaskState, type TaskStatus, WaitStage } from "../gen/skep/v1/objects.js";
-import { heldByPredecessor, isAnswering, isWanted, stateOf } from "../model/index.js";
+import { type Task, TaskState, WaitStage } from "../gen/skep/v1/objects.js";
+import { heldByPredecessor, isAnswering, isWanted, managerStatus, stateOf } from "../model/index.js";
 import { predecessorOf, type Transaction } from "../store/index.js";
 import type { Needs } from "./decide/needs.js";
 import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
@@ -68,7 +68,7 @@ export function explainWait(tx: Transaction, taskId: string, found: string, now:
   tx.put("task", {
     ...task,
     wait: { stage: WaitStage.SCHEDULER, reason, since },
-    status: { ...statusOf(task, now), err: reason },
+    status: managerStatus(task, now, { err: reason }),
   });
   return !isEarly;
 }
@@ -79,7 +79,7 @@ const replacing = "waiting for the task it replaces to stop";
 export function shutDown(tx: Transaction, taskId: string, now: WallTime): void {
   const task = tx.table("task").get(taskId);
   if (task === undefined || !isStale(task)) return;
-  const status = { ...statusOf(task, now), state: TaskState.SHUTDOWN, message: "shutdown" };
+  const status = managerStatus(task, now, { state: TaskState.SHUTDOWN, message: "shutdown" });
   if (task.wait === undefined) tx.setStatus(taskId, status);
   else tx.put("task", { ...task, wait: undefined, status });
 }
@@ -100,17 +100,4 @@ function stillAccepts(tx: Transaction, { info, needs, basis }: Assignment): bool
   if (basis?.keptHome === info.id) return isAnswering(node);
   if (node === undefined || !needs.matches(node)) return false;
   return acceptsTasks(node) || (basis?.pausedHome === node.id && isOnlyPaused(node));
-}
-
-function statusOf(task: Task, now: WallTime): TaskStatus {
-  return {
-    state: TaskState.PENDING,
-    message: "",
-    container: undefined,
-    ports: [],
-    ...task.status,
-    err: "",
-    timestamp: now,
-    appliedAt: now,
-  };
 }

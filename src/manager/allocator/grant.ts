@@ -3,7 +3,7 @@
 import type { WallTime } from "../../base/index.js";
 import { type Network, type Task, TaskState, type TaskWait, WaitStage } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { ingressPortsOf } from "../../model/index.js";
+import { ingressPortsOf, managerStatus } from "../../model/index.js";
 import { freePort } from "./work-queue.js";
 
 export interface GrantedAddress {
@@ -64,16 +64,7 @@ function waiting(networkId: string, reason: string): Grant {
 
 /** The status of a task that has everything from the allocator: "pending task scheduling". */
 export function pendingStatus(task: Task, now: WallTime): NonNullable<Task["status"]> {
-  return {
-    container: undefined,
-    ports: [],
-    ...task.status,
-    timestamp: now,
-    appliedAt: now,
-    state: TaskState.PENDING,
-    message: "pending task scheduling",
-    err: "",
-  };
+  return managerStatus(task, now, { state: TaskState.PENDING, message: "pending task scheduling" });
 }
 
 /** Why a NEW task waits. The object stays the same while the reason does. */

@@ -4,6 +4,7 @@
 import { type Clock, Wake, type WallTime, wallTime } from "../../../base/index.js";
 import { type Node, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { managerStatus } from "../../../model/index.js";
 import {
   type ControlLoop,
   type RowChange,
@@ -107,16 +108,8 @@ function askedNow(tx: Transaction, task: Task): ServiceSpec | undefined {
 const rejectionsMax = 1_000;
 
 function rejected({ task, reason }: Rejection, now: WallTime): NonNullable<Task["status"]> {
-  return {
-    container: undefined,
-    ports: [],
-    ...task.status,
-    timestamp: now,
-    appliedAt: now,
-    state: TaskState.REJECTED,
-    message: "task rejected by constraint enforcer",
-    err: reason,
-  };
+  const message = "task rejected by constraint enforcer";
+  return managerStatus(task, now, { state: TaskState.REJECTED, message, err: reason });
 }
 
 /** Whether something changed that constraints and reservations depend on. */
