@@ -43,7 +43,7 @@ export interface Caller {
   readonly nodeId?: string | undefined;
 }
 
-export interface CaModules extends SignerModules, LoopModules {
+export interface CaModules extends Omit<SignerModules, "log">, LoopModules {
   readonly random: Random;
 }
 
