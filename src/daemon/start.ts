@@ -2,26 +2,16 @@
 
 import { join } from "node:path";
 import type { InitOptions, JoinOptions, RestoreOptions } from "../api/index.js";
-import {
-  type AskCredentialHelper,
-  type Clock,
-  type Disk,
-  type Log,
-  type Metrics,
-  messageOf,
-  type Random,
-  SwarmError,
-  settledWithin,
-} from "../base/index.js";
+import { type AskCredentialHelper, type Metrics, messageOf, SwarmError, settledWithin } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
-import { type Pki, parseUnlockKey } from "../manager/ca/index.js";
+import { parseUnlockKey } from "../manager/ca/index.js";
 import type { ForwardHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
 import type { ApiSocket, HostFiles, HostNetwork, PayloadFolder } from "../worker/index.js";
 import { hostOf } from "./connection/address.js";
 import { Connector } from "./connection/connector.js";
 import { LeaderNews } from "./connection/leader-news.js";
-import { adopt, joinSwarm, loadIdentity, type NodeIdentity } from "./identity/index.js";
+import { adopt, type IdentityModules, joinSwarm, loadIdentity, type NodeIdentity } from "./identity/index.js";
 import { KeyRing, sealerFor } from "./keys/index.js";
 import { type Beginning, ManagerPart, newRaftId } from "./managing/index.js";
 import { isManager, Member } from "./member.js";
@@ -44,10 +34,8 @@ export interface MemberStarterOptions {
   readonly onFatal: (error: Error) => void;
 }
 
-export interface MemberStarterModules {
+export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest"> {
   readonly state: State;
-  /** The data folder. */
-  readonly disk: Disk;
   readonly engine: Engine;
   /** The network of the engine's host; absent: the node takes no part in overlay networks. */
   readonly network?: HostNetwork;
@@ -55,11 +43,7 @@ export interface MemberStarterModules {
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
-  readonly pki: Pki;
   readonly askCredentialHelper?: AskCredentialHelper;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
   readonly metrics: Metrics;
   /** Answers an API request that another manager received. */
   readonly answer: ForwardHandler;

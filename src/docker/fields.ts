@@ -15,12 +15,7 @@ export type Texts = readonly string[];
 interface Options extends Versions {
   readonly shown?: boolean;
 }
-interface Versions {
-  readonly since?: ApiVersion;
-  readonly isIgnoredBefore?: boolean;
-  readonly isWhole?: boolean;
-  readonly isOurs?: boolean;
-}
+type Versions = Pick<Field<string, unknown, unknown>, "since" | "isIgnoredBefore" | "isWhole" | "isOurs">;
 /** For a field that Docker does not have. Its value is undefined if a client leaves it out. */
 export const ours = { isOurs: true } as const;
 /** For a field that Docker ignores when a client older than `since` sends it. */

@@ -31,15 +31,7 @@ export interface Field<At extends string, Value, Json, Taken = Value> {
 }
 
 /** Any field. `never` makes every parameter of `write` acceptable. */
-interface AnyField {
-  readonly at: string;
-  readonly go: string;
-  readonly since?: ApiVersion;
-  readonly isIgnoredBefore?: boolean;
-  readonly isWhole?: boolean;
-  readonly isOurs?: boolean;
-  readonly table?: AnyTable;
-  readonly embeds?: boolean;
+interface AnyField extends Omit<Field<string, unknown, unknown>, "read" | "write"> {
   readonly read: (from: Reader, name: string) => unknown;
   readonly write: (value: never) => unknown;
 }

@@ -29,18 +29,14 @@ import { Reporter } from "./reporter.js";
 import type { Connection } from "./session.js";
 import type { Standing } from "./standing.js";
 import type { LocalState } from "./state.js";
-import { Tasks } from "./tasks.js";
+import { Tasks, type TasksOptions } from "./tasks.js";
 import type { VolumeFiles } from "./transfer/files.js";
 import { TransferJobs } from "./transfer/jobs.js";
 import { exposeUsage } from "./usage/metrics.js";
 import { UsageSampler } from "./usage/sampler.js";
 import { pruneVolumes } from "./volumes.js";
 
-export interface WorkerOptions {
-  readonly nodeId: string;
-  readonly clusterId: string;
-  /** Differs after each restart of the machine: /proc/sys/kernel/random/boot_id. */
-  readonly bootId: string;
+export interface WorkerOptions extends Omit<TasksOptions, "name"> {
   /** The address at which other nodes reach this one; empty: the address that a manager sees. */
   readonly advertiseAddr: string;
   /** The maximum number of creates and starts at once. Absent: as many as the engine has processors, but at least 2. */

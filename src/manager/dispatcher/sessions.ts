@@ -1,10 +1,7 @@
 // The sessions of this leader: admits agents, and handles their messages.
 
 import {
-  type Clock,
   type Counter,
-  type Log,
-  type Metrics,
   messageOf,
   newId,
   orTimeout,
@@ -25,7 +22,7 @@ import {
 } from "../../gen/skep/v1/dispatcher.js";
 import type { TransferReport } from "../../gen/skep/v1/transfer.js";
 import type { SessionPeer } from "../../model/index.js";
-import { NotLeader, type Store } from "../../store/index.js";
+import { type LoopModules, NotLeader } from "../../store/index.js";
 import type { Liveness } from "./liveness.js";
 import type { LogRequests } from "./log-requests.js";
 import type { AttachmentReports } from "./networks/attachments.js";
@@ -45,12 +42,8 @@ const openMs = 5_000;
 /** The maximum number of open streams, including those that have not identified themselves. */
 export const sessionsMax = 10_000;
 
-export interface SessionsModules {
-  readonly store: Store;
-  readonly clock: Clock;
+export interface SessionsModules extends Omit<LoopModules, "writer"> {
   readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
   readonly liveness: Liveness;
   readonly rows: NodeRows;
   readonly reports: StatusReports;

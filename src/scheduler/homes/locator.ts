@@ -1,43 +1,22 @@
 // Keeps the rows of the table `volume` in line with the nodes. It asks them about data without a row and about rows in
 // doubt, writes the result, and moves a home after a task that has started elsewhere.
 
-import { type Clock, type Log, wallTime } from "../../base/index.js";
+import { type Log, wallTime } from "../../base/index.js";
 import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import {
-  hasLocalMounts,
-  isAnswering,
-  isBindFolder,
-  isWanted,
-  type LocalData,
-  type NodeVolumes,
-  stateOf,
-} from "../../model/index.js";
-import {
-  dataUserOf,
-  mayWrite,
-  type RowChange,
-  specOf,
-  type Transaction,
-  type View,
-  type Writer,
-} from "../../store/index.js";
+import { hasLocalMounts, isAnswering, isBindFolder, isWanted, type LocalData, stateOf } from "../../model/index.js";
+import { dataUserOf, mayWrite, type RowChange, specOf, type Transaction, type Writer } from "../../store/index.js";
 import { lastPlaced } from "./history.js";
 import { isInDoubt, judge, type Question } from "./judge.js";
 import { type Departure, putRow, recordStart } from "./record.js";
 import type { Finding } from "./stay.js";
-import { Survey } from "./survey.js";
+import { Survey, type SurveyModules } from "./survey.js";
 
 /** The tasks, and the rows, that one step looks at. */
 const stepMax = 100;
 
-export interface LocatorModules {
-  readonly store: View;
+export interface LocatorModules extends SurveyModules {
   readonly writer: Writer;
-  readonly clock: Clock;
   readonly log: Log;
-  readonly volumes: Pick<NodeVolumes, "list">;
-  /** Something is known about this data that its row does not show. */
-  readonly onNews: (id: string) => void;
   readonly warn: (departure: Departure) => void;
 }
 

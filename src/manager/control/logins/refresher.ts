@@ -1,20 +1,15 @@
 // Asks the credential helpers of the swarm's logins for new credentials. After a failure the last credentials stay.
 
-import { type Clock, type Gauge, type Log, type Metrics, messageOf, Wake } from "../../../base/index.js";
+import { type Gauge, messageOf, Wake } from "../../../base/index.js";
 import type { Login } from "../../../gen/skep/v1/login.js";
 import { deepEqual } from "../../../model/index.js";
-import { type ControlLoop, runControlLoop, type Store, type Writer } from "../../../store/index.js";
+import { type ControlLoop, type LoopModules, runControlLoop } from "../../../store/index.js";
 import type { Logins } from "./logins.js";
 
 const retryMs = 30_000;
 const helpersAtOnce = 4;
 
-interface LoginRefresherModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly metrics: Metrics;
+interface LoginRefresherModules extends LoopModules {
   readonly logins: Logins;
 }
 
