@@ -1,6 +1,7 @@
 // The text for users while nobody leads: Docker's sentence, then which managers answer, which do not, and what to do.
 // Pure.
 
+import { listSome } from "../base/index.js";
 import { noLeaderMessage } from "../manager/control/index.js";
 import type { Quorum, QuorumManager } from "../model/index.js";
 
@@ -14,20 +15,16 @@ export function noLeaderText(quorum: Quorum | undefined, nodeId: string): string
   const unreachable = managers.filter((manager) => !manager.reachable);
   const count = countText(managers);
   if (unreachable.length === 0) return `${noLeaderMessage}\n${count}: an election should end in a moment.`;
-  const lost = `unreachable: ${unreachable.slice(0, namedMax).map(unreachableText).join(", ")}${more(unreachable.length)}`;
+  const lost = `unreachable: ${listSome(unreachable.map(unreachableText), namedMax)}`;
   return `${noLeaderMessage}\n${count}; ${lost}.\n${adviceText(managers.length, unreachable.length, own)}`;
 }
 
 /** `1 of 3 answers (h1)`, `2 of 5 answer (h1, h2)`. */
 function countText(managers: readonly QuorumManager[]): string {
   const answering = managers.filter((manager) => manager.reachable);
-  const names = answering.slice(0, namedMax).map(nameOf).join(", ");
+  const names = listSome(answering.map(nameOf), namedMax);
   const verb = answering.length === 1 ? "answers" : "answer";
-  return `${answering.length} of ${managers.length} ${verb}${names === "" ? "" : ` (${names}${more(answering.length)})`}`;
-}
-
-function more(count: number): string {
-  return count > namedMax ? ` and ${count - namedMax} more` : "";
+  return `${answering.length} of ${managers.length} ${verb}${names === "" ? "" : ` (${names})`}`;
 }
 
 function unreachableText(manager: QuorumManager): string {

@@ -1,6 +1,6 @@
 // Writes where a task's data is, in the transaction that gives the task its node.
 
-import type { WallTime } from "../../base/index.js";
+import { listSome, type WallTime } from "../../base/index.js";
 import type { Node, Task } from "../../gen/skep/v1/objects.js";
 import { Volume } from "../../gen/skep/v1/volume.js";
 import {
@@ -84,11 +84,8 @@ export function ownedBy({ serviceName, slot }: DataUser, id: string): Volume {
 }
 
 export function silentText(view: View, silent: readonly string[]): string {
-  const more = silent.length > namedMax ? ` and ${silent.length - namedMax} more` : "";
-  return `${silent
-    .slice(0, namedMax)
-    .map((id) => nameOfNode(view, id))
-    .join(", ")}${more} did not answer`;
+  const names = silent.slice(0, namedMax).map((id) => nameOfNode(view, id));
+  return `${listSome(names, namedMax, silent.length)} did not answer`;
 }
 
 /** A task starts on a node. */

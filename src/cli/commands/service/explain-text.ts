@@ -1,5 +1,5 @@
 // Turns an explanation into sentences: how many tasks run, why others wait, what failed, and what would help.
-import { escapeControls, plural } from "../../../base/index.js";
+import { escapeControls, listSome, plural } from "../../../base/index.js";
 import type {
   ExplainedFailure,
   ExplainedWait,
@@ -106,7 +106,7 @@ export function waitLines(wait: ExplainedWait, nowMs: number, paint: Paint): rea
   const where = Stage === "node" && Node !== undefined ? `at ${Node} (${State})` : places[Stage];
   const until = Until === undefined ? "" : `, until ${moment(Until, nowMs)} at the latest`;
   return [
-    `${namesText(wait.Tasks, TaskCount)} ${TaskCount === 1 ? "has" : "have"} been waiting ${where} since ${moment(Since, nowMs)}${until}: ${Reason}.`,
+    `${listSome(wait.Tasks, namesMax, TaskCount)} ${TaskCount === 1 ? "has" : "have"} been waiting ${where} since ${moment(Since, nowMs)}${until}: ${Reason}.`,
     ...nodeTable(wait, paint),
   ];
 }
@@ -126,20 +126,13 @@ export function failureLine(failure: ExplainedFailure, service: string, nowMs: n
 }
 
 export function lackingLine({ Reason, Nodes, NodeCount }: LackingNodes): string {
-  return `No task on ${namesText(Nodes, NodeCount)}: ${Reason}.`;
+  return `No task on ${listSome(Nodes, namesMax, NodeCount)}: ${Reason}.`;
 }
 
 export function helpLines(hints: readonly string[]): readonly string[] {
   const [first, ...others] = hints;
   if (first === undefined) return [];
   return [`Possible fix: ${[first, ...others.map((hint) => `or ${hint}`)].join(", ")}.`];
-}
-
-/** `web.1, web.2 and 7 more` */
-function namesText(names: readonly string[], total: number): string {
-  const shown = names.slice(0, namesMax);
-  const left = total - shown.length;
-  return left > 0 ? `${shown.join(", ")} and ${left} more` : shown.join(", ");
 }
 
 const namesMax = 10;
