@@ -292,6 +292,12 @@ export class Manager {
     this.#raft.connectionBroken(raftId);
   }
 
+  /** A raft id is marked as removed before its member is removed. Until the removal its messages still count. */
+  isRemoved(raftId: number): boolean {
+    if (!this.store.cluster?.removedRaftIds.includes(raftId)) return false;
+    return !this.membership.voters.includes(raftId) && !this.membership.learners.includes(raftId);
+  }
+
   /** Resolves once this manager leads and its work has begun. Rejects with the signal's reason. */
   async untilLeading(signal: AbortSignal): Promise<Leading> {
     for (;;) {

@@ -325,7 +325,7 @@ function raftCalls(raftId: number, manager: Manager): RaftCalls {
   return {
     raftId,
     nodeIdOf: (id) => manager.nodeIdOf(id),
-    isRemoved: (id) => isRemoved(id, manager),
+    isRemoved: (id) => manager.isRemoved(id),
     step: (message) => manager.step(message),
     receiveSnapshot: (message, chunks) => manager.receiveSnapshot(message, chunks),
     connectionBroken: (id) => manager.connectionBroken(id),
@@ -340,10 +340,4 @@ function isWorker(nodeId: string, { store, leading }: Manager): boolean {
   const node = store.table("node").get(nodeId);
   if (node === undefined) return leading !== undefined;
   return node.spec?.desiredRole === NodeRole.WORKER && node.role === NodeRole.WORKER;
-}
-
-/** A raft id is marked as removed before its member is removed. Until the removal its messages still count. */
-function isRemoved(raftId: number, { store, membership }: Manager): boolean {
-  if (!store.cluster?.removedRaftIds.includes(raftId)) return false;
-  return !membership.voters.includes(raftId) && !membership.learners.includes(raftId);
 }

@@ -82,7 +82,7 @@ export function newProcess(options: ProcessOptions, modules: ProcessModules): Pr
     raftId,
     program,
     manager,
-    isRemoved: (other) => isRemoved(other, manager),
+    isRemoved: (other) => manager.isRemoved(other),
     toldRemoved: () => {
       isToldRemoved = true;
     },
@@ -132,9 +132,4 @@ function tellOfEntries({ store }: Manager, program: SimProgram, { onApply }: Pro
     apply(entry);
     if (!program.isDead && store.version !== before) onApply(before, entry);
   };
-}
-
-function isRemoved(raftId: number, { store, membership }: Manager): boolean {
-  if (!store.cluster?.removedRaftIds.includes(raftId)) return false;
-  return !membership.voters.includes(raftId) && !membership.learners.includes(raftId);
 }
