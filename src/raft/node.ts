@@ -186,11 +186,6 @@ export class RaftMember implements RaftNode {
 
   /** Resolves with an index once this member's state has everything that any member acknowledged before the call. */
   readIndex(): Promise<number> {
-    this.#lookAtClock();
-    return this.#askReadIndex();
-  }
-
-  #askReadIndex(): Promise<number> {
     const core = this.#core;
     if (this.#phase !== "running" || !core) return Promise.reject(new NotLeaderError());
     const read = this.#parts.reads.add((context) => core.readIndex(context));
@@ -203,7 +198,6 @@ export class RaftMember implements RaftNode {
    * does.
    */
   handOver(to?: number): Promise<boolean> {
-    this.#lookAtClock();
     const core = this.#core;
     if (this.#phase !== "running" || core?.role !== "leader") return Promise.resolve(true);
     const target = to ?? core.successor;
@@ -285,7 +279,6 @@ export class RaftMember implements RaftNode {
     this.#parts.tenure.observe(core);
     if (core.role !== "leader") this.#parts.exchange.stopSending();
     this.#parts.snapshotter.consider();
-    this.#parts.ticker.defer(core.quietTicks);
     if (ready) this.#askTurn();
   }
 
@@ -342,7 +335,7 @@ export class RaftMember implements RaftNode {
   }
 
   #tick(core: RaftCore): void {
-    this.#noticeStall();
+    this.#lookAtClock();
     if (this.#phase !== "running") return;
     this.#guarded(() => core.tick());
     const { reads, doubt } = this.#parts;
@@ -358,11 +351,6 @@ export class RaftMember implements RaftNode {
 
   /** Called before anything comes in or is sent, because new inputs may be as old as a stall. */
   #lookAtClock(): void {
-    this.#noticeStall();
-    this.#parts.ticker.catchUp();
-  }
-
-  #noticeStall(): void {
     const { ticker, doubt } = this.#parts;
     const { lateMs } = ticker;
     const core = this.#core;
@@ -375,7 +363,7 @@ export class RaftMember implements RaftNode {
   }
 
   #askWhetherItLeads(): void {
-    this.#parts.doubt.open(this.#askReadIndex(), () => this.#parts.tenure.tellLeader());
+    this.#parts.doubt.open(this.readIndex(), () => this.#parts.tenure.tellLeader());
     this.#parts.tenure.tellLeader();
   }
 

@@ -1,6 +1,6 @@
-// Members at rest wake up rarely, and keep the same timeouts.
+// The timeouts of members that had nothing to do for a while.
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { aSwarm, type Swarm } from "../support/raft-swarm.js";
 
 async function resting(forMs = 2_000): Promise<Swarm> {
@@ -9,24 +9,6 @@ async function resting(forMs = 2_000): Promise<Swarm> {
   await swarm.clock.advance(forMs);
   return swarm;
 }
-
-test("in 3 s the leader sends 10 heartbeats to each follower, and no member ticks between them", async () => {
-  const swarm = await resting();
-  const moments = [...swarm.members.values()].map(({ core }) => {
-    if (!core) throw new Error("the member has not started");
-    const times = new Set<number>();
-    const tick = core.tick.bind(core);
-    vi.spyOn(core, "tick").mockImplementation(() => {
-      times.add(swarm.clock.monotonic());
-      tick();
-    });
-    return times;
-  });
-  const before = swarm.sent.length;
-  await swarm.clock.advance(3_000);
-  expect(swarm.sent.slice(before).filter(({ body }) => body?.$case === "heartbeat")).toHaveLength(20);
-  expect(moments.map(({ size }) => size)).toEqual([10, 10, 10]);
-});
 
 const phases = [2_000, 2_070, 2_140, 2_210, 2_280];
 

@@ -152,11 +152,6 @@ export class RaftCore {
     this.#roles.setTicks(ticks);
   }
 
-  /** The number of coming ticks that may be deferred, until the next input. */
-  get quietTicks(): number {
-    return this.#roles.quietTicks;
-  }
-
   tick(): void {
     this.#persisting.tick();
     this.#roles.tick();

@@ -9,7 +9,7 @@ import type { MemoryLog } from "./memory-log.js";
 import { Progress } from "./progress.js";
 import { majority, quorumIndex } from "./quorum.js";
 import { type OpenRead, Reads } from "./reads.js";
-import { restTicks, type Silence } from "./silence.js";
+import type { Silence } from "./silence.js";
 import { type Body, type CoreOptions, none, type ProgressStatus } from "./types.js";
 
 /** The maximum number of reads that wait for a majority. Further ones are dropped, and their callers ask again. */
@@ -37,8 +37,6 @@ export class Leader {
   #transfer: { readonly to: number; ticks: number; isAsked: boolean } | undefined;
   #isLeaving = false;
   #heartbeatTicks = 0;
-  /** Ticks since the commit index last rose. */
-  #idleTicks = 0;
 
   constructor(options: CoreOptions, modules: LeaderModules, membership: Membership) {
     this.#options = options;
@@ -107,28 +105,11 @@ export class Leader {
   tick(): boolean {
     for (const progress of this.#progress.values()) progress.silence.tick();
     if (this.#transfer && ++this.#transfer.ticks >= this.#options.electionTicks) this.#transfer = undefined;
-    this.#idleTicks += 1;
-    if (++this.#heartbeatTicks >= Math.max(this.#options.heartbeatTicks, this.#restTicks)) {
+    if (++this.#heartbeatTicks >= this.#options.heartbeatTicks) {
       this.beat();
       this.#askAgain();
     }
     return this.#hasMajority(({ isLost }) => !isLost);
-  }
-
-  /** The number of coming ticks that will only count time. */
-  get quietTicks(): number {
-    return Math.max(0, this.#restTicks - this.#heartbeatTicks - 1);
-  }
-
-  /** 0 unless the leader is at rest: all members answer and have all entries, and nothing happened for a while. */
-  get #restTicks(): number {
-    const { electionTicks } = this.#options;
-    if (this.#idleTicks < electionTicks || this.#transfer || this.#reads.open > 0) return 0;
-    const ticks = restTicks(electionTicks);
-    for (const { match, silence } of this.#progress.values()) {
-      if (match < this.#modules.log.lastIndex || silence.ticks > ticks) return 0;
-    }
-    return ticks;
   }
 
   /** Whether a majority was heard within an election timeout. Otherwise another member may lead already. */
@@ -202,9 +183,7 @@ export class Leader {
     const agreed = quorumIndex(this.#membership.voters, (id) =>
       id === this.#options.id ? log.persisted : (this.#progress.get(id)?.match ?? 0),
     );
-    if (agreed <= log.committed || log.termOf(agreed) !== term) return;
-    log.commit(agreed);
-    this.#idleTicks = 0;
+    if (agreed > log.committed && log.termOf(agreed) === term) log.commit(agreed);
   }
 
   /** Follows an applied change: the new, smaller majority may be reached already. */

@@ -10,7 +10,7 @@ import { Leader } from "./leader.js";
 import type { MemoryLog } from "./memory-log.js";
 import type { Outbox } from "./outbox.js";
 import { voteResult } from "./quorum.js";
-import { graceTimeouts, restTicks, Silence } from "./silence.js";
+import { graceTimeouts, Silence } from "./silence.js";
 import type { TermState } from "./term-state.js";
 import { type Body, type CoreOptions, none, type ProbeOutcome, type RoleName, type Ticks } from "./types.js";
 import { compareLogs, lastOf, yieldsTo } from "./votes.js";
@@ -124,13 +124,6 @@ export class Roles {
     const ticks = this.#modules.writeTicks();
     if (ticks === electionTicks) return this.#log.committed > this.#log.persisted;
     return ticks >= (1 + graceTimeouts) * electionTicks;
-  }
-
-  /** The number of coming ticks that will only count time. A follower expects its next heartbeat within them. */
-  get quietTicks(): number {
-    if (this.#role.kind === "leader") return this.#role.leader.quietTicks;
-    if (this.leader === none || this.#election.isYielding) return 0;
-    return Math.max(0, restTicks(this.#options.electionTicks) + 1 - this.#silence.ticks);
   }
 
   /** Undefined if this member expects no messages from `member`. */

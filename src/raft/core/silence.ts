@@ -3,7 +3,6 @@
 
 /** The additional election timeouts that a busy member gets. A process that hangs looks busy, so the wait is bounded. */
 export const graceTimeouts = 3;
-const restTicksMax = 3;
 
 export class Silence {
   #ticks = 0;
@@ -36,11 +35,6 @@ export class Silence {
   graceTicks(electionTicks: number): number {
     return this.#isBusy ? graceTimeouts * electionTicks : 0;
   }
-}
-
-/** The ticks between two heartbeats of a leader at rest. Three heartbeats still fit into an election timeout. */
-export function restTicks(electionTicks: number): number {
-  return Math.min(restTicksMax, Math.floor(electionTicks / 3));
 }
 
 function probeTick(electionTicks: number): number {
