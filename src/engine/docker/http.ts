@@ -3,7 +3,7 @@
 
 import { Agent, type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
-import { type Clock, compareVersions, SwarmError } from "../../base/index.js";
+import { type Clock, onAbort, readAll, SwarmError } from "../../base/index.js";
 import type { SocketAddress } from "../address.js";
 import { answerBytesMax } from "../bounds.js";
 import { refusal, silent, tooLong, unreachable } from "./errors.js";
@@ -42,28 +42,21 @@ export interface RawConnection {
 
 /** The maximum number of open connections: each stop under way and each stream needs one. */
 const connectionsMax = 1024;
-/** An unused connection is closed after this time, before a proxy or a firewall drops it. */
-const idleMs = 2_000;
-/**
- * Connections are reused from this API version on (Engine 25). Older engines still answer on open connections while
- * they shut down. Tasks would then count the end of their containers as their own failure.
- */
-const reuseSince = "1.44";
-/** Without `servername`, Node would derive a TLS name from the host for each call. */
-const agentOptions = { keepAlive: true, timeout: idleMs, maxSockets: connectionsMax, servername: "" };
-
-export type Abortable = Pick<AbortController, "abort">;
 
 /** Ends calls when the engine falls silent. `watch` protects a call until the returned function is called. */
 export interface SilenceWatch {
-  watch(end: Abortable): () => void;
+  watch(end: AbortController): () => void;
 }
 
 export class EngineHttp {
   readonly #address: SocketAddress;
   readonly #clock: Clock;
   readonly #watch: SilenceWatch;
-  readonly #agent = new Agent(agentOptions);
+  /**
+   * Each call has its own connection. Engines before 25 still answer on open connections while they shut down, and tasks
+   * would count the end of their containers as their own failure.
+   */
+  readonly #agent = new Agent({ keepAlive: false, maxSockets: connectionsMax });
 
   constructor(address: SocketAddress, modules: { readonly clock: Clock; readonly watch: SilenceWatch }) {
     this.#address = address;
@@ -76,7 +69,7 @@ export class EngineHttp {
     const exchange = this.#begin(method, path, call);
     try {
       const response = await exchange.response;
-      const answer = { status: response.statusCode ?? 0, headers: response.headers, body: await readAll(response) };
+      const answer = { status: response.statusCode ?? 0, headers: response.headers, body: await readText(response) };
       // An abort drops the unread part of the body.
       call.signal.throwIfAborted();
       if (answer.status >= 400) throw refusal(answer.status, answer.body, call.what);
@@ -94,7 +87,7 @@ export class EngineHttp {
     try {
       const response = await exchange.response;
       const status = response.statusCode ?? 0;
-      if (status >= 400) throw refusal(status, await readAll(response), call.what);
+      if (status >= 400) throw refusal(status, await readText(response), call.what);
       for await (const chunk of response) yield chunk as Uint8Array;
     } catch (error) {
       throw exchange.reasonOf(error);
@@ -105,14 +98,13 @@ export class EngineHttp {
 
   /** Posts a request after which the connection is raw. The call's bound counts only until then. */
   async upgrade(path: string, call: Call): Promise<RawConnection> {
-    const ended = new AbortController();
-    const exchange = this.#begin("POST", path, { ...call, headers: { Connection: "Upgrade", Upgrade: "tcp" } }, ended);
+    const exchange = this.#begin("POST", path, { ...call, headers: { Connection: "Upgrade", Upgrade: "tcp" } });
     try {
       const response = await exchange.response;
       const { statusCode = 0, socket } = response;
-      if (statusCode !== 101) throw refusal(statusCode, await readAll(response), call.what);
+      if (statusCode !== 101) throw refusal(statusCode, await readText(response), call.what);
       exchange.liftBound();
-      return { socket: socket.once("close", () => exchange.close()), ended: ended.signal };
+      return { socket: socket.once("close", () => exchange.close()), ended: exchange.ended };
     } catch (error) {
       exchange.close();
       throw exchange.reasonOf(error);
@@ -123,35 +115,26 @@ export class EngineHttp {
     this.#agent.destroy();
   }
 
-  /** `listener` learns of an abort. The exchange has no AbortController of its own, because those are slow to make. */
-  #begin(method: string, path: string, call: Call, listener?: Abortable): Exchange {
+  #begin(method: string, path: string, call: Call): Exchange {
     call.signal.throwIfAborted();
     const wire = exchangeOf(this.#address, this.#agent, method, path, call);
-    let aborted: { readonly reason: unknown } | undefined;
-    const end: Abortable = {
-      abort: (reason: unknown) => {
-        aborted ??= { reason };
-        listener?.abort(reason);
-        wire.destroy();
-      },
-    };
+    const end = new AbortController();
+    onAbort(end.signal, wire.destroy);
     const liftBound = this.#deadline(end, call);
-    const closers = [liftBound, call.quick ? nothing : this.#watch.watch(end)];
-    const onAbort = (): void => end.abort(call.signal.reason);
-    call.signal.addEventListener("abort", onAbort, { once: true });
+    const unlisten = onAbort(call.signal, (reason) => end.abort(reason));
+    const closers = [unlisten, liftBound, call.quick ? nothing : this.#watch.watch(end), wire.destroy];
     return {
       response: wire.response,
+      ended: end.signal,
       liftBound,
-      reasonOf: (error) => (aborted ? aborted.reason : this.#failureOf(error)),
+      reasonOf: (error) => (end.signal.aborted ? end.signal.reason : this.#failureOf(error)),
       close: () => {
-        call.signal.removeEventListener("abort", onAbort);
         for (const close of closers) close();
-        wire.destroy();
       },
     };
   }
 
-  #deadline(end: Abortable, call: Call): () => void {
+  #deadline(end: AbortController, call: Call): () => void {
     const boundMs = call.boundMs;
     if (boundMs === undefined) return nothing;
     const late = (): void =>
@@ -167,6 +150,7 @@ export class EngineHttp {
 
 interface Exchange {
   readonly response: Promise<IncomingMessage>;
+  readonly ended: AbortSignal;
   liftBound(): void;
   /** The reason for the end: the signal, the bound, the engine's refusal, or a broken connection. */
   reasonOf(error: unknown): unknown;
@@ -181,7 +165,7 @@ function exchangeOf(
   method: string,
   path: string,
   call: Call,
-): { readonly response: Promise<IncomingMessage>; destroy(): void } {
+): { readonly response: Promise<IncomingMessage>; readonly destroy: () => void } {
   const body = call.body === undefined ? undefined : Buffer.from(JSON.stringify(call.body));
   const target = address.kind === "unix" ? { socketPath: address.path } : { host: address.host, port: address.port };
   const raw = call.headers?.["Upgrade"] === undefined ? undefined : connectPatiently(target).on("error", nothing);
@@ -197,17 +181,12 @@ function exchangeOf(
       ...call.headers,
     },
   });
-  // After a complete answer, this leaves the connection open for the next call.
   const destroy = (): void => {
     outgoing.destroy();
     raw?.destroy();
   };
   const response = new Promise<IncomingMessage>((resolve, reject) => {
-    outgoing.on("response", (incoming) => {
-      outgoing.shouldKeepAlive &&= compareVersions(String(incoming.headers["api-version"] ?? "0.0"), reuseSince) >= 0;
-      resolve(incoming);
-    });
-    outgoing.on("error", reject);
+    outgoing.on("response", resolve).on("error", reject);
     outgoing.on("upgrade", (upgraded, socket, head) => {
       socket.unshift(head);
       resolve(upgraded);
@@ -225,17 +204,9 @@ function queryText(query: Query | undefined): string {
   return search.size === 0 ? "" : `?${search.toString()}`;
 }
 
-function readAll(response: IncomingMessage): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    response.on("data", (chunk: Buffer) => {
-      bytes += chunk.length;
-      if (bytes <= answerBytesMax) chunks.push(chunk);
-      else reject(new SwarmError("Unknown", `the engine's answer exceeds ${answerBytesMax} bytes`));
-    });
-    response.on("end", () => resolve(Buffer.concat(chunks).toString("utf8"))).on("error", reject);
-  });
+async function readText(response: IncomingMessage): Promise<string> {
+  const tooLarge = () => new SwarmError("Unknown", `the engine's answer exceeds ${answerBytesMax} bytes`);
+  return (await readAll(response, answerBytesMax, tooLarge)).toString("utf8");
 }
 
 /** Builds a path and escapes every value in it, so that no name can reach another endpoint. */

@@ -3,12 +3,12 @@
 
 import type { Clock, Timer } from "../../base/index.js";
 import { bounds } from "../bounds.js";
-import type { Abortable, SilenceWatch } from "./http.js";
+import type { SilenceWatch } from "./http.js";
 
 export class Liveness implements SilenceWatch {
   readonly #clock: Clock;
   readonly #ping: () => Promise<void>;
-  readonly #watched = new Set<Abortable>();
+  readonly #watched = new Set<AbortController>();
   #timer: Timer | undefined;
 
   /** `ping` rejects with Unavailable when the engine does not answer within its own bound. */
@@ -17,7 +17,7 @@ export class Liveness implements SilenceWatch {
     this.#ping = modules.ping;
   }
 
-  watch(end: Abortable): () => void {
+  watch(end: AbortController): () => void {
     this.#watched.add(end);
     if (this.#watched.size === 1) this.#arm();
     return () => {

@@ -1,7 +1,7 @@
 // Sends many short requests to the leader on one line. A gRPC stream for each needs twice the processor time,
 // and misses the target for writes (docs/decisions.md).
 
-import { type Clock, messageOf, SwarmError, type Timer } from "../../base/index.js";
+import { type Clock, messageOf, onAbort, SwarmError, type Timer } from "../../base/index.js";
 import {
   ForwardedAnswers,
   ForwardedRequests,
@@ -93,13 +93,12 @@ export class Exchange {
     this.#lastNumber += 1;
     const number = this.#lastNumber;
     return new Promise((resolve, reject) => {
-      const onAbort = (): void => {
+      const release = onAbort(signal, () => {
         this.#open.delete(number);
         this.#cancel(number);
         reject(signal.reason as Error);
-      };
-      this.#open.set(number, { resolve, reject, release: () => signal.removeEventListener("abort", onAbort) });
-      signal.addEventListener("abort", onAbort, { once: true });
+      });
+      this.#open.set(number, { resolve, reject, release });
       this.#send({ number, what: { $case: "request", value: wholeRequest(request) } }, requestBytes(request));
     });
   }

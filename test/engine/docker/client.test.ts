@@ -170,17 +170,14 @@ describe("an engine that says nothing", () => {
   });
 });
 
-test.each([
-  ["1.41", 3],
-  ["1.44", 1],
-])("three calls to an engine of API %s use %i connections", async (version, count) => {
+test("each call has a connection of its own", async () => {
   const sockets = new Set<unknown>();
   fake.answers["POST /containers/x1/start"] = ({ socket }, response) => {
     sockets.add(socket);
-    response.writeHead(204, { "Api-Version": version }).end();
+    response.writeHead(204).end();
   };
   for (let call = 0; call < 3; call++) await fake.client.start("x1", signal);
-  expect(sockets.size).toBe(count);
+  expect(sockets.size).toBe(3);
 });
 
 describe("names in paths", () => {
