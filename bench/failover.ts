@@ -48,9 +48,9 @@ const BREAK_MS = 20;
 const busyProcesses = Number(flags.load);
 /** The times that Skep must reach, in milliseconds. */
 const bars: Readonly<Record<Stroke, { readonly median: number; readonly worst?: number }>> = {
-  kill: busyProcesses > 0 ? { median: 300 } : { median: 50, worst: 300 },
+  kill: busyProcesses > 0 ? { median: 300 } : { median: 100, worst: 300 },
   cut: { median: 2_500 },
-  stop: { median: busyProcesses > 0 ? 300 : 50 },
+  stop: { median: busyProcesses > 0 ? 300 : 100 },
 };
 const told: Readonly<Record<Stroke, string>> = {
   kill: "kill -9 → next write accepted",

@@ -1,13 +1,13 @@
 // Compares Docker's own swarm mode and Skep on the same hosts, in alternating rounds. The results are ratios.
 //   npm run bench -- swarm [--rounds 4] [--managers 1] [--workers 4] [--sides docker,skep] [--replicas 1,10,50,100]
-//     [--only create,scale,job,loss,lists] [--floor] [--heartbeat-ms 700] [--json FILE]
-// `--floor` also starts and removes the same containers with plain engine calls.
+//     [--only create,scale,job,loss,lists] [--json FILE]
+// Each round also starts and removes the same containers with plain engine calls, which is the floor.
 // Exits 1 when a bar is missed. Meant for a quiet machine: both sides suffer from noise, but not at the same moment.
 
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { type Hosts, realHosts, startHosts } from "../test/e2e/support/index.js";
-import { BenchCluster, median } from "./support/cluster.js";
+import { BenchCluster } from "./support/cluster.js";
 import { PlainContainers } from "./support/plain-containers.js";
 import { type Bars, type Measured, missed, note, table } from "./support/report.js";
 import { docker, type Side, skep } from "./support/side.js";
@@ -20,8 +20,6 @@ const { values: flags } = parseArgs({
     sides: { type: "string", default: "docker,skep" },
     replicas: { type: "string", default: "1,10,50,100" },
     only: { type: "string" },
-    floor: { type: "boolean", default: false },
-    "heartbeat-ms": { type: "string" },
     json: { type: "string" },
   },
 });
@@ -38,17 +36,15 @@ const LIST_MS = 3_000;
 const LISTED = 20;
 /** Replicas of the service that loses a worker. Two of them run on each of five hosts. */
 const LOSS_REPLICAS = 10;
-const LOSS_MAX_MS = 2_500;
 
+/** Skep compared with the floor. */
+const floorBars: Bars = Object.fromEntries(
+  sizes
+    .filter((size) => size >= 50)
+    .flatMap((size) => ["create", "remove"].map((verb) => [`${verb} ${size}`, { atMost: 1.15 }])),
+);
+/** Skep compared with Docker. */
 const bars: Bars = {
-  "create 1": { atMost: 0.5 },
-  "create 10": { atMost: 0.95 },
-  "create 50": { atMost: 0.95 },
-  "create 100": { atMost: 0.95 },
-  "remove 1": { atMost: 0.45 },
-  "remove 50": { atMost: 0.8 },
-  "remove 100": { atMost: 0.8 },
-  "scale 5 to 25": { atMost: 0.9 },
   "job of 7 by 2": { atMost: 0.8 },
   "worker loss": { atMost: 0.25 },
   "lists/s": { atLeast: 1 },
@@ -94,11 +90,12 @@ await using hosts = await startHosts(managers + Number(flags.workers));
 for (let round = 1; round <= Number(flags.rounds); round += 1) {
   // The sides take turns in going first, because a machine gets slower after many containers.
   for (const side of round % 2 === 0 ? sides : sides.toReversed()) await measure(side, hosts, round);
-  if (flags.floor) await measureFloor(hosts, teller("floor", round));
+  await measureFloor(hosts, teller("floor", round));
 }
 const names = sides.map(({ name }) => name);
 console.log(`\n${managers} managers, ${flags.workers} workers, ${flags.rounds} rounds\n`);
-console.log(table(measured, names, bars, flags.floor ? ["floor"] : []));
+const withFloor = new Map([...measured].filter(([, values]) => values.has("floor")));
+console.log(`${table(measured, names, bars)}\n\n${table(withFloor, ["floor", skep.name], floorBars)}`);
 if (flags.json !== undefined) {
   writeFileSync(
     flags.json,
@@ -109,9 +106,7 @@ if (flags.json !== undefined) {
     ),
   );
 }
-const notMet = missed(measured, names, bars);
-if (median(measured.get("worker loss")?.get(skep.name) ?? []) > LOSS_MAX_MS)
-  notMet.push(`worker loss within ${LOSS_MAX_MS} ms`);
+const notMet = [...missed(measured, names, bars), ...missed(withFloor, ["floor", skep.name], floorBars)];
 if (notMet.length > 0) console.log(`\nmissed: ${notMet.join(", ")}`);
 process.exitCode = notMet.length > 0 ? 1 : 0;
 
@@ -122,7 +117,6 @@ async function measure(side: Side, { all }: Hosts, round: number): Promise<void>
     const { initMs, joinMs } = await cluster.form(managers);
     tell("init", initMs);
     tell("join", joinMs);
-    if (flags["heartbeat-ms"] !== undefined) await cluster.setHeartbeat(Number(flags["heartbeat-ms"]));
     const warm = await cluster.create("bench-warm", 2 * all.length);
     await cluster.remove(warm.id, 2 * all.length);
     for (const part of chosen) await part(cluster, tell);

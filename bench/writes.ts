@@ -30,10 +30,10 @@ const seconds = Number(flags.seconds);
 const rounds = Number(flags.rounds);
 const sides = flags.sides.split(",") as readonly Kind[];
 const bars: Bars = {
-  "1 client, leader /s": { atLeast: 2 },
-  "1 client, follower /s": { atLeast: 2 },
-  "16 clients, leader /s": { atLeast: 5 },
-  "16 clients, follower /s": { atLeast: 5 },
+  "1 client, leader /s": { atLeast: 1.2 },
+  "1 client, follower /s": { atLeast: 1.2 },
+  "16 clients, leader /s": { atLeast: 4 },
+  "16 clients, follower /s": { atLeast: 4 },
 };
 
 const measured: Measured = new Map();

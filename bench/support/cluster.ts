@@ -45,12 +45,6 @@ export class BenchCluster {
     return { initMs, joinMs: median(joins) };
   }
 
-  async setHeartbeat(periodMs: number): Promise<void> {
-    const { Version, Spec } = (await this.#ok("GET", "/swarm")) as { Version: { Index: number }; Spec: object };
-    const Dispatcher = { HeartbeatPeriod: periodMs * 1e6 };
-    await this.#ok("POST", `/swarm/update?version=${Version.Index}`, { ...Spec, Dispatcher });
-  }
-
   async clear(): Promise<void> {
     // Workers leave first. If a manager left first, they would search for it.
     for (const host of this.#hosts.toReversed()) await this.#side.clear(host);
