@@ -1,7 +1,9 @@
 // The real world: the streams, clock and files of this process, and the sockets of daemons.
+
 import { createInterface, type Interface } from "node:readline";
 import { addAbortSignal, Writable } from "node:stream";
 import { credentialHelpers, systemClock } from "../../base/host/index.js";
+import { sleep } from "../../base/index.js";
 import type { Input, Output, World } from "../world.js";
 import { openFile, writeSecretFile } from "./files.js";
 import { realTerminal } from "./terminal.js";
@@ -20,7 +22,7 @@ export function realWorld(loadDaemon: World["loadDaemon"]): World {
     askCredentialHelper: credentialHelpers(systemClock),
     now: () => Date.now(),
     monotonic: () => performance.now(),
-    sleep,
+    sleep: (ms, signal) => sleep(systemClock, ms, signal),
     onInterrupt,
     openFile,
     writeSecretFile,
@@ -56,21 +58,6 @@ function realInput(): Input {
     readLine,
     readSecret,
   };
-}
-
-function sleep(ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    if (signal?.aborted === true) return reject(signal.reason as Error);
-    const stop = (): void => {
-      clearTimeout(timer);
-      reject(signal?.reason as Error);
-    };
-    const timer = setTimeout(() => {
-      signal?.removeEventListener("abort", stop);
-      resolve();
-    }, ms);
-    signal?.addEventListener("abort", stop, { once: true });
-  });
 }
 
 function onInterrupt(callback: () => void, signals: readonly string[] = ["SIGINT"]): () => void {

@@ -7,6 +7,7 @@ import { oneArgument, verb } from "../../command.js";
 import { CliError, isNotFound } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
+import { untilInterrupted } from "../../interrupt.js";
 import type { HttpResponse, Output, World } from "../../world.js";
 import { logFrames } from "./log-frames.js";
 import { LogLines } from "./log-lines.js";
@@ -34,24 +35,12 @@ export const logs = verb({
     const source = await findSource(name, client);
     const isRaw = given.raw === true;
     if (source.isTty && !isRaw) throw new CliError("tty service logs only supported with --raw");
-    const stop = new AbortController();
-    const forget = world.onInterrupt(() => stop.abort());
-    try {
+    await untilInterrupted(world, async (signal) => {
       const query = logQuery(given, world.now());
-      const response = await client.stream(source.path, {
-        query,
-        signal: stop.signal,
-        isEndless: given.follow === true,
-      });
+      const response = await client.stream(source.path, { query, signal, isEndless: given.follow === true });
       if (isRaw) await copyRaw(response, source.isTty, world);
       else await printLines(response, new LogLines(lineOptions(given, source.slotDigits), client), world);
-    } catch (error) {
-      if (!stop.signal.aborted) throw error;
-    } finally {
-      forget();
-      // With --follow, an open stream would keep the process alive.
-      stop.abort();
-    }
+    });
   },
 });
 

@@ -1,9 +1,11 @@
 // `skep stack logs`: the logs of all services, in the order of time.
+
 import { type Clock, MergedStream } from "../../../base/index.js";
 import type { Service } from "../../../docker/index.js";
 import type { CallOptions, Client } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
+import { untilInterrupted } from "../../interrupt.js";
 import type { World } from "../../world.js";
 import { type LogFrame, logFrames } from "../service/log-frames.js";
 import { LogLines } from "../service/log-lines.js";
@@ -36,33 +38,27 @@ export const logs = verb({
       { windowMs, expectMs: 0, bytesMax: heldBytesMax, bytesOf: ({ text }) => text.length },
       clockOf(world),
     );
-    const stop = new AbortController();
-    const call = { query: logQuery({ ...flags, timestamps: true }, world.now()), signal: stop.signal, isEndless };
-    const forget = world.onInterrupt(() => stop.abort());
     let exitCode = 0;
-    const readings = services.map((service) =>
-      merged.attach(service.ID, linesOf(service, call, client)).catch(({ message }: Error) => {
-        if (stop.signal.aborted) return;
-        world.stderr.write(`${nameOf(service)}: ${message}\n`);
-        exitCode = 1;
-      }),
-    );
-    merged.finish();
-    const lines = new LogLines(lineOptions(flags, 1), client);
-    try {
-      for await (const batch of merged.read(stop.signal)) {
+    await untilInterrupted(world, async (signal) => {
+      const call = { query: logQuery({ ...flags, timestamps: true }, world.now()), signal, isEndless };
+
+      const readings = services.map((service) =>
+        merged.attach(service.ID, linesOf(service, call, client)).catch(({ message }: Error) => {
+          if (signal.aborted) return;
+          world.stderr.write(`${nameOf(service)}: ${message}\n`);
+          exitCode = 1;
+        }),
+      );
+      merged.finish();
+      const lines = new LogLines(lineOptions(flags, 1), client);
+      for await (const batch of merged.read(signal)) {
         for (const { stream, timestamp, text } of batch) {
           const line = flags.timestamps === true ? `${timestamp} ${text}` : text;
           world[stream].write(`${flags.raw === true ? line : await lines.format(line)}\n`);
         }
       }
       await Promise.all(readings);
-    } catch (error) {
-      if (!stop.signal.aborted) throw error;
-    } finally {
-      forget();
-      stop.abort();
-    }
+    });
     return exitCode;
   },
 });

@@ -1,0 +1,20 @@
+import type { World } from "./world.js";
+
+/** Runs `work` with a signal that aborts on Ctrl-C, and at the end. After Ctrl-C a failure gives undefined. */
+export async function untilInterrupted<T>(
+  world: World,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T | undefined> {
+  const stop = new AbortController();
+  const forget = world.onInterrupt(() => stop.abort());
+  try {
+    return await work(stop.signal);
+  } catch (error) {
+    if (stop.signal.aborted) return undefined;
+    throw error;
+  } finally {
+    forget();
+    // An open stream would keep the process alive.
+    stop.abort();
+  }
+}
