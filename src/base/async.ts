@@ -75,3 +75,16 @@ export async function within<T>(
     return error;
   });
 }
+
+type StreamListening = (event: "drain" | "close", listener: () => void) => unknown;
+
+/** Resolves when a stream can take more, or has closed. */
+export function drained(stream: { on: StreamListening; off: StreamListening }): Promise<void> {
+  return new Promise((resolve) => {
+    const settle = (): void => {
+      for (const event of ["drain", "close"] as const) stream.off(event, settle);
+      resolve();
+    };
+    for (const event of ["drain", "close"] as const) stream.on(event, settle);
+  });
+}

@@ -15,15 +15,7 @@ export class Wake {
    * the bell at the end.
    */
   next(): Promise<void> {
-    return new Promise((resolve) => {
-      const done = (): void => {
-        this.#isRung = false;
-        this.#listen = undefined;
-        resolve();
-      };
-      if (this.#isRung) done();
-      else this.#listen = done;
-    });
+    return this.#wait();
   }
 
   /** Resolves at the next ring, or at once if it rang since the last wait; rejects with the signal's reason. */
@@ -36,21 +28,21 @@ export class Wake {
     return this.#wait(signal, clock, delayMs);
   }
 
-  #wait(signal: AbortSignal, clock?: Clock, delayMs = 0): Promise<void> {
+  #wait(signal?: AbortSignal, clock?: Clock, delayMs = 0): Promise<void> {
     return new Promise((resolve, reject) => {
       const done = (): void => {
         this.#isRung = false;
         this.#listen = undefined;
         timer?.cancel();
-        signal.removeEventListener("abort", done);
-        if (signal.aborted) reject(signal.reason as Error);
+        signal?.removeEventListener("abort", done);
+        if (signal?.aborted) reject(signal.reason as Error);
         else resolve();
       };
-      const isDue = signal.aborted || this.#isRung;
+      const isDue = signal?.aborted || this.#isRung;
       const timer = isDue ? undefined : clock?.after(delayMs, done);
       if (isDue) return done();
       this.#listen = done;
-      signal.addEventListener("abort", done, { once: true });
+      signal?.addEventListener("abort", done, { once: true });
     });
   }
 }

@@ -2,7 +2,7 @@
 
 import type { ServerResponse } from "node:http";
 import { setImmediate } from "node:timers/promises";
-import { asBuffer } from "../../base/index.js";
+import { asBuffer, drained } from "../../base/index.js";
 import type { ApiResponse } from "../index.js";
 
 /** After this many bytes other work can run. Making them takes less than a millisecond. */
@@ -107,17 +107,4 @@ async function write(response: ServerResponse, bytes: Uint8Array): Promise<boole
   if (response.destroyed) return false;
   if (!response.write(bytes)) await drained(response);
   return !response.destroyed;
-}
-
-/** Resolves when the socket has drained, or the client has gone. */
-function drained(response: ServerResponse): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      response.off("drain", end);
-      response.off("close", end);
-      resolve();
-    };
-    response.once("drain", end);
-    response.once("close", end);
-  });
 }

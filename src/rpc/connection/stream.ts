@@ -3,7 +3,7 @@
 
 import type { Readable, Writable } from "node:stream";
 import { Metadata, type ServerDuplexStream, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
-import { type Log, onAbort, orAborted, SwarmError, Wake } from "../../base/index.js";
+import { drained, type Log, onAbort, orAborted, SwarmError, Wake } from "../../base/index.js";
 import type { Peer } from "../server/access.js";
 import { contextOf } from "../server/authorization.js";
 import { statusOf } from "./status.js";
@@ -83,20 +83,7 @@ const readEvents = ["readable", "end", "error", "close"] as const;
 /** Resolves once the stream can take more. */
 export async function write<T>(stream: Writable, message: T, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted();
-  if (!stream.write(message)) await drained(stream, signal);
-}
-
-function drained(stream: Writable, signal: AbortSignal): Promise<void> {
-  return new Promise<void>((resolve, reject) => {
-    const settle = (): void => {
-      stream.off("drain", settle).off("close", settle);
-      signal.removeEventListener("abort", settle);
-      if (signal.aborted) reject(signal.reason as Error);
-      else resolve();
-    };
-    stream.on("drain", settle).on("close", settle);
-    signal.addEventListener("abort", settle, { once: true });
-  });
+  if (!stream.write(message)) await orAborted(drained(stream), signal);
 }
 
 /**
@@ -110,8 +97,7 @@ async function writeAll<T>(stream: Writable, source: AsyncIterable<T>, signal: A
       signal.throwIfAborted();
       const step = await orAborted(iterator.next(), signal);
       if (step.done) return;
-      signal.throwIfAborted();
-      if (!stream.write(step.value)) await drained(stream, signal);
+      await write(stream, step.value, signal);
     }
   } finally {
     // A source that hangs would block this, too, so its end is not awaited.

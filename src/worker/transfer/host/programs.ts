@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { access, constants } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import type { Duplex, Readable, Writable } from "node:stream";
-import { SwarmError } from "../../../base/index.js";
+import { drained, SwarmError } from "../../../base/index.js";
 import type { Bytes } from "../files.js";
 
 /** Each program with the package that has it. */
@@ -141,16 +141,6 @@ async function* untilEnd(output: Readable): Bytes {
   } catch {
     return;
   }
-}
-
-function drained(input: Writable): Promise<void> {
-  return new Promise((resolve) => {
-    const settle = (): void => {
-      input.off("drain", settle).off("close", settle);
-      resolve();
-    };
-    input.on("drain", settle).on("close", settle);
-  });
 }
 
 /** File names in the text may have control characters. */
