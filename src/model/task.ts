@@ -140,3 +140,9 @@ export function managerStatus(task: Task, now: WallTime, change: Partial<TaskSta
   const none = { state: TaskState.PENDING, message: "", container: undefined, ports: [] };
   return { ...none, ...task.status, err: "", timestamp: now, appliedAt: now, ...change };
 }
+
+/** The last status of a task whose node will never report again. */
+export function orphanedStatus(task: Task | undefined, now: WallTime, message: string): TaskStatus {
+  const container = task?.status?.container;
+  return { timestamp: now, appliedAt: now, state: TaskState.ORPHANED, message, err: "", container, ports: [] };
+}

@@ -1,9 +1,9 @@
 // Changes nodes, and removes them for good.
 
 import { type Clock, rpcError, SwarmError, wallTime } from "../../base/index.js";
-import { type Node, NodeState, TaskState } from "../../gen/skep/v1/objects.js";
+import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole, type NodeSpec } from "../../gen/skep/v1/specs.js";
-import { isOnNode, withRemovedNode } from "../../model/index.js";
+import { isOnNode, orphanedStatus, withRemovedNode } from "../../model/index.js";
 import { levelIn, levelRefusal, type Store, type Transaction } from "../../store/index.js";
 import { demotionRefusal } from "./demotion.js";
 import { findNode } from "./find.js";
@@ -128,18 +128,8 @@ export class Nodes {
 
   #orphan(tx: Transaction, taskIds: readonly string[]): void {
     const now = wallTime(this.#clock.now());
-    for (const id of taskIds) {
-      const status = tx.table("task").get(id)?.status;
-      tx.setStatus(id, {
-        timestamp: now,
-        state: TaskState.ORPHANED,
-        message: "Task belonged to a node that has been deleted",
-        err: "",
-        container: status?.container,
-        ports: [],
-        appliedAt: now,
-      });
-    }
+    const message = "Task belonged to a node that has been deleted";
+    for (const id of taskIds) tx.setStatus(id, orphanedStatus(tx.table("task").get(id), now, message));
   }
 
   #rememberRemoved(tx: Transaction, node: Node): void {

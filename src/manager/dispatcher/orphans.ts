@@ -3,8 +3,8 @@
 // would remove a healthy container on its return.
 
 import { millis, type WallTime } from "../../base/index.js";
-import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isOnNode, isStranded } from "../../model/index.js";
+import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
+import { isOnNode, isStranded, orphanedStatus } from "../../model/index.js";
 import type { Transaction, View } from "../../store/index.js";
 
 export const orphanMs = 24 * 3_600_000;
@@ -30,18 +30,8 @@ export function orphanSome(tx: Transaction, nodeId: string, now: WallTime): numb
   const node = tx.table("node").get(nodeId);
   if (node === undefined || !isGoneForGood(node, millis(now))) return 0;
   const taskIds = orphansOf(tx, nodeId, tasksMax);
-  for (const taskId of taskIds) {
-    const container = tx.table("task").get(taskId)?.status?.container;
-    tx.setStatus(taskId, {
-      timestamp: now,
-      state: TaskState.ORPHANED,
-      message: "Task belonged to a node that is down for 24 h",
-      err: "",
-      container,
-      ports: [],
-      appliedAt: now,
-    });
-  }
+  const message = "Task belonged to a node that is down for 24 h";
+  for (const id of taskIds) tx.setStatus(id, orphanedStatus(tx.table("task").get(id), now, message));
   return taskIds.length;
 }
 
