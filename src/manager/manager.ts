@@ -3,13 +3,8 @@
 import {
   type AskCredentialHelper,
   asError,
-  type Clock,
-  type Disk,
   InvariantError,
-  type Log,
-  type Metrics,
   messageOf,
-  type Random,
   SwarmError,
   sleep,
   type Timer,
@@ -17,14 +12,7 @@ import {
 import type { Message } from "../gen/skep/raft/v1/messages.js";
 import type { Membership } from "../gen/skep/raft/v1/raft.js";
 import type { Quorum } from "../model/index.js";
-import {
-  RaftMember,
-  type RaftOptions,
-  type RaftStatus,
-  type Sealer,
-  type StateMachine,
-  type Transport,
-} from "../raft/index.js";
+import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type StateMachine } from "../raft/index.js";
 import { NotLeader, Store, UnknownOutcome, type Writer } from "../store/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
@@ -73,21 +61,12 @@ export interface ManagerOptions {
   >;
 }
 
-export interface ManagerModules {
-  readonly disk: Disk;
-  readonly sealer: Sealer;
+export interface ManagerModules extends Omit<RaftModules, "stateMachine"> {
   readonly pki: Pki;
   readonly askCredentialHelper?: AskCredentialHelper;
   /** This manager's certificate while it is valid, for external CAs. */
   readonly ownCertificate?: () => KeyPair | undefined;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
-  /** The connections to other managers; absent: there are none. */
-  readonly transport?: Transport;
-  readonly nextTurn: (fn: () => void) => void;
-  readonly atOnce?: (fn: () => void) => void;
+
   /** The writer that a part of the leading work uses. The simulation sees here which part writes what. */
   readonly writerOf?: (part: string, writer: Writer) => Writer;
 }
