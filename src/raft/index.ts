@@ -18,7 +18,7 @@
  * - S7 If the disk returns other data than was written, the member refuses to start and names file and offset.
  * - S8 Other members learn of a term or a vote, and a leader of an acknowledgement, only when it is on disk here.
  *   Appends alone are sent before the leader's own sync, because the leader counts itself only after that.
- * - C1 Two majorities in use at the same time share a member: see core/conf.ts.
+ * - RC1 Two majorities in use at the same time share a member: see core/conf.ts.
  */
 export type { ConfRefusal } from "./core/conf.js";
 export { LogLostError } from "./core/errors.js";

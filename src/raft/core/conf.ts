@@ -1,6 +1,6 @@
 // The members of the consensus, as a value. Each applied ConfChange changes one voter at a time (thesis §4.1).
 //
-// C1 A change takes effect when it is applied. A leader proposes one only after it has applied an entry of its own
+// RC1 A change takes effect when it is applied. A leader proposes one only after it has applied an entry of its own
 //    term (Ongaro's correction of 2015) and every earlier change. So a member with a change in its log knows that all
 //    earlier ones are committed. That holds after a restart, too, because the commit index is written in one batch
 //    with the entries. And no member stands for election with a committed change that it has not applied. Hence any

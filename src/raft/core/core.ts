@@ -187,7 +187,7 @@ export class RaftCore {
     return this.#appendOwn(EntryKind.NORMAL, data);
   }
 
-  /** Proposes a change of the membership (C1). Returns its index, or the reason why it cannot be made now. */
+  /** Proposes a change of the membership (RC1). Returns its index, or the reason why it cannot be made now. */
   proposeConfChange(change: ConfChange): number | ConfRefusal {
     const { leading } = this.#roles;
     if (!leading) return "not the leader";
@@ -402,7 +402,7 @@ export class RaftCore {
     const isAllTaken = this.#state.isTaken && !this.#log.hasToPersist && !this.#persisting.owesCommit;
     if (this.#persisting.isRunning || isAllTaken) return undefined;
     const entries = this.#log.hasToPersist ? this.#log.takeToPersist(this.#options.persistBytesMax) : [];
-    // A restarted member then need not wait for the commit index. C1 also needs this: an entry that is announced as
+    // A restarted member then need not wait for the commit index. RC1 also needs this: an entry that is announced as
     // committed is on disk with the commit index.
     const commit = Math.min(this.#log.committed, this.#log.persisting);
     this.#persisting.begin(commit);

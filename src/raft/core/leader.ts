@@ -70,7 +70,7 @@ export class Leader {
     return this.#isLeaving;
   }
 
-  /** Why this change may not be proposed now (C1); undefined when it may. */
+  /** Why this change may not be proposed now (RC1); undefined when it may. */
   refusalOf(change: ConfChange): ConfRefusal | undefined {
     if (this.#transfer) return "leadership is being handed over";
     if (this.#modules.log.applied < this.termStart) return "no entry of this term is applied yet";

@@ -1,6 +1,6 @@
 // Follows the write to disk: whether one is under way, for how long, and which commit index is on disk. Every batch
 // contains the commit index. After a change of the membership a batch is written only for that, if there is no other
-// (C1).
+// (RC1).
 
 import { invariant } from "../../base/index.js";
 

@@ -272,7 +272,7 @@ export class Roles {
    * change is effective, and write on. Then its power fails before it has written that down. Now it needs the vote of
    * this member, which has more of the log and refuses. The member cannot stand, either. A leaving member no longer has
    * a vote, and a joining member does not know yet that it has a vote. A member that learns of a change stands again
-   * once the change is applied (C1).
+   * once the change is applied (RC1).
    */
   learnCommit(from: number, body: Body): void {
     if (body.$case !== "vote" && body.$case !== "preVote" && body.$case !== "preVoteAnswer") return;
@@ -303,7 +303,7 @@ export class Roles {
 
   /**
    * Whether this member is a voter and has applied all committed changes it knows. Otherwise it might not be a voter
-   * any more (C1).
+   * any more (RC1).
    */
   get #isPromotable(): boolean {
     const isVoter = this.#modules.membership().voters.includes(this.#options.id);
