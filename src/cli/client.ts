@@ -1,6 +1,6 @@
 // Calls the daemon: the handshake, Docker's paths, and errors. Each command has one instance.
 import { compareVersions, errorMessageIn, readAll } from "../base/index.js";
-import { CliError, DaemonError } from "./errors.js";
+import { CliError, DaemonError, isNotFound } from "./errors.js";
 import { apiVersionMax, cannotConnect } from "./host.js";
 import { type Address, type HttpResponse, type World } from "./world.js";
 
@@ -158,6 +158,11 @@ export class Client {
     if (response.status < 400) return;
     throw new DaemonError(response.status, messageIn(await textOf(response), response.status));
   }
+}
+
+/** Undefined: the daemon does not have the object. */
+export function orMissing<T>(answer: Promise<T>): Promise<T | undefined> {
+  return answer.catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
 }
 
 const jsonHeader = { "Content-Type": "application/json" };

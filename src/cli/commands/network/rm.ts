@@ -1,8 +1,8 @@
 // `skep network rm`
 import type { Network } from "../../../docker/index.js";
-import { type Client, segment } from "../../client.js";
+import { type Client, orMissing, segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
-import { CliError, forEach, isNotFound } from "../../errors.js";
+import { CliError, forEach } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { confirm } from "../confirm.js";
 
@@ -22,13 +22,8 @@ export const rm = verb({
   async run({ flags, args, client, world }) {
     await forEach(args, async (name) => {
       if ((await isIngress(client, name)) && !(await confirm(ingressWarning, world))) return;
-      try {
-        await client.delete(`/networks/${segment(name)}`);
-      } catch (error) {
-        if (flags.force === true && isNotFound(error)) return;
-        throw error;
-      }
-      world.stdout.write(`${name}\n`);
+      const removal = client.delete(`/networks/${segment(name)}`).then(() => world.stdout.write(`${name}\n`));
+      await (flags.force === true ? orMissing(removal) : removal);
     });
   },
 });

@@ -1,8 +1,8 @@
 // `skep service inspect`
 import type { Service } from "../../../docker/index.js";
-import { type Client, segment } from "../../client.js";
+import { type Client, orMissing, segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
-import { CliError, isNotFound } from "../../errors.js";
+import { CliError } from "../../errors.js";
 import { inspectFormat, pretty } from "../../flags/shared.js";
 import { inspectEach } from "../inspect.js";
 import { GoStruct } from "../typed.js";
@@ -30,12 +30,10 @@ export const inspect = verb({
 });
 
 async function fetchService(name: string, client: Client): Promise<Service> {
-  try {
-    return await client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: true } });
-  } catch (error) {
-    if (isNotFound(error)) throw new CliError(`Error: no such service: ${name}`);
-    throw error;
-  }
+  const query = { insertDefaults: true };
+  const service = await orMissing(client.get<Service>(`/services/${segment(name)}`, { query }));
+  if (service === undefined) throw new CliError(`Error: no such service: ${name}`);
+  return service;
 }
 
 /** Names of networks by id. If the daemon does not know networks yet, the ids are shown. */

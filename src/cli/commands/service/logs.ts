@@ -2,9 +2,9 @@
 
 import { parseDuration } from "../../../base/index.js";
 import type { Service, Task } from "../../../docker/index.js";
-import { type Client, type Query, segment } from "../../client.js";
+import { type Client, orMissing, type Query, segment } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
-import { CliError, isNotFound } from "../../errors.js";
+import { CliError } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { untilInterrupted } from "../../interrupt.js";
@@ -51,7 +51,7 @@ interface Source {
 }
 
 async function findSource(name: string, client: Client): Promise<Source> {
-  const service = await orMissing(() =>
+  const service = await orMissing(
     client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } }),
   );
   if (service !== undefined) {
@@ -61,22 +61,13 @@ async function findSource(name: string, client: Client): Promise<Source> {
       slotDigits: String(service.Spec.Mode.Replicated?.Replicas ?? 1).length,
     };
   }
-  const task = await orMissing(() => client.get<Task>(`/tasks/${segment(name)}`));
+  const task = await orMissing(client.get<Task>(`/tasks/${segment(name)}`));
   if (task === undefined) throw new CliError(`no such task or service: ${name}`);
   return {
     path: `/tasks/${segment(name)}/logs`,
     isTty: task.Spec.ContainerSpec?.TTY ?? false,
     slotDigits: String(task.Slot ?? 0).length,
   };
-}
-
-async function orMissing<T>(get: () => Promise<T>): Promise<T | undefined> {
-  try {
-    return await get();
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
 }
 
 export function logQuery(given: FlagValues<typeof logFlags>, nowMs: number): Query {

@@ -7,8 +7,8 @@ import {
   type Rotation,
   stackLabel,
 } from "../../../docker/index.js";
-import { type Client, type Query, segment } from "../../client.js";
-import { CliError, isNotFound } from "../../errors.js";
+import { type Client, orMissing, type Query, segment } from "../../client.js";
+import { CliError } from "../../errors.js";
 import { nameOf, type Parts } from "./members.js";
 import { blaming } from "./origin.js";
 import { payloadKey } from "./specs.js";
@@ -89,14 +89,9 @@ function differences(wanted: NetworkCreateRequest, present: Network): readonly s
 }
 
 async function findPayload({ kind, name }: StackPayload, client: Client): Promise<Payload | undefined> {
-  try {
-    const found = await client.get<Payload>(`/${kind}s/${segment(name)}`);
-    // The daemon also matches the name as an id prefix.
-    return nameOf(found) === name ? found : undefined;
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  const found = await orMissing(client.get<Payload>(`/${kind}s/${segment(name)}`));
+  // The daemon also matches the name as an id prefix.
+  return found && nameOf(found) === name ? found : undefined;
 }
 
 async function payloadChange(

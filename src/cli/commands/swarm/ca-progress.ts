@@ -1,8 +1,10 @@
 // Waits for the end of a root rotation. It shows the current step on stderr, and names the nodes that hold it up.
+
 import { listSome } from "../../../base/index.js";
 import type { Node, Swarm } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";
+import { untilInterrupted } from "../../interrupt.js";
 import { isTemporary } from "../../progress/wait.js";
 import type { World } from "../../world.js";
 
@@ -20,17 +22,9 @@ interface Parts {
 
 /** The swarm with its new root; undefined after Ctrl-C. */
 export async function waitForRotation(isQuiet: boolean, parts: Parts): Promise<Swarm | undefined> {
-  const stop = new AbortController();
-  const forget = parts.world.onInterrupt(() => stop.abort());
-  try {
-    return await watch(isQuiet, parts, stop.signal);
-  } catch (error) {
-    if (!stop.signal.aborted) throw error;
-    parts.world.stderr.write(`${continuing}\n`);
-    return undefined;
-  } finally {
-    forget();
-  }
+  const swarm = await untilInterrupted(parts.world, (signal) => watch(isQuiet, parts, signal));
+  if (swarm === undefined) parts.world.stderr.write(`${continuing}\n`);
+  return swarm;
 }
 
 async function watch(isQuiet: boolean, { client, world }: Parts, signal: AbortSignal): Promise<Swarm> {

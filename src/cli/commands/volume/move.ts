@@ -1,10 +1,12 @@
 // `volume move`: carries a volume to another node, and waits until its tasks run there.
+
 import type { MoveBegun, MoveStatus } from "../../../docker/index.js";
 import { segment } from "../../client.js";
 import { type Invocation, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
+import { untilInterrupted } from "../../interrupt.js";
 import { despiteOutage, pollMs, waitOnService } from "../../progress/wait.js";
 import { ByteProgress } from "./progress.js";
 
@@ -47,11 +49,7 @@ async function follow(path: string, begun: MoveBegun, parts: Parts): Promise<voi
     flags: { quiet = false },
     world,
   } = parts;
-  const stop = new AbortController();
-  const forget = world.onInterrupt(() => stop.abort());
-  const ended = await untilEnded(path, begun, parts, stop.signal)
-    .catch((error: unknown) => (stop.signal.aborted ? undefined : Promise.reject(error)))
-    .finally(forget);
+  const ended = await untilInterrupted(world, (signal) => untilEnded(path, begun, parts, signal));
   if (ended === undefined) {
     world.stderr.write(`Operation continuing in background.\nUse \`skep volume ls\` to check progress.\n`);
     return;
