@@ -1,19 +1,22 @@
 // Turns a request into an answer: decides who handles it and in which API version, and turns failures into answers.
 
 import { type Histogram, httpStatusOf, InvariantError, messageOf, SwarmError } from "../base/index.js";
-import { type ApiVersion, refuseUnsupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";
+import { refuseUnsupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";
 import type { Control } from "../manager/control/index.js";
-import type { Answer, Call, Handler, Shared } from "./call.js";
+import type { Answer, Call, Shared } from "./call.js";
+import { type Caller, decodeCaller } from "./caller.js";
+import { logAction, logged } from "./changes.js";
 import { describesContainers, withSwarmNetworks } from "./container-networks.js";
 import { Query } from "./decode/query.js";
 import { distributionAuth } from "./engine-logins.js";
 import { enginePath } from "./engine-path.js";
 import { type EngineFacts, EngineProbe } from "./engine-probe.js";
 import { SwarmEvents } from "./events/log.js";
-import { type ApiRequest, type ApiResponse, bytesOf, done, errorResponse } from "./http.js";
+import { type ApiRequest, type ApiResponse, bytesOf, done, errorResponse, type ForwardedRequest } from "./http.js";
 import { LeaderWatch } from "./leader-watch.js";
 import type { ApiModules, ApiOptions, NotLeading } from "./modules.js";
 import { NetworkAliases } from "./network-aliases.js";
+import { type Route } from "./route.js";
 import { type Destination, Router } from "./router.js";
 import { routes } from "./routes/index.js";
 import { Rows } from "./rows.js";
@@ -25,7 +28,7 @@ const searchMs = 5;
  * Time between two checks for a new leader while a forwarded call waits. A lost leader usually shows up as a broken
  * connection.
  */
-const handedOnMs = 50;
+const forwardedMs = 50;
 
 export class Api {
   readonly #shared: Shared;
@@ -46,24 +49,28 @@ export class Api {
       ["method", "status"],
     );
     const search = new LeaderWatch({ lookMs: searchMs }, modules);
-    const handedOn = new LeaderWatch({ lookMs: handedOnMs }, modules);
+    const forwarded = new LeaderWatch({ lookMs: forwardedMs }, modules);
     this.#shared = {
       options,
       modules,
       probe,
       aliases: new NetworkAliases(modules),
       search,
-      handedOn,
-      insight: async () => (typeof modules.insight === "function" ? modules.insight() : modules.insight),
+      forwarded,
       rows: new Rows(),
       eventsOf: (control) => this.#eventsOf(control),
     };
-    modules.node.onLeaderChange?.(() => this.#keepEvents());
+    modules.node.onLeaderChange(() => this.#keepEvents());
   }
 
   /** Who handles a request. The caller passes `engine` requests on, because it has their bytes. */
-  destination(method: string, path: string): Destination {
+  destination(method: string, path: string): Destination | undefined {
     return this.#router.find(method, splitVersion(path).rest);
+  }
+
+  /** Logs a request that passes to the engine, if its route declares an action for the log. */
+  logPassed({ route, id }: Destination, caller: Caller): void {
+    logAction(route, { id }, caller, this.#shared);
   }
 
   enginePath(path: string): string {
@@ -92,14 +99,11 @@ export class Api {
     return this.#headers;
   }
 
-  /**
-   * Answers a request of the cluster's API. Never rejects: a failure becomes an answer. `destination`: set if it is
-   * known already.
-   */
-  async handle(request: ApiRequest, destination?: Destination): Promise<Answer> {
+  /** Answers a request of the cluster's API. Never rejects: a failure becomes an answer. */
+  async handle(request: ApiRequest): Promise<Answer> {
     const { clock } = this.#modules;
     const startedAt = clock.monotonic();
-    const answer = await this.#answer(request, destination);
+    const answer = await this.#answer(request);
     const status = "passOn" in answer ? "passed" : String(answer.status);
     this.#seconds.observe((clock.monotonic() - startedAt) / 1000, { method: request.method, status });
     return answer;
@@ -109,45 +113,38 @@ export class Api {
    * Answers a request that another manager forwarded, if this node leads. It is never forwarded again. Never rejects: a
    * refusal is an answer. But if this node loses the leadership meanwhile, there is no answer.
    */
-  async answer(request: ApiRequest): Promise<ApiResponse | NotLeading> {
+  async answer(forwarded: ForwardedRequest): Promise<ApiResponse | NotLeading> {
+    const request = { ...forwarded, caller: decodeCaller(forwarded.headers) };
     try {
-      const { version = versionDefault, rest } = splitVersion(request.path);
-      refuseUnsupported(version);
-      const destination = this.#router.find(request.method, rest);
-      if (destination.kind !== "route" || destination.handler.where !== "leader") return notForLeader();
-      const { handler, id } = destination;
-      const call: Call = { request, version, id, query: new Query(request.query), shared: this.#shared };
-      const answer = await answerAsLeader(call, handler);
-      return "passOn" in answer ? notForLeader() : answer;
+      const { call, route } = this.#route(request);
+      if (route?.where !== "leader") return pageNotFound();
+      const answer = await answerAsLeader(call, route);
+      return "passOn" in answer ? pageNotFound() : answer;
     } catch (error) {
       return this.#failure(request, error);
     }
   }
 
-  async #answer(request: ApiRequest, known: Destination | undefined): Promise<Answer> {
+  async #answer(request: ApiRequest): Promise<Answer> {
     try {
       this.#keepEvents();
       if (request.method === "OPTIONS") return done();
-      const { version = versionDefault, rest } = splitVersion(request.path);
-      refuseUnsupported(version);
-      const destination = known ?? this.#router.find(request.method, rest);
-      if (destination.kind !== "route") return errorResponse(404, "page not found");
-      return await this.#dispatch(request, version, destination.handler, destination.id);
+      const { call, route } = this.#route(request);
+      if (route === undefined || route.where === "engine") return pageNotFound();
+      if (route.where === "here")
+        return await (route.delegates ? route.handle(call) : logged(route, call, undefined, () => route.handle(call)));
+      const answer = await callLeader(route.prepare ? await route.prepare(call) : call, route);
+      return route.finish === undefined || "passOn" in answer ? answer : route.finish(answer);
     } catch (error) {
       return this.#failure(request, error);
     }
   }
 
-  #dispatch(request: ApiRequest, version: ApiVersion, handler: Handler, id: string): Answer | Promise<Answer> {
-    const call: Call = { request, version, id, query: new Query(request.query), shared: this.#shared };
-    if (handler.where === "here") return handler.handle(call);
-    return this.#byLeader(call, handler);
-  }
-
-  async #byLeader(call: Call, handler: Handler & { readonly where: "leader" }): Promise<Answer> {
-    const prepared = handler.prepare === undefined ? call : await handler.prepare(call);
-    const answer = await callLeader(prepared, handler);
-    return handler.finish === undefined || "passOn" in answer ? answer : handler.finish(answer);
+  #route(request: ApiRequest): { readonly call: Call; readonly route: Route | undefined } {
+    const { version = versionDefault, rest } = splitVersion(request.path);
+    refuseUnsupported(version);
+    const { route, id = "" } = this.#router.find(request.method, rest) ?? {};
+    return { route, call: { request, version, id, query: new Query(request.query), shared: this.#shared } };
   }
 
   #failure(request: ApiRequest, error: unknown): ApiResponse {
@@ -176,7 +173,7 @@ export class Api {
   /** Keeps events as soon as this manager's store can be read: later clients may ask for earlier events. */
   #keepEvents(): void {
     const { node } = this.#modules;
-    const control = node.localControl?.() ?? node.control();
+    const control = node.localControl() ?? node.control();
     if (control !== undefined) this.#eventsOf(control);
   }
 
@@ -189,7 +186,7 @@ export class Api {
   }
 }
 
-function notForLeader(): ApiResponse {
+function pageNotFound(): ApiResponse {
   return errorResponse(404, "page not found");
 }
 

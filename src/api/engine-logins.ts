@@ -32,6 +32,6 @@ export async function verifyLogin(login: AskedLogin, { engine, clock }: ApiModul
 export function distributionAuth(path: string, node: SwarmNode): string | undefined {
   const image = /^\/distribution\/(.+)\/json$/.exec(splitVersion(path).rest)?.[1];
   if (image === undefined) return undefined;
-  const control = node.localControl?.() ?? node.control();
+  const control = node.localControl() ?? node.control();
   return control && loginAuthFor(control.view.table("login"), unescape(image) ?? "");
 }

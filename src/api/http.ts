@@ -1,7 +1,13 @@
 // A request and its answer, independent of their transport. Node's HTTP server, forwarding and tests use these types.
 
-/** A request of the cluster's API. Its body was read completely, except for routes that take an upload. */
-export interface ApiRequest {
+import type { Caller } from "./caller.js";
+
+export interface ApiRequest extends ForwardedRequest {
+  readonly caller: Caller;
+}
+
+/** A request of the cluster's API as managers exchange it. Its body was read completely, except for an upload. */
+export interface ForwardedRequest {
   /** The request's id. All tries of one write share it, so that it happens once. For a read it does not matter. */
   readonly id: string;
   readonly method: string;
@@ -26,6 +32,8 @@ export interface ApiResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: ApiBody;
+  /** The fields of each line for the change log. Absent: one line that describes the object in the path. */
+  readonly logFields?: readonly object[];
 }
 
 export type ApiBody =

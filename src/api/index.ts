@@ -7,7 +7,8 @@
  * A2  every request gets an answer; a wrong body gets a 4xx that names the field.
  * A3  no secret is shown: registry credentials and CA keys never, join tokens only where a client asks for them.
  * A4  a row is encoded once; an answer of any length is made while it is sent.
- * A5  a cluster path that is not built yet answers 501 and says what works instead; it never reaches the engine.
+ * A5  every route declares its action, its object and its permission. An unknown path of the cluster never reaches
+ *     the engine.
  * A6  calls to the engine for an answer of the cluster have a bound: /info and /_ping answer without the engine, too.
  *
  * Start at api.ts; host/ connects it to sockets and to the engine.
@@ -15,8 +16,8 @@
 
 export { Api } from "./api.js";
 export type { Answer, PassOn } from "./call.js";
-export { askedAtHeader, askedByHeader } from "./changes.js";
-export type { ApiBody, ApiRequest, ApiResponse } from "./http.js";
+export type { Caller } from "./caller.js";
+export type { ApiBody, ApiRequest, ApiResponse, ForwardedRequest } from "./http.js";
 export { errorResponse, requestBytesMax } from "./http.js";
 export type {
   ApiModules,

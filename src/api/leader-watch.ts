@@ -36,7 +36,7 @@ export class LeaderWatch {
   constructor({ lookMs }: LeaderWatchOptions, { node, clock }: { readonly node: SwarmNode; readonly clock: Clock }) {
     this.#lookMs = lookMs;
     this.#clock = clock;
-    node.onLeaderChange?.(() => this.#lookAll());
+    node.onLeaderChange(() => this.#lookAll());
   }
 
   /**

@@ -26,7 +26,7 @@ import type {
   VolumeArchives,
   VolumeMoves,
 } from "../model/index.js";
-import type { ApiRequest, ApiResponse } from "./http.js";
+import type { ApiResponse, ForwardedRequest } from "./http.js";
 
 export interface ApiOptions {
   /** The daemon's own version, for `/version`. */
@@ -46,8 +46,8 @@ export interface ApiModules {
   /** The address or interface to advertise when an init or a join names none. */
   readonly defaultAdvertiseAddr?: string | undefined;
   readonly status: () => Promise<SystemStatus>;
-  /** A function loads the code when a request first needs it. */
-  readonly insight: Insight | (() => Promise<Insight>);
+  /** Loads the code when a request first needs it. */
+  readonly insight: () => Promise<Insight>;
   /** A new id per request. */
   readonly newId: () => string;
 }
@@ -109,38 +109,35 @@ export interface SwarmNode {
   /** Control, while this node leads. */
   control(): Control | undefined;
   /** The volumes of all nodes, while this node leads. */
-  volumes?(): NodeVolumes | undefined;
+  volumes(): NodeVolumes | undefined;
   /** Moves of volumes, while this node leads. */
-  moves?(): VolumeMoves | undefined;
+  moves(): VolumeMoves | undefined;
   /** Backups and restores of volumes, while this node leads. */
-  archives?(): VolumeArchives | undefined;
+  archives(): VolumeArchives | undefined;
   /** Logs of services and tasks, while this node leads. */
-  logs?(): Logs | undefined;
+  logs(): Logs | undefined;
   /** Commands in the containers of tasks, while this node leads. */
-  execs?(): Execs | undefined;
+  execs(): Execs | undefined;
   /** Addresses for plain containers, while this node is a member with a real engine. */
-  attacher?(): NetworkAttacher | undefined;
+  attacher(): NetworkAttacher | undefined;
   /** The usage of tasks, while this node leads. */
-  usage?(): UsageSource | undefined;
+  usage(): UsageSource | undefined;
   /** The connection to the leader, while another node is known to lead. */
   leader(): LeaderProxy | undefined;
-  /**
-   * Calls `fn` whenever the result of `control()` or `leader()` may have changed; returns a function that stops this.
-   * Calls that wait for a leader then check at once. Without it they check every few milliseconds.
-   */
-  onLeaderChange?(fn: () => void): () => void;
+  /** Calls `fn` whenever `control()` or `leader()` may have changed. Returns a function that stops this. */
+  onLeaderChange(fn: () => void): () => void;
   /** What this manager knows of the others; undefined if this node is not a manager. */
-  quorum?(): Quorum | undefined;
+  quorum(): Quorum | undefined;
   /**
    * Reads this manager's own store, for events, and for answers while there is no leader. The object stays the same
    * while the manager runs; its signal aborts at the end. Undefined until the store is loaded.
    */
-  localControl?(): Control | undefined;
+  localControl(): Control | undefined;
   /**
    * Resolves when `control()` reads everything that any manager acknowledged before the call (a ReadIndex round).
    * Rejects with SwarmError when this node no longer leads.
    */
-  readIndex?(signal: AbortSignal): Promise<void>;
+  readIndex(signal: AbortSignal): Promise<void>;
   /** Creates a swarm with this node; resolves with the node's id once it leads. */
   init(options: InitOptions): Promise<string>;
   /** Resolves when the node has its certificate and its first session. */
@@ -150,9 +147,9 @@ export interface SwarmNode {
   /** The key's form was checked. Rejects with Unauthenticated if it is the wrong key. */
   unlock(key: string): Promise<void>;
   /** The swarm's state as a backup file, from this manager's own store. Rejects before the first byte or not at all. */
-  backup?(signal: AbortSignal, key?: string): Promise<AsyncIterable<Uint8Array>>;
+  backup(signal: AbortSignal, key?: string): Promise<AsyncIterable<Uint8Array>>;
   /** Creates a swarm with one manager from a backup, on a node without a swarm. Resolves with the node's id. */
-  restore?(options: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<string>;
+  restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<string>;
 }
 
 export interface UsageSource {
@@ -218,7 +215,7 @@ export interface LeaderProxy {
    * answer came, because the leader is gone or does not lead (any more). Rejects with the signal's reason when
    * `request.closed()` aborts.
    */
-  forward(request: ApiRequest): Promise<ApiResponse>;
+  forward(request: ForwardedRequest): Promise<ApiResponse>;
 }
 
 /**

@@ -62,7 +62,7 @@ export class NetworkAliases {
       const [id, isOverlay] = [swarmIdOf(network), overlayIdOf(network) !== undefined];
       this.#keep(engineId, id === undefined ? undefined : { engineId, engineName, id, isOverlay });
     }
-    for (const [engineId, id] of this.#modules.node.attacher?.()?.bridges ?? []) {
+    for (const [engineId, id] of this.#modules.node.attacher()?.bridges ?? []) {
       if (!this.get(engineId)) this.#keep(engineId, { engineId, engineName: undefined, id, isOverlay: true });
     }
   }

@@ -28,20 +28,22 @@ export function refuseNewerService({ request, shared }: Call): void {
   if (view) requireStorableSpec(view, withoutCleared(decodeService(readBody(request, "ServiceSpec"))));
 }
 
-export function refuseNewerNode({ request, shared }: Call): void {
-  const view = viewInUpgrade(shared.modules.node);
-  if (view) requireStorableNode(view, decodeNodeSpec(readBody(request, "NodeSpec")));
+export function refuseNewerNode(call: Call): Call {
+  const view = viewInUpgrade(call.shared.modules.node);
+  if (view) requireStorableNode(view, decodeNodeSpec(readBody(call.request, "NodeSpec")));
+  return call;
 }
 
-export function refuseNewerSwarm({ request, shared }: Call): void {
-  const view = viewInUpgrade(shared.modules.node);
-  if (view === undefined) return;
+export function refuseNewerSwarm(call: Call): Call {
+  const view = viewInUpgrade(call.shared.modules.node);
+  if (view === undefined) return call;
   const present = { stored: view.cluster?.spec, nodes: view.table("node").size };
-  requireStorableCluster(view, decodeSwarmSpec(readBody(request, "Spec"), present));
+  requireStorableCluster(view, decodeSwarmSpec(readBody(call.request, "Spec"), present));
+  return call;
 }
 
 /** This manager's own store, if another manager leads and the upgrade is not finished. */
 function viewInUpgrade(node: SwarmNode): View | undefined {
-  const view = node.control() === undefined ? node.localControl?.()?.view : undefined;
+  const view = node.control() === undefined ? node.localControl()?.view : undefined;
   return view && hasOlderManagers(view) ? view : undefined;
 }

@@ -30,9 +30,6 @@ export class NotCurrent extends SwarmError {
  */
 export async function untilCurrent({ request, shared }: Call, limitMs: number): Promise<void> {
   const { node, clock } = shared.modules;
-  if (node.readIndex === undefined) {
-    throw new SwarmError("Unimplemented", "linearizable reads are not built yet: leave Skep-Consistency out");
-  }
   const late = new AbortController();
   const timer = clock.after(limitMs, () =>
     late.abort(new SwarmError("Unavailable", "the other managers do not answer")),

@@ -1,6 +1,6 @@
 // Decides who handles a request: a route of the cluster's API, the engine, or nobody.
 
-import type { Handler, RouteSpec } from "./call.js";
+import { atEngine, type Route } from "./route.js";
 
 /** Paths that begin with these segments belong to the cluster. */
 const ownRoots: ReadonlySet<string> = new Set([
@@ -17,39 +17,34 @@ const ownRoots: ReadonlySet<string> = new Set([
   "version",
 ]);
 
-export type Destination =
-  | { readonly kind: "route"; readonly handler: Handler; readonly id: string }
-  | { readonly kind: "engine" }
-  | { readonly kind: "nobody" };
-
-const engine: Destination = { kind: "engine" };
-const nobody: Destination = { kind: "nobody" };
-
-interface Compiled {
-  readonly segments: readonly string[];
-  readonly handler: Handler;
+export interface Destination {
+  readonly route: Route;
+  /** The text in place of `{id}`. */
+  readonly id: string;
 }
 
-export class Router {
-  readonly #routes = new Map<string, Compiled[]>();
+/** Any other request to the engine may control the host. */
+const engine: Destination = { route: atEngine("*", "*", ["pass", "engine", "admin"]), id: "" };
 
-  constructor(specs: readonly RouteSpec[]) {
-    for (const { method, path, handler } of specs) {
-      const segments = segmentsOf(path);
-      const key = keyOf(method, segments);
-      const known = this.#routes.get(key) ?? [];
-      this.#routes.set(key, [...known, { segments, handler }]);
+export class Router {
+  readonly #routes = new Map<string, { readonly segments: readonly string[]; readonly route: Route }[]>();
+
+  constructor(routes: readonly Route[]) {
+    for (const route of routes) {
+      const segments = segmentsOf(route.path);
+      const key = keyOf(route.method, segments);
+      this.#routes.set(key, [...(this.#routes.get(key) ?? []), { segments, route }]);
     }
   }
 
-  /** `path` has no version, and is still escaped. */
-  find(method: string, path: string): Destination {
+  /** `path` has no version, and is still escaped. Undefined: the cluster's API has no such path. */
+  find(method: string, path: string): Destination | undefined {
     const segments = segmentsOf(path);
-    for (const route of this.#routes.get(keyOf(method, segments)) ?? []) {
-      const id = match(route.segments, segments);
-      if (id !== undefined) return { kind: "route", handler: route.handler, id };
+    for (const { route, segments: wanted } of this.#routes.get(keyOf(method, segments)) ?? []) {
+      const id = match(wanted, segments);
+      if (id !== undefined) return { route, id };
     }
-    return ownRoots.has(segments[0] ?? "") ? nobody : engine;
+    return ownRoots.has(segments[0] ?? "") ? undefined : engine;
   }
 }
 

@@ -6,7 +6,7 @@ import type { Call } from "./call.js";
 /** By whole id or by name. */
 export function swarmNetwork({ shared }: Call, input: string): Network | undefined {
   const { node } = shared.modules;
-  const table = (node.control() ?? node.localControl?.())?.view.table("network");
+  const table = (node.control() ?? node.localControl())?.view.table("network");
   const row = table?.get(input);
   if (row && row.removedAt === undefined) return row;
   for (const each of table?.by("name", input.toLowerCase()) ?? [])

@@ -2,16 +2,19 @@
 // leader goes away meanwhile, the next one gets the request with the same id. So a write happens once and has one
 // answer.
 
-import { childController, rpcError, SwarmError } from "../base/index.js";
+import { childController, rpcError, SwarmError, within } from "../base/index.js";
 import { lostLeadership } from "../manager/control/index.js";
-import type { Answer, Call, Handler } from "./call.js";
-import { askedAtHeader, askedByHeader, noteChange } from "./changes.js";
-import type { ApiRequest, ApiResponse } from "./http.js";
+import type { Answer, Call } from "./call.js";
+import { encodeCaller } from "./caller.js";
+import { logged } from "./changes.js";
+import { collect } from "./collect.js";
+import type { ApiRequest, ApiResponse, ForwardedRequest } from "./http.js";
 import { isSame, type Reached, reach } from "./leader-watch.js";
 import type { NotLeading, SwarmNode } from "./modules.js";
 import { noLeaderText } from "./no-leader.js";
 import { leaderPath } from "./older-leader.js";
 import { isLinearizable, NotCurrent, readsOnly, untilCurrent } from "./reads.js";
+import { type LeaderRoute } from "./route.js";
 import { locked, managerStarting, notInSwarm, unavailable, workerOnly } from "./texts.js";
 
 /** A call without a leader waits this long for one: elections take less. */
@@ -25,8 +28,6 @@ const againMaxMs = 320;
 /** A newly elected leader may need this long to begin. Forwarded requests wait meanwhile. */
 const beginMs = 250;
 
-type LeaderHandler = Handler & { readonly where: "leader" };
-
 /** A leader that gave no answer. */
 interface Failure {
   readonly reached: Reached;
@@ -36,7 +37,7 @@ interface Failure {
   readonly count: number;
 }
 
-export async function callLeader(call: Call, handler: LeaderHandler): Promise<Answer> {
+export async function callLeader(call: Call, route: LeaderRoute): Promise<Answer> {
   const { node, clock } = call.shared.modules;
   const startedAtMs = clock.monotonic();
   const endMs = startedAtMs + callMs;
@@ -47,9 +48,9 @@ export async function callLeader(call: Call, handler: LeaderHandler): Promise<An
   for (;;) {
     const reached = known ?? (await nextLeader(call, failure, deadlineMs));
     known = undefined;
-    if (reached === undefined) return withoutLeader(call, handler, failure);
+    if (reached === undefined) return withoutLeader(call, route, failure);
     try {
-      return reached.at === "here" ? await answerHere(call, handler, reached) : await forward(call, reached, endMs);
+      return reached.at === "here" ? await answerHere(call, route, reached) : await forward(call, reached, endMs);
     } catch (error) {
       if (!isUnanswered(error, reached)) throw error;
       // Time spent on the first leader does not count as waiting for one.
@@ -60,13 +61,13 @@ export async function callLeader(call: Call, handler: LeaderHandler): Promise<An
 }
 
 /** Answers a forwarded request if this node leads; it is not forwarded again. */
-export async function answerAsLeader(call: Call, handler: LeaderHandler): Promise<Answer | NotLeading> {
+export async function answerAsLeader(call: Call, route: LeaderRoute): Promise<Answer | NotLeading> {
   const { node, clock } = call.shared.modules;
   const look = (): Reached | undefined => reach(node);
   const reached = look() ?? (await call.shared.search.until(look, clock.monotonic() + beginMs, call.request.closed()));
   if (reached?.at !== "here") return { notLeading: true };
   try {
-    return await answerHere(call, handler, reached);
+    return await answerHere(call, route, reached);
   } catch (error) {
     if (isUnanswered(error, reached)) return { notLeading: true };
     throw error;
@@ -80,8 +81,8 @@ export async function answerAsLeader(call: Call, handler: LeaderHandler): Promis
 function patienceMs({ request, shared }: Call): number {
   const { node } = shared.modules;
   if (!readsOnly(request) || isLinearizable(request)) return leaderWaitMs;
-  if (node.localControl?.() === undefined) return leaderWaitMs;
-  return Math.max(0, leaderWaitMs - (node.quorum?.()?.noLeaderForMs ?? 0));
+  if (node.localControl() === undefined) return leaderWaitMs;
+  return Math.max(0, leaderWaitMs - (node.quorum()?.noLeaderForMs ?? 0));
 }
 
 /** The current leader, unless it has just been silent. Undefined if there is none until the deadline. */
@@ -133,17 +134,12 @@ function refusalOf(node: SwarmNode): string | undefined {
 
 async function answerHere(
   call: Call,
-  handler: LeaderHandler,
+  route: LeaderRoute,
   { control }: Reached & { readonly at: "here" },
 ): Promise<Answer> {
   if (isLinearizable(call.request)) await untilCurrent(call, leaderWaitMs);
-  const { request, version, id, query, shared } = call;
-  const leaderCall = { request, version, id, query, shared, control };
-  const tell = noteChange(leaderCall);
-  const handle = (): Answer | Promise<Answer> => handler.handle(leaderCall);
-  const answer = await (readsOnly(request) ? handle() : control.change(handle));
-  tell(answer);
-  return answer;
+  const handle = (): Answer | Promise<Answer> => route.handle({ ...call, control });
+  return logged(route, call, control.view, readsOnly(call.request) ? handle : () => control.change(handle));
 }
 
 /**
@@ -158,7 +154,7 @@ async function forward(
   const { clock, node } = shared.modules;
   const cancel = childController(request.closed());
   const superseded = watchLeadership(shared.modules, target);
-  const stopWatching = shared.handedOn.keepLooking(() => {
+  const stopWatching = shared.forwarded.keepLooking(() => {
     const reason = superseded() ?? (clock.monotonic() >= endMs ? tooLate() : undefined);
     if (reason !== undefined) cancel.abort(reason);
   });
@@ -169,10 +165,32 @@ async function forward(
   }
 }
 
-function requestForLeader(request: ApiRequest, signal: AbortSignal, node: SwarmNode): ApiRequest {
-  const state = request.headers[askedByHeader] !== undefined && node.state();
-  const headers = state && "nodeId" in state ? { ...request.headers, [askedAtHeader]: state.nodeId } : request.headers;
+function requestForLeader(request: ApiRequest, signal: AbortSignal, node: SwarmNode): ForwardedRequest {
+  const state = node.state();
+  const caller = { ...request.caller, ...("nodeId" in state && { via: state.nodeId }) };
+  const headers = { ...request.headers, ...encodeCaller(caller) };
   return { ...request, path: leaderPath(request.path, node), headers, closed: () => signal };
+}
+
+/** Reads JSON from another manager that leads. Undefined if there is none, or it gives no answer in time. */
+export async function readFromLeader<T>(
+  { request, shared }: Call,
+  path: string,
+  limitMs: number,
+): Promise<T | undefined> {
+  const { node, clock } = shared.modules;
+  const get = { ...request, method: "GET", path, query: "", body: new Uint8Array(0) };
+  const read = async (signal: AbortSignal): Promise<T | undefined> => {
+    const answer = await node.leader()?.forward(requestForLeader(get, signal, node));
+    return answer?.status === 200 ? (JSON.parse(await collect(answer.body)) as T) : undefined;
+  };
+  return within(clock, limitMs, read, request.closed()).catch(() => undefined);
+}
+
+/** For the parts of a node that exist only while it leads. */
+export function whileLeading<T>(part: T | undefined): T {
+  if (part === undefined) throw unavailable("this request needs the leader, and there is none: try again");
+  return part;
 }
 
 function tooLate(): SwarmError {
@@ -211,13 +229,13 @@ function failed(reached: Reached, error: SwarmError, before: Failure | undefined
 }
 
 /** Answers a read from this manager's own store, and says how old that may be. Refuses a write, and says what to do. */
-async function withoutLeader(call: Call, handler: LeaderHandler, failure: Failure | undefined): Promise<Answer> {
+async function withoutLeader(call: Call, route: LeaderRoute, failure: Failure | undefined): Promise<Answer> {
   const { node } = call.shared.modules;
-  const quorum = node.quorum?.();
-  const control = readsOnly(call.request) && !isLinearizable(call.request) ? node.localControl?.() : undefined;
+  const quorum = node.quorum();
+  const control = readsOnly(call.request) && !isLinearizable(call.request) ? node.localControl() : undefined;
   // A manager that has not received the swarm's state would show an empty swarm.
   if (control?.view.cluster !== undefined) {
-    const answer = await handler.handle({ ...call, control });
+    const answer = await logged(route, call, control.view, () => route.handle({ ...call, control }));
     const seconds = String(Math.ceil((quorum?.noLeaderForMs ?? leaderWaitMs) / 1000));
     return "passOn" in answer ? answer : { ...answer, headers: { ...answer.headers, "Skep-Stale": seconds } };
   }

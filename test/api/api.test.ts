@@ -1,7 +1,7 @@
 // Checks who answers a request (this node, another leader, nobody), and the answers for older clients and long lists.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { ApiRequest, ApiResponse } from "../../src/api/index.js";
+import type { ApiResponse, ForwardedRequest } from "../../src/api/index.js";
 import { inOrder } from "../../src/api/list.js";
 import { SwarmError } from "../../src/base/index.js";
 import { decodeService, forClient, parseJson, Reader } from "../../src/docker/index.js";
@@ -22,8 +22,8 @@ const bytes = (text: string): ApiResponse => ({
 });
 
 /** Makes the node follow a leader that records the requests it gets. */
-function follow(answer: (request: ApiRequest) => Promise<ApiResponse>): ApiRequest[] {
-  const asked: ApiRequest[] = [];
+function follow(answer: (request: ForwardedRequest) => Promise<ApiResponse>): ForwardedRequest[] {
+  const asked: ForwardedRequest[] = [];
   fixture.node.leading = undefined;
   fixture.node.following = {
     forward: (request) => {

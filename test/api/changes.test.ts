@@ -39,7 +39,7 @@ test("a service: created, changed, rolled back, removed", async () => {
   expect(JSON.stringify(lines)).not.toContain("hunter2");
 });
 
-test("a node, as another manager was asked: by the node that handed it on", async () => {
+test("a forwarded change names the caller and the manager that an older release sent", async () => {
   const { Version } = (await fixture.ask("GET", `/nodes/${workerId}`)).json as { Version: { Index: number } };
   const body = new TextEncoder().encode(JSON.stringify({ Role: "worker", Availability: "drain" }));
   await fixture.server.answer({
@@ -63,12 +63,56 @@ test.each([
   const { Version, Spec } = (await fixture.ask("GET", path)).json as { Version: { Index: number }; Spec: object };
   const reply = await fixture.ask("POST", `${path}/update?version=${Version.Index}`, { ...Spec, ...change });
   expect(reply.status).toBe(200);
-  expect(lines).toEqual([[`${noun} changed`, expect.objectContaining({ changes })]]);
+  expect(lines.filter(([message]) => message !== "join tokens read")).toEqual([
+    [`${noun} changed`, expect.objectContaining({ changes })],
+  ]);
   expect(JSON.stringify(lines)).not.toContain("hunter2");
 });
 
-test("what only reads or plans leaves no line", async () => {
+test("reads and plans leave no line", async () => {
   await fixture.ask("GET", "/services");
   await fixture.ask("POST", "/skep/v1/services/plan", { Spec: serviceBody("web") });
   expect(lines).toEqual([]);
+});
+
+test.each([
+  ["GET", "/swarm", "join tokens read"],
+  ["GET", "/swarm/unlockkey", "unlock key read"],
+  ["GET", "/skep/v1/backup", "swarm backup requested"],
+  ["POST", "/swarm/leave?force=true", "swarm left"],
+])("%s %s is logged with its true caller", async (method, path, message) => {
+  fixture.node.backup = async () => (async function* () {})();
+  const reply = await fixture.ask(method, path, undefined, { "Skep-Asked-By": "mallory", "Skep-Asked-At": workerId });
+  expect(reply.status).toBe(200);
+  expect(lines).toEqual([[message, from]]);
+});
+
+test("a restore is logged, and a refused backup is not", async () => {
+  fixture.node.current = { local: "inactive" };
+  fixture.node.restore = async () => "id";
+  expect((await fixture.ask("GET", "/skep/v1/backup")).status).toBe(503);
+  expect((await fixture.ask("POST", "/skep/v1/restore", {})).status).toBe(200);
+  expect(lines).toEqual([["swarm restore requested", from]]);
+});
+
+test("an exec that passes to the engine is logged without its command", async () => {
+  await fixture.ask("POST", "/v1.41/containers/db/exec", { Cmd: ["echo", "hunter2"] });
+  await fixture.ask("GET", "/images/json");
+  expect(lines).toEqual([["container exec requested", { id: "db", ...from }]]);
+});
+
+test("a follower sends the caller of a read to the leader, and not the client's claim", async () => {
+  const { node, server } = fixture;
+  const control = node.leading;
+  node.leading = undefined;
+  node.following = {
+    forward: async ({ id, method, path, query, headers, body, closed }) => {
+      node.leading = control;
+      const answer = await server.answer({ id, method, path, query, headers, body, closed });
+      if ("notLeading" in answer) throw new Error("the node leads");
+      return answer;
+    },
+  };
+  await fixture.ask("GET", "/swarm/unlockkey", undefined, { "Skep-Asked-By": "mallory", "Skep-Asked-At": workerId });
+  expect(lines).toEqual([["unlock key read", from]]);
 });

@@ -50,6 +50,9 @@ export interface Reply {
   at(path: string): unknown;
 }
 
+const absent = () => undefined;
+const unavailable = () => Promise.reject(new SwarmError("Unavailable", "not in this test"));
+
 /** A node whose state the test sets. */
 export class FakeNode implements SwarmNode {
   current: SwarmNodeState = {
@@ -61,13 +64,20 @@ export class FakeNode implements SwarmNode {
   };
   leading: Control | undefined;
   following: LeaderProxy | undefined;
-  /** Set by the test. Absent on a node that cannot do it. */
-  quorum?: () => Quorum | undefined;
-  localControl?: () => Control | undefined;
-  logs?: () => Logs | undefined;
-  readIndex?: (signal: AbortSignal) => Promise<void>;
-  backup?: (signal: AbortSignal) => Promise<AsyncIterable<Uint8Array>>;
-  restore?: (options: RestoreOptions, backup: AsyncIterable<Uint8Array>) => Promise<string>;
+  /** A test sets the parts that it needs. */
+  quorum: SwarmNode["quorum"] = absent;
+  localControl: SwarmNode["localControl"] = absent;
+  logs: SwarmNode["logs"] = absent;
+  volumes: SwarmNode["volumes"] = absent;
+  moves: SwarmNode["moves"] = absent;
+  archives: SwarmNode["archives"] = absent;
+  execs: SwarmNode["execs"] = absent;
+  attacher: SwarmNode["attacher"] = absent;
+  usage: SwarmNode["usage"] = absent;
+  readIndex: SwarmNode["readIndex"] = async () => undefined;
+  backup: SwarmNode["backup"] = unavailable;
+  restore: SwarmNode["restore"] = unavailable;
+  onLeaderChange: SwarmNode["onLeaderChange"] = () => absent;
   readonly calls: (readonly [string, unknown])[] = [];
 
   state(): SwarmNodeState {
@@ -128,7 +138,7 @@ export async function apiFixture(options: FixtureOptions = {}): Promise<Fixture>
         throw new SwarmError("Unimplemented", "no status in this test");
       },
       newId: () => newId(systemRandom),
-      insight: createInsight(async () => undefined),
+      insight: async () => createInsight(async () => undefined),
       ...modules,
     },
   );

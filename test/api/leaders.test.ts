@@ -1,7 +1,7 @@
 // Whatever happens to the leader during a call, a write happens once or is refused, and nothing waits forever.
 
 import { beforeEach, describe, expect, test } from "vitest";
-import type { ApiRequest } from "../../src/api/index.js";
+import type { ForwardedRequest } from "../../src/api/index.js";
 import { SwarmError } from "../../src/base/index.js";
 import { UnknownOutcome } from "../../src/store/index.js";
 import { type LinkFate, Managers } from "./managers.js";
@@ -84,7 +84,7 @@ describe("a write asked of a follower", () => {
 });
 
 describe("a request handed on to a manager that was just elected", () => {
-  const handed: ApiRequest = {
+  const handed: ForwardedRequest = {
     id: "1",
     method: "GET",
     path: "/services",
@@ -259,7 +259,7 @@ test("a leader that no majority confirms leaves the refusal of a write to the ne
 });
 
 describe("a read that has to be current", () => {
-  const current = { headers: { "skep-consistency": "linearizable" } } satisfies Partial<ApiRequest>;
+  const current = { headers: { "skep-consistency": "linearizable" } } satisfies Partial<ForwardedRequest>;
 
   test("asks the other managers first", async () => {
     let rounds = 0;
@@ -331,7 +331,7 @@ describe("bounds", () => {
 });
 
 describe("a request that was handed on", () => {
-  const handed = (method: string, path: string): ApiRequest => ({
+  const handed = (method: string, path: string): ForwardedRequest => ({
     id: "1",
     method,
     path,

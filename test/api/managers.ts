@@ -1,7 +1,14 @@
 // Managers of one swarm without a network. Each has an Api, and they share one store. Tests choose the leader, and let
 // links between the managers fail. All of it runs on virtual time.
 
-import { Api, type ApiRequest, type ApiResponse, type SwarmNode, type SwarmNodeState } from "../../src/api/index.js";
+import {
+  Api,
+  type ApiRequest,
+  type ApiResponse,
+  type ForwardedRequest,
+  type SwarmNode,
+  type SwarmNodeState,
+} from "../../src/api/index.js";
 import { newId, SwarmError, silentLog, silentMetrics } from "../../src/base/index.js";
 import { Cluster } from "../../src/gen/skep/v1/objects.js";
 import { Control, predefinedNetworks } from "../../src/manager/control/index.js";
@@ -29,7 +36,7 @@ export type LinkFate =
 export interface Asked {
   readonly from: number;
   readonly to: number;
-  readonly request: ApiRequest;
+  readonly request: ForwardedRequest;
 }
 
 const refusing: Writer = {
@@ -109,6 +116,7 @@ export class Managers {
     const { json, ...rest } = more;
     const answer = this.clock.finish(
       api.handle({
+        caller: { kind: "local" },
         id: newId(this.random),
         method,
         path,
@@ -139,7 +147,7 @@ export class Managers {
   }
 
   /** Carries a request from one manager to another. */
-  async link(from: number, to: number, request: ApiRequest): Promise<ApiResponse> {
+  async link(from: number, to: number, request: ForwardedRequest): Promise<ApiResponse> {
     this.asked.push({ from, to, request });
     const fate = this.linkFates.shift() ?? "arrives";
     if (fate === "hangs") return untilAborted(request.closed());
@@ -169,7 +177,7 @@ export class Managers {
         interfaces: () => [],
         status: () => Promise.reject(new Error("not asked for")),
         newId: () => newId(this.random),
-        insight: createInsight(async () => undefined),
+        insight: async () => createInsight(async () => undefined),
       },
     );
   }
@@ -187,6 +195,15 @@ export class ManagerNode implements SwarmNode {
   noLeaderForMs = 0;
   readIndex: (signal: AbortSignal) => Promise<void> = async () => undefined;
   readonly unreachable = new Set<number>();
+  volumes = () => undefined;
+  moves = () => undefined;
+  archives = () => undefined;
+  logs = () => undefined;
+  execs = () => undefined;
+  attacher = () => undefined;
+  usage = () => undefined;
+  backup = () => Promise.reject(new Error("not here"));
+  restore = () => Promise.reject(new Error("not here"));
 
   constructor(managers: Managers, at: number) {
     this.#managers = managers;
@@ -219,7 +236,7 @@ export class ManagerNode implements SwarmNode {
   leader() {
     const { leader, term } = this.#managers;
     if (leader === undefined || leader === this.#at) return undefined;
-    const forward = (request: ApiRequest) => this.#managers.link(this.#at, leader, request);
+    const forward = (request: ForwardedRequest) => this.#managers.link(this.#at, leader, request);
     return { key: `h${leader} ${term}`, forward };
   }
   quorum(): Quorum {

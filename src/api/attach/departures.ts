@@ -14,7 +14,7 @@ const pollMs = 20;
 export async function untilDeparturesKnown({ shared, request }: Call, bridge: Network): Promise<void> {
   const { node, clock } = shared.modules;
   const state = node.state();
-  const view = (node.control() ?? node.localControl?.())?.view;
+  const view = (node.control() ?? node.localControl())?.view;
   if (view === undefined || state.local !== "active") return;
   const isBehind = (): boolean =>
     [...view.table("address").by("network", swarmIdOf(bridge) ?? "")].some(({ owner }) => {

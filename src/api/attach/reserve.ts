@@ -35,7 +35,7 @@ export async function reserveAddress(
     throw new SwarmError("PermissionDenied", `Could not attach to network ${known.name}: ${why}`);
   }
   if (known?.spec && !known.spec.attachable) throw notAttachable(known.name);
-  const attacher = node.attacher?.();
+  const attacher = node.attacher();
   if (!attacher) {
     if (!known?.spec && "refusal" in local) return undefined;
     const why = "this node needs a Docker Engine and a session with a manager";

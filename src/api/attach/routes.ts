@@ -2,19 +2,20 @@
 
 import { SwarmError, within } from "../../base/index.js";
 import { earlier, JsonObject, type Network, objectAt, parseJson, printJson, withFields } from "../../docker/index.js";
-import { type Answer, type Call, here, passOn, type RouteSpec } from "../call.js";
+import { type Answer, type Call, passOn } from "../call.js";
 import { collect } from "../collect.js";
 import { type EngineContainer, type EngineEndpoint, engineContainer, isTask } from "../engine-container.js";
 import { asSwarmNetwork, namedBridge, relayToEngine } from "../engine-networks.js";
 import { type ApiResponse, textBody } from "../http.js";
+import { delegating, type Route } from "../route.js";
 import { containerWithAddresses, endpointsOf, endpointWithAddress, type ReservedAddress } from "./bodies.js";
 import { reserveAddress } from "./reserve.js";
 import { withoutInheritedPayloads } from "./volumes-from.js";
 
-export const attachRoutes: readonly RouteSpec[] = [
-  here("POST", "/containers/create", create),
-  here("POST", "/networks/{id}/connect", connect),
-  here("POST", "/networks/{id}/disconnect", disconnect),
+export const attachRoutes: readonly Route[] = [
+  delegating("POST", "/containers/create", ["create", "container", "admin"], create),
+  delegating("POST", "/networks/{id}/connect", ["update", "container", "admin"], connect),
+  delegating("POST", "/networks/{id}/disconnect", ["update", "container", "admin"], disconnect),
 ];
 
 /** The bound for reading a changed container again. */
@@ -118,7 +119,7 @@ async function send(call: Call, path: string, body: JsonObject, container?: stri
     return { ...answer, body: textBody(text.replace(/[\w.-]+/g, (word) => aliases.nameOf(word))) };
   }
   const id = container ?? (JSON.parse(text) as { readonly Id: string }).Id;
-  await within(modules.clock, refreshMs, async (signal) => modules.node.attacher?.()?.refresh(id, signal));
+  await within(modules.clock, refreshMs, async (signal) => modules.node.attacher()?.refresh(id, signal));
   return { ...answer, body: textBody(text) };
 }
 

@@ -50,7 +50,7 @@ export async function swarmEventStream(call: Call): Promise<Answer> {
   if (engine !== undefined && engine.status !== 200) return refused(engine);
   // A manager's own store has every change, whichever manager leads. So clients need not connect again when the leader
   // changes.
-  const control = node.localControl?.() ?? node.control();
+  const control = node.localControl() ?? node.control();
   const reading = AbortSignal.any([signal, over.signal]);
   const ours = control && swarmLines(shared.eventsOf(control).read(reading), filters, period, nanoseconds(clock.now()));
   endAt(clock, period.until, over, end, signal);

@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { SwarmError } from "../../base/index.js";
-import { type ApiRequest, askedAtHeader, askedByHeader, requestBytesMax } from "../index.js";
+import { type ApiRequest, type Caller, requestBytesMax } from "../index.js";
 
 export class BodyTooLarge extends Error {
   override readonly name = "BodyTooLarge";
@@ -53,7 +53,8 @@ export function apiRequest(
     method,
     path: target.path,
     query: target.query,
-    headers: isRead ? headers : { ...headers, [askedByHeader]: askerOf(message.socket), [askedAtHeader]: undefined },
+    headers,
+    caller: callerOf(message.socket),
     body,
     closed: () => {
       closed ??= signalOfClose(response);
@@ -62,14 +63,18 @@ export function apiRequest(
   };
 }
 
-/**
- * The client behind a socket, as far as known: `alice (10.0.0.9)` with a client certificate, an address, or this host.
- */
-function askerOf(socket: Socket): string {
-  if (socket.remoteAddress === undefined) return "a local socket";
+/** Reading a certificate is slow, and a connection carries many requests. */
+const callers = new WeakMap<Socket, Caller>();
+
+export function callerOf(socket: Socket): Caller {
+  if (socket.remoteAddress === undefined) return { kind: "local" };
+  const known = callers.get(socket);
+  if (known) return known;
   const { subject } = (socket as Partial<TLSSocket>).getPeerCertificate?.() ?? {};
   const name = typeof subject?.CN === "string" ? subject.CN.replace(/[^\x20-\x7e]/g, "?").slice(0, 64) : "";
-  return name === "" ? socket.remoteAddress : `${name} (${socket.remoteAddress})`;
+  const caller = { kind: "remote", address: socket.remoteAddress, ...(name && { name }) } as const;
+  callers.set(socket, caller);
+  return caller;
 }
 
 /** All reads share one id: they change nothing, so they need not be told apart. */

@@ -8,9 +8,9 @@ import {
   Api,
   type ApiModules,
   type ApiOptions,
-  type ApiRequest,
   type ApiResponse,
   errorResponse,
+  type ForwardedRequest,
   type NotLeading,
 } from "../index.js";
 import { connectionTo, type EngineAddress, engineHttp, nameOf } from "./engine.js";
@@ -24,6 +24,7 @@ import {
   BodyTooLate,
   bodyMs,
   bodyOf,
+  callerOf,
   noBody,
   type Target,
   targetOf,
@@ -58,7 +59,7 @@ export interface ApiServer {
   /** Opens all sockets, or none if one of them fails. Resolves with their addresses as clients write them. */
   listen(): Promise<readonly string[]>;
   /** Answers a request that another manager forwarded; see `Api.answer`. Works before `listen`, too. */
-  answer(request: ApiRequest): Promise<ApiResponse | NotLeading>;
+  answer(request: ForwardedRequest): Promise<ApiResponse | NotLeading>;
   /** Closes the sockets and every connection. */
   close(): Promise<void>;
 }
@@ -159,11 +160,12 @@ class Front {
     if (this.#opened) await this.#opened;
     const target = targetOf(message);
     const destination = this.#api.destination(message.method ?? "GET", target.path);
-    const { kind } = destination;
-    if (kind === "engine" && message.method !== "OPTIONS") return this.#pass(message, response, target);
-    if (destination.kind === "route" && destination.handler.where === "here" && destination.handler.upload) {
-      return this.#take(message, response, target);
+    const route = destination?.route;
+    if (destination && route?.where === "engine" && message.method !== "OPTIONS") {
+      this.#api.logPassed(destination, callerOf(message.socket));
+      return this.#pass(message, response, target);
     }
+    if (route?.where === "here" && route.upload) return this.#take(message, response, target);
     let body: Uint8Array;
     try {
       body = await bodyOf(message, this.#waits.bodyMs);
@@ -171,11 +173,11 @@ class Front {
       return refuseBody(response, error);
     }
     const request = apiRequest(this.#newId, message, response, target, body);
-    const answer = await this.#api.handle(request, destination);
+    const answer = await this.#api.handle(request);
     if ("passOn" in answer) {
       return this.#pass(message, response, { ...target, query: answer.query ?? target.query }, body);
     }
-    await respond(response, answer, kind === "nobody" ? {} : this.#api.headers());
+    await respond(response, answer, route ? this.#api.headers() : {});
   }
 
   async #take(message: IncomingMessage, response: ServerResponse, target: Target): Promise<void> {
@@ -210,9 +212,10 @@ class Front {
       return void this.#opened.then(() => this.#onUpgrade(message, socket, head));
     }
     const target = targetOf(message);
-    const { kind } = this.#api.destination(message.method ?? "GET", target.path);
+    const destination = this.#api.destination(message.method ?? "GET", target.path);
     const connection = connectionTo(this.#engine);
-    if (kind !== "engine") return this.#serveWithoutUpgrade(message, socket);
+    if (destination?.route.where !== "engine") return this.#serveWithoutUpgrade(message, socket);
+    this.#api.logPassed(destination, callerOf(message.socket));
     if (connection === undefined) {
       socket.end(refusal("the embedded engine has no terminals", "501 Not Implemented"));
       return;

@@ -3,24 +3,24 @@
 
 import { SwarmError } from "../../base/index.js";
 import { advertiseAddress, dataPathAddress, listenAddress, parseTcpAddress } from "../addresses.js";
-import { type Call, here, type RouteSpec, takesUpload } from "../call.js";
+import { type Call } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import type { RestoreOptions } from "../modules.js";
+import { here, type Route } from "../route.js";
 import { alreadyInSwarm, checkedUnlockKey, unavailable } from "../texts.js";
 import { refuseNonManager } from "../to-leader.js";
 
 const defaultListenAddr = "0.0.0.0:2377";
 
-export const backupRoutes: readonly RouteSpec[] = [
-  here("GET", "/skep/v1/backup", backup),
-  takesUpload("POST", "/skep/v1/restore", restore),
+export const backupRoutes: readonly Route[] = [
+  here("GET", "/skep/v1/backup", ["backup", "swarm", "admin"], backup),
+  { ...here("POST", "/skep/v1/restore", ["restore", "swarm", "admin"], restore), upload: true },
 ];
 
 /** Works on any manager, with or without a leader, because it reads the manager's own store. */
 async function backup({ request, shared }: Call): Promise<ApiResponse> {
   const { node } = shared.modules;
   refuseNonManager(node);
-  if (node.backup === undefined) throw notBuilt("backups are", "stop the daemon and copy its data folder");
   const key = unlockKeyIn(request.headers[unlockKeyHeader]);
   const stream = await node.backup(request.closed(), key);
   // An older daemon ignores the key, so the client needs a confirmation.
@@ -31,7 +31,6 @@ async function backup({ request, shared }: Call): Promise<ApiResponse> {
 async function restore(call: Call): Promise<ApiResponse> {
   const { node } = call.shared.modules;
   if (node.state().local !== "inactive") throw unavailable(alreadyInSwarm);
-  if (node.restore === undefined) throw notBuilt("restoring backups is", "restore a copy of the data folder");
   const { upload } = call.request;
   if (upload === undefined) throw new SwarmError("InvalidArgument", "no backup was sent");
   return jsonText(JSON.stringify(await node.restore(restoreOptions(call), upload)));
@@ -54,8 +53,4 @@ function restoreOptions({ query, request, shared }: Call): RestoreOptions {
 
 function unlockKeyIn(header: string | undefined): string | undefined {
   return header === undefined ? undefined : checkedUnlockKey(header);
-}
-
-function notBuilt(what: string, instead: string): SwarmError {
-  return new SwarmError("Unimplemented", `${what} not built yet: ${instead}`);
 }

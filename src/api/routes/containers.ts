@@ -1,15 +1,16 @@
 // Filters the engine's containers by whether they are tasks, and by the swarm's networks. The engine cannot, because it
 // is in no swarm.
 
-import { type Answer, type Call, here, passOn, type RouteSpec } from "../call.js";
+import { type Answer, type Call, passOn } from "../call.js";
 import { collect } from "../collect.js";
 import { engineNetworkFilter, withSwarmNetworks } from "../container-networks.js";
 import { taskLabel } from "../engine-networks.js";
 import { enginePath } from "../engine-path.js";
 import { readFilters } from "../filters.js";
 import { errorResponse, jsonText } from "../http.js";
+import { here, type Route } from "../route.js";
 
-export const containerRoutes: readonly RouteSpec[] = [here("GET", "/containers/json", list)];
+export const containerRoutes: readonly Route[] = [here("GET", "/containers/json", ["read", "container", "view"], list)];
 
 type Filters = ReturnType<typeof readFilters>;
 

@@ -4,19 +4,21 @@
 import { messageOf } from "../../base/index.js";
 import { findService } from "../../manager/control/index.js";
 import type { ExecOutput, Execs } from "../../model/index.js";
-import { atLeader, type LeaderCall, type RouteSpec, streamAtLeader } from "../call.js";
-import { askerOf } from "../changes.js";
+import { type LeaderCall } from "../call.js";
+import { callerFields } from "../changes.js";
 import { printable } from "../decode/body.js";
 import { decodeExec, decodeOffset, decodeSize } from "../decode/exec.js";
 import { type ApiResponse, bytesOf, done, frameOf, jsonText } from "../http.js";
+import { atLeader, type Route, streamAtLeader } from "../route.js";
 import { unavailable } from "../texts.js";
+import { whileLeading } from "../to-leader.js";
 
-export const execRoutes: readonly RouteSpec[] = [
-  atLeader("POST", "/skep/v1/services/{id}/exec", create),
-  streamAtLeader("POST", "/skep/v1/exec/{id}/start", start),
-  atLeader("POST", "/skep/v1/exec/{id}/input", input),
-  atLeader("POST", "/skep/v1/exec/{id}/close", close),
-  atLeader("POST", "/skep/v1/exec/{id}/resize", resize),
+export const execRoutes: readonly Route[] = [
+  atLeader("POST", "/skep/v1/services/{id}/exec", ["exec", "service", "exec"], create),
+  streamAtLeader("POST", "/skep/v1/exec/{id}/start", ["stream", "task", "exec"], start),
+  atLeader("POST", "/skep/v1/exec/{id}/input", ["stream", "task", "exec"], input),
+  atLeader("POST", "/skep/v1/exec/{id}/close", ["stream", "task", "exec"], close),
+  atLeader("POST", "/skep/v1/exec/{id}/resize", ["stream", "task", "exec"], resize),
 ];
 
 /** The first three kinds are Docker's. */
@@ -27,11 +29,11 @@ function create(call: LeaderCall): ApiResponse {
   const { control, request, query } = call;
   const command = decodeExec(request, query);
   const [service = "", ...slot] = call.id.split(".");
-  const serviceId = findService(control.view, service).id;
+  const { id: serviceId, name } = findService(control.view, service);
   const claimedName = printable(query.get("by"));
-  const asker = { ...askerOf(call), ...(claimedName && { claimedName }) };
+  const asker = { ...callerFields(request.caller, call.shared), ...(claimedName && { claimedName }) };
   const { id, taskId } = execsOf(call).create({ serviceId, slot: slot.join("."), command, asker });
-  return jsonText(JSON.stringify({ ID: id, TaskID: taskId }), 201);
+  return { ...jsonText(JSON.stringify({ ID: id, TaskID: taskId }), 201), logFields: [{ id: serviceId, name }] };
 }
 
 async function start(call: LeaderCall): Promise<ApiResponse> {
@@ -63,9 +65,7 @@ function resize(call: LeaderCall): ApiResponse {
 }
 
 function execsOf({ shared }: LeaderCall): Execs {
-  const execs = shared.modules.node.execs?.();
-  if (execs === undefined) throw unavailable("commands run through the leader, and there is none: try again");
-  return execs;
+  return whileLeading(shared.modules.node.execs());
 }
 
 async function* framed(output: AsyncIterable<ExecOutput>): AsyncGenerator<Uint8Array, void, void> {

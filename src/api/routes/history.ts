@@ -4,14 +4,15 @@
 import { SwarmError } from "../../base/index.js";
 import { toJson } from "../../docker/index.js";
 import { findService, historyOf } from "../../manager/control/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { printable } from "../decode/body.js";
 import { encodeHistory } from "../encode/history.js";
 import { type ApiResponse, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
 
-export const historyRoutes: readonly RouteSpec[] = [
-  atLeader("GET", "/skep/v1/services/{id}/history", history),
-  atLeader("POST", "/skep/v1/services/{id}/rollback", rollback),
+export const historyRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/services/{id}/history", ["read", "service", "view"], history),
+  atLeader("POST", "/skep/v1/services/{id}/rollback", ["rollback", "service", "deploy"], rollback),
 ];
 
 function history({ control, id }: LeaderCall): ApiResponse {

@@ -1,7 +1,7 @@
 // All routes of the cluster's API.
 
 import { attachRoutes } from "../attach/routes.js";
-import type { RouteSpec } from "../call.js";
+import { atEngine, type Route } from "../route.js";
 import { backupRoutes } from "./backup.js";
 import { containerRoutes } from "./containers.js";
 import { execRoutes } from "./exec.js";
@@ -17,7 +17,7 @@ import { rotationRoutes } from "./rotations.js";
 import { serviceRoutes } from "./services.js";
 import { stackRoutes } from "./stacks.js";
 import { swarmRoutes } from "./swarm.js";
-import { swarmNetworkRoutes } from "./swarm-networks.js";
+import { swarmNetworks } from "./swarm-networks.js";
 import { swarmVolumeRoutes } from "./swarm-volumes.js";
 import { systemRoutes } from "./system.js";
 import { taskRoutes } from "./tasks.js";
@@ -26,7 +26,7 @@ import { volumeArchiveRoutes } from "./volume-archives.js";
 import { volumeMoveRoutes } from "./volume-moves.js";
 import { volumeRoutes } from "./volumes.js";
 
-export const routes: readonly RouteSpec[] = [
+export const routes: readonly Route[] = [
   ...systemRoutes,
   ...swarmRoutes,
   ...nodeRoutes,
@@ -39,7 +39,7 @@ export const routes: readonly RouteSpec[] = [
   ...containerRoutes,
   ...networkRoutes,
   ...attachRoutes,
-  ...swarmNetworkRoutes,
+  ...Object.values(swarmNetworks),
   ...volumeRoutes,
   ...swarmVolumeRoutes,
   ...volumeMoveRoutes,
@@ -51,4 +51,9 @@ export const routes: readonly RouteSpec[] = [
   ...backupRoutes,
   ...payloadRoutes,
   ...rotationRoutes,
+  // The router declares all other requests to the engine as a whole.
+  atEngine("GET", "/images/json", ["read", "engine", "view"]),
+  atEngine("GET", "/volumes", ["read", "volume", "view"]),
+  atEngine("GET", "/containers/{id}/stats", ["read", "container", "view"]),
+  atEngine("POST", "/containers/{id}/exec", ["exec", "container", "admin"]),
 ];

@@ -16,23 +16,24 @@ import {
 import { NodeAvailability, NodeSpec, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findNode, findService, type ServiceWish, specOf } from "../../manager/control/index.js";
 import { withDefaults } from "../../model/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { type ApiResponse, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
 
-export const insightRoutes: readonly RouteSpec[] = [
-  atLeader("GET", "/skep/v1/convergence", convergence),
-  atLeader("GET", "/skep/v1/services/{id}/explain", explain),
-  atLeader("POST", "/skep/v1/services/plan", plan),
-  atLeader("GET", "/skep/v1/nodes/{id}/drain-plan", planDrain),
-  atLeader("POST", "/skep/v1/nodes/{id}/plan", (call) =>
+export const insightRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/convergence", ["read", "service", "view"], convergence),
+  atLeader("GET", "/skep/v1/services/{id}/explain", ["read", "service", "logs"], explain),
+  atLeader("POST", "/skep/v1/services/plan", ["plan", "service", "deploy"], plan),
+  atLeader("GET", "/skep/v1/nodes/{id}/drain-plan", ["plan", "node", "view"], planDrain),
+  atLeader("POST", "/skep/v1/nodes/{id}/plan", ["plan", "node", "view"], (call) =>
     planNode(call, decodeNodeSpec(readBody(call.request, "NodeSpec"))),
   ),
 ];
 
 /** The verdicts on `?service=`, on the services of `?stack=`, or on all services. */
 async function convergence({ control: { view }, query, shared }: LeaderCall): Promise<ApiResponse> {
-  const insight = await shared.insight();
+  const insight = await shared.modules.insight();
   const [input, stack] = [query.get("service"), query.get("stack")];
   const services = (input === "" ? [...view.table("service").all()] : [findService(view, input)]).filter(
     (service) => stack === "" || specOf(view, service).annotations?.labels[stackLabel] === stack,
@@ -43,9 +44,9 @@ async function convergence({ control: { view }, query, shared }: LeaderCall): Pr
 
 async function explain({ control, id, shared, query, request }: LeaderCall): Promise<ApiResponse> {
   const { clock, node } = shared.modules;
-  const insight = await shared.insight();
+  const insight = await shared.modules.insight();
   const explanation = insight.explain(control.view, id, clock.now());
-  const logs = query.flag("output") ? node.logs?.() : undefined;
+  const logs = query.flag("output") ? node.logs() : undefined;
   if (logs === undefined) return jsonText(toJson(explanation));
   const Outputs = await insight.outputs(control.view, explanation, (taskId, options) =>
     logs.subscribe({ kind: "task", id: taskId }, options, request.closed()),
@@ -55,7 +56,7 @@ async function explain({ control, id, shared, query, request }: LeaderCall): Pro
 
 async function plan(call: LeaderCall): Promise<ApiResponse> {
   const { clock } = call.shared.modules;
-  const insight = await call.shared.insight();
+  const insight = await call.shared.modules.insight();
   const nowMs = clock.now();
   const planned = await insight.plan(call.control, wishOf(call, nowMs), nowMs);
   const answer: Plan = { ...planned.plan, Changes: changes(planned.before, planned.after) };
@@ -69,7 +70,7 @@ function planDrain(call: LeaderCall): Promise<ApiResponse> {
 
 async function planNode({ control, id, shared }: LeaderCall, spec: NodeSpec): Promise<ApiResponse> {
   const { clock } = shared.modules;
-  const insight = await shared.insight();
+  const insight = await shared.modules.insight();
   return jsonText(JSON.stringify(await insight.planNode(control, { node: id, spec }, clock.now())));
 }
 

@@ -7,6 +7,7 @@ import { collect } from "../collect.js";
 import { type ApiResponse, done } from "../http.js";
 import type { LeaderProxy } from "../modules.js";
 import { leaveLocked, type ManagerCounts, managerLeaves, notPartOfSwarm, unavailable } from "../texts.js";
+import { readFromLeader } from "../to-leader.js";
 
 /** The leader has this long to say how many managers there are. */
 const countMs = 1_000;
@@ -32,28 +33,11 @@ async function countManagers(call: Call): Promise<ManagerCounts | undefined> {
     const managers = [...control.managerStatuses.all().values()];
     return counted(managers.map(({ reachability }) => reachability === "reachable"));
   }
-  const leader = node.leader();
-  const atLeader = leader && (await countAtLeader(call, leader));
-  const quorum = node.quorum?.();
-  return atLeader ?? (quorum && counted(quorum.managers.map(({ reachable }) => reachable)));
-}
-
-async function countAtLeader({ request, shared }: Call, leader: LeaderProxy): Promise<ManagerCounts | undefined> {
-  const asked = { ...request, method: "GET", path: "/nodes", query: "", body: new Uint8Array(0) };
-  try {
-    const nodes = await within(
-      shared.modules.clock,
-      countMs,
-      async (signal) => {
-        const { status, body } = await leader.forward({ ...asked, closed: () => signal });
-        return status === 200 ? (JSON.parse(await collect(body)) as readonly NodeJson[]) : [];
-      },
-      request.closed(),
-    );
-    return counted(nodes.flatMap(({ ManagerStatus: own }) => (own ? [own.Reachability === "reachable"] : [])));
-  } catch {
-    return undefined;
-  }
+  const nodes = (await readFromLeader<readonly NodeJson[]>(call, "/nodes", countMs)) ?? [];
+  return (
+    counted(nodes.flatMap(({ ManagerStatus: own }) => (own ? [own.Reachability === "reachable"] : []))) ??
+    counted(node.quorum()?.managers.map(({ reachable }) => reachable) ?? [])
+  );
 }
 
 /** `reachable` has one entry per manager. */

@@ -3,19 +3,21 @@
 import { isBelow } from "../../docker/index.js";
 import { findService, findTask, revisionId, specOf } from "../../manager/control/index.js";
 import type { LogPart, LogSelector } from "../../model/index.js";
-import type { LeaderCall, RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { decodeLogQuery } from "../decode/log-query.js";
 import { encodeLogLine, encodeTrouble, type LogFormat } from "../encode/log-lines.js";
 import type { ApiResponse } from "../http.js";
+import { atLeader, type Route } from "../route.js";
 import { unavailable } from "../texts.js";
+import { whileLeading } from "../to-leader.js";
 
-export const logRoutes: readonly RouteSpec[] = [
-  logRoute("/services/{id}/logs", (call) => {
+export const logRoutes: readonly Route[] = [
+  logRoute("service", (call) => {
     const service = findService(call.control.view, call.id);
     const isTty = specOf(call.control.view, service).task?.container?.tty ?? false;
     return logs(call, { kind: "service", id: service.id }, isTty);
   }),
-  logRoute("/tasks/{id}/logs", (call) => {
+  logRoute("task", (call) => {
     const { view } = call.control;
     const task = findTask(view, call.id);
     const made = view.table("revision").get(revisionId(task.serviceId, task.revision))?.spec;
@@ -29,12 +31,12 @@ export const logRoutes: readonly RouteSpec[] = [
 const framedHeader = "Skep-Log-Framed";
 const brokenOff = "the connection to the leader was lost: request the logs again to get newer lines";
 
-function logRoute(path: string, handle: (call: LeaderCall) => ApiResponse): RouteSpec {
-  return { method: "GET", path, handler: { where: "leader", handle, finish: endingWithAWord } };
+function logRoute(object: "service" | "task", handle: (call: LeaderCall) => ApiResponse): Route {
+  return { ...atLeader("GET", `/${object}s/{id}/logs`, ["read", object, "logs"], handle), finish: endingWithError };
 }
 
 /** If another manager gave the stream and broke off, the stream still ends with an error for the client. */
-function endingWithAWord(answer: ApiResponse): ApiResponse {
+function endingWithError(answer: ApiResponse): ApiResponse {
   const { body, headers } = answer;
   if (body.kind !== "stream") return answer;
   const { stream } = body;
@@ -57,8 +59,7 @@ const framesSince = "1.42";
 
 function logs({ request, query, shared, version }: LeaderCall, selector: LogSelector, isTty: boolean): ApiResponse {
   const { read, timestamps, details } = decodeLogQuery(query);
-  const broker = shared.modules.node.logs?.();
-  if (broker === undefined) throw unavailable("logs come from the leader, and there is none: try again");
+  const broker = whileLeading(shared.modules.node.logs());
   const format = { framed: !isTty, timestamps, details };
   const parts = broker.subscribe(selector, read, request.closed());
   const kind = format.framed && !isBelow(version, framesSince) ? "multiplexed" : "raw";

@@ -5,7 +5,7 @@ import { SwarmError } from "../../base/index.js";
 import { decodeNetwork, isBelow, type Network, toJson } from "../../docker/index.js";
 import { nodeLocalLabel } from "../../model/index.js";
 import { untilDeparturesKnown } from "../attach/departures.js";
-import { type Answer, type Call, type Handler, here, passOn, type RouteSpec } from "../call.js";
+import { type Answer, type Call, passOn } from "../call.js";
 import { collect } from "../collect.js";
 import { readBody } from "../decode/body.js";
 import { Query } from "../decode/query.js";
@@ -24,18 +24,19 @@ import { type ApiResponse, jsonText } from "../http.js";
 import { createUnlessGlobal, mayBeLegacyPlugin, refuseLegacyPlugin } from "../legacy-plugins.js";
 import { swarmNameOf } from "../local-networks.js";
 import { isAskedFor, networkFilterKeys } from "../network-filters.js";
+import { delegating, here, type LeaderRoute, type Route } from "../route.js";
 import { overlayLabel, swarmIdOf } from "../swarm-ids.js";
 import { swarmNetwork } from "../swarm-network.js";
 import { notInSwarm } from "../texts.js";
 import { callLeader } from "../to-leader.js";
-import { swarmNetworks, swarmNetworksPath } from "./swarm-networks.js";
+import { swarmNetworks } from "./swarm-networks.js";
 
-export const networkRoutes: readonly RouteSpec[] = [
-  here("GET", "/networks", list),
-  here("GET", "/networks/{id}", inspect),
-  here("POST", "/networks/create", create),
-  here("POST", "/networks/prune", prune),
-  here("DELETE", "/networks/{id}", remove),
+export const networkRoutes: readonly Route[] = [
+  here("GET", "/networks", ["read", "network", "view"], list),
+  here("GET", "/networks/{id}", ["read", "network", "view"], inspect),
+  delegating("POST", "/networks/create", ["create", "network", "deploy"], create),
+  delegating("POST", "/networks/prune", ["prune", "network", "deploy"], prune),
+  delegating("DELETE", "/networks/{id}", ["remove", "network", "deploy"], remove),
 ];
 
 /** The swarm's networks come first, as in Docker. */
@@ -56,7 +57,7 @@ async function list(call: Call): Promise<Answer> {
 async function listAtLeader(call: Call): Promise<readonly Network[] | undefined> {
   if (!isManager(call)) return undefined;
   try {
-    const { status, body } = await atLeader(call, swarmNetworks.list, { query: call.request.query });
+    const { status, body } = await askLeader(call, swarmNetworks.list, { query: call.request.query });
     // A leader of an older release does not know this path.
     return status === 200 ? (JSON.parse(await collect(body)) as readonly Network[]) : [];
   } catch (error) {
@@ -83,7 +84,7 @@ async function inspect(call: Call): Promise<Answer> {
   if (scope === "swarm") {
     return inspectAtLeader(call, (await swarmNameOf(call.shared, call.id)) ?? call.id, isVerbose);
   }
-  const { id, bridge } = await whose(call);
+  const { id, bridge } = await findOwner(call);
   if (id === undefined) return passOn;
   if (scope !== "") throw notFound(call.id);
   return isManager(call) || bridge === undefined
@@ -96,7 +97,7 @@ async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Prom
   const state = call.shared.modules.node.state();
   const nodeId = "nodeId" in state ? state.nodeId : "";
   const query = `node=${nodeId}&verbose=${isVerbose}&status=${!isBelow(call.version, "1.52")}`;
-  const answer = await atLeader(call, swarmNetworks.inspect, { id, query });
+  const answer = await askLeader(call, swarmNetworks.inspect, { id, query });
   if (answer.status !== 200) return answer;
   const network = JSON.parse(withEmptyVips(await collect(answer.body))) as Network;
   const label = network.Driver === "overlay" ? overlayLabel : nodeLocalLabel;
@@ -134,22 +135,22 @@ async function create(call: Call): Promise<Answer> {
   if (taken && "found" in taken && taken.found.Name === name && swarmIdOf(taken.found) === undefined) {
     throw nameTaken(name);
   }
-  const answer = await atLeader(call, swarmNetworks.create, { path: "/create" });
+  const answer = await askLeader(call, swarmNetworks.create);
   if (answer.status !== 404) return answer;
   throw new SwarmError("Unimplemented", "the leader's Skep is too old for overlay networks: upgrade all managers");
 }
 
 async function remove(call: Call): Promise<Answer> {
-  const { id, bridge } = await whose(call);
+  const { id, bridge } = await findOwner(call);
   // The network remained when the node left its swarm.
   if (bridge && !isInSwarm(call)) return relayToEngine(call, "DELETE", `/networks/${bridge.Id}`);
   if (id === undefined) return passOn;
   const here = await bridgeOf(call, id).catch(() => undefined);
   if (here) await untilDeparturesKnown(call, here);
-  return atLeader(call, swarmNetworks.remove, { id });
+  return askLeader(call, swarmNetworks.remove, { id });
 }
 
-interface Whose {
+interface Owner {
   /** The id of the swarm's network; undefined: the network is the engine's, or does not exist. */
   readonly id: string | undefined;
   /** The network's bridge on this node's engine. */
@@ -157,7 +158,7 @@ interface Whose {
 }
 
 /** Full ids and names take precedence over id prefixes, on both sides. */
-async function whose(call: Call): Promise<Whose> {
+async function findOwner(call: Call): Promise<Owner> {
   const { id: input } = call;
   const known = swarmNetwork(call, input);
   const asked = await engineNetwork(call, input).catch(() => undefined);
@@ -179,7 +180,7 @@ async function prune(call: Call): Promise<Answer> {
   const filters = readFilters(call.query.get("filters") || "{}");
   const names: string[] = [];
   if (isManager(call)) {
-    const { status, body } = await atLeader(call, swarmNetworks.prune, { path: "/prune", query });
+    const { status, body } = await askLeader(call, swarmNetworks.prune, { query });
     if (status === 200) names.push(...prunedIn(await collect(body)));
   }
   // Keeps bridges of overlay networks, even without containers. Several values of `label!` exclude a network only if it
@@ -211,22 +212,9 @@ function isManager({ shared }: Call): boolean {
   return state.local === "active" && state.manager !== "no";
 }
 
-type AtLeader = Handler & { readonly where: "leader" };
-
-interface AskedAtLeader {
-  readonly path?: "/create" | "/prune";
-  readonly id?: string;
-  readonly query?: string;
-}
-
-async function atLeader(
-  call: Call,
-  handler: AtLeader,
-  { path, id = "", query = "" }: AskedAtLeader,
-): Promise<ApiResponse> {
-  const whole = `${swarmNetworksPath}${path ?? (id && `/${encodeURIComponent(id)}`)}`;
-  const request = { ...call.request, path: whole, query };
-  const answer = await callLeader({ ...call, id, query: new Query(query), request }, handler);
+async function askLeader(call: Call, route: LeaderRoute, { id = "", query = "" } = {}): Promise<ApiResponse> {
+  const request = { ...call.request, path: route.path.replace("{id}", encodeURIComponent(id)), query };
+  const answer = await callLeader({ ...call, id, query: new Query(query), request }, route);
   if ("passOn" in answer) throw new SwarmError("Internal", "the leader does not forward requests to its engine");
   return answer;
 }

@@ -5,20 +5,21 @@ import { decodeNodeSpec, roleWords } from "../../docker/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { findNode } from "../../manager/control/index.js";
-import { atLeader, type Call, type LeaderCall, type RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { printable, readBody } from "../decode/body.js";
 import { Filters } from "../filters.js";
 import { type ApiResponse, done } from "../http.js";
 import { listResponse, objectResponse } from "../list.js";
 import { refuseNewerNode } from "../older-leader.js";
+import { atLeader, type Route } from "../route.js";
 
 const filterKeys = ["id", "label", "membership", "name", "node.label", "role"];
 
-export const nodeRoutes: readonly RouteSpec[] = [
-  atLeader("GET", "/nodes", list),
-  atLeader("GET", "/nodes/{id}", inspect),
-  { method: "POST", path: "/nodes/{id}/update", handler: { where: "leader", handle: update, prepare } },
-  atLeader("DELETE", "/nodes/{id}", remove),
+export const nodeRoutes: readonly Route[] = [
+  atLeader("GET", "/nodes", ["read", "node", "view"], list),
+  atLeader("GET", "/nodes/{id}", ["read", "node", "view"], inspect),
+  { ...atLeader("POST", "/nodes/{id}/update", ["update", "node", "admin"], update), prepare: refuseNewerNode },
+  atLeader("DELETE", "/nodes/{id}", ["remove", "node", "admin"], remove),
 ];
 
 function list({ control, query, shared }: LeaderCall): ApiResponse {
@@ -32,11 +33,6 @@ function list({ control, query, shared }: LeaderCall): ApiResponse {
 function inspect({ control, id, shared }: LeaderCall): ApiResponse {
   const node = findNode(control.view, id);
   return objectResponse(shared.rows.node(node, control.managerStatuses.all().get(node.id)));
-}
-
-async function prepare(call: Call): Promise<Call> {
-  refuseNewerNode(call);
-  return call;
 }
 
 async function update({ control, id, query, request }: LeaderCall): Promise<ApiResponse> {

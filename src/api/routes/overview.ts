@@ -1,11 +1,12 @@
 // /skep/v1/overview: a stream of the whole cluster in short rows, and then of its changes. Docker has no such call.
 
 import { sleep } from "../../base/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { bytesOf } from "../http.js";
+import { atLeader, type Route } from "../route.js";
 
-export const overviewRoutes: readonly RouteSpec[] = [
-  atLeader("GET", "/skep/v1/overview", (call) => ({
+export const overviewRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/overview", ["read", "swarm", "view"], (call) => ({
     status: 200,
     headers: { "Content-Type": "application/x-ndjson" },
     body: { kind: "stream", stream: batches(call) },
@@ -22,7 +23,7 @@ const turnMs = 4;
 /** Ends when this manager no longer leads. A manager without a leader sends one batch. */
 async function* batches({ control, request, shared }: LeaderCall): AsyncGenerator<Uint8Array, void, void> {
   const { clock, node } = shared.modules;
-  const overview = (await shared.insight()).overview(control);
+  const overview = (await shared.modules.insight()).overview(control);
   let sentAtMs = Number.NEGATIVE_INFINITY;
   do {
     let turnAtMs = clock.monotonic();

@@ -5,20 +5,21 @@ import { decodePayloadSpec, encodePayload, isBelow, type Reader, toJson } from "
 import type { Payload } from "../../gen/skep/v1/objects.js";
 import { currentPayloads, findPayload } from "../../manager/control/index.js";
 import { type PayloadKind, payloadKinds, payloadName } from "../../model/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { Filters } from "../filters.js";
 import { type ApiRequest, type ApiResponse, bytesOf, done, jsonText } from "../http.js";
 import { listResponse } from "../list.js";
+import { atLeader, type Route } from "../route.js";
 
 const filterKeys = { secret: ["id", "label", "name", "names"], config: ["id", "label", "name"] };
 
-export const payloadRoutes: readonly RouteSpec[] = payloadKinds.flatMap((kind) => [
-  atLeader("GET", `/${kind}s`, (call) => list(kind, call)),
-  atLeader("POST", `/${kind}s/create`, (call) => create(kind, call)),
-  atLeader("GET", `/${kind}s/{id}`, (call) => inspect(kind, call)),
-  atLeader("POST", `/${kind}s/{id}/update`, (call) => update(kind, call)),
-  atLeader("DELETE", `/${kind}s/{id}`, (call) => remove(kind, call)),
+export const payloadRoutes: readonly Route[] = payloadKinds.flatMap((kind) => [
+  atLeader("GET", `/${kind}s`, ["read", kind, "view"], (call) => list(kind, call)),
+  atLeader("POST", `/${kind}s/create`, ["create", kind, "deploy"], (call) => create(kind, call)),
+  atLeader("GET", `/${kind}s/{id}`, ["read", kind, "view"], (call) => inspect(kind, call)),
+  atLeader("POST", `/${kind}s/{id}/update`, ["update", kind, "deploy"], (call) => update(kind, call)),
+  atLeader("DELETE", `/${kind}s/{id}`, ["remove", kind, "deploy"], (call) => remove(kind, call)),
 ]);
 
 function list(kind: PayloadKind, { control, query }: LeaderCall): ApiResponse {

@@ -3,40 +3,36 @@
 import { type RegistryLogin, timeText } from "../../docker/index.js";
 import type { Login } from "../../gen/skep/v1/login.js";
 import { loginId } from "../../model/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
-import { askerOf } from "../changes.js";
+import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { decodeLogin } from "../decode/login.js";
 import { verifyLogin } from "../engine-logins.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
 
-export const registryRoutes: readonly RouteSpec[] = [
-  atLeader("GET", "/skep/v1/registries", list),
-  atLeader("POST", "/skep/v1/registries/login", logIn),
-  atLeader("POST", "/skep/v1/registries/logout", logOut),
+export const registryRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/registries", ["read", "registry", "view"], list),
+  atLeader("POST", "/skep/v1/registries/login", ["login", "registry", "admin"], logIn),
+  atLeader("POST", "/skep/v1/registries/logout", ["logout", "registry", "admin"], logOut),
 ];
 
 function list({ control }: LeaderCall): ApiResponse {
   return jsonText(JSON.stringify([...control.view.table("login").all()].map(encodeLogin)));
 }
 
-async function logIn(call: LeaderCall): Promise<ApiResponse> {
-  const { control, request, shared } = call;
+async function logIn({ control, request, shared }: LeaderCall): Promise<ApiResponse> {
   const body = readBody(request, "RegistryLogin");
   const asked = decodeLogin(body);
   const login = { ...asked, ...(await control.logins.credentialsOf(asked, request.closed())) };
   if (!body.flag("NoVerify")) await verifyLogin(login, shared.modules);
   await control.logins.put(request.id, login);
-  shared.modules.log.info("registry login stored", { registry: login.id, ...askerOf(call) });
-  return done();
+  return { ...done(), logFields: [{ registry: login.id }] };
 }
 
-async function logOut(call: LeaderCall): Promise<ApiResponse> {
-  const { control, request, shared } = call;
+async function logOut({ control, request }: LeaderCall): Promise<ApiResponse> {
   const id = loginId(readBody(request, "RegistryLogin").text("Registry"));
   await control.logins.remove(request.id, id);
-  shared.modules.log.info("registry login removed", { registry: id, ...askerOf(call) });
-  return done();
+  return { ...done(), logFields: [{ registry: id }] };
 }
 
 function encodeLogin({ id, helper, refreshMs, meta, failure }: Login): RegistryLogin {

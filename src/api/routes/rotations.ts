@@ -3,15 +3,16 @@
 import { decodePayloadSpec, type PayloadVersion, type Rotation, timeText, toJson } from "../../docker/index.js";
 import { findPayload, type Rotated, usersOf, versionsOf } from "../../manager/control/index.js";
 import { type PayloadKind, payloadKinds, payloadName } from "../../model/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
 import { specBody } from "./payloads.js";
 
-export const rotationRoutes: readonly RouteSpec[] = payloadKinds.flatMap((kind) => [
-  atLeader("GET", `/skep/v1/${kind}s/{id}/history`, (call) => history(kind, call)),
-  atLeader("POST", `/skep/v1/${kind}s/{id}/rotate`, (call) => rotate(kind, call)),
-  atLeader("POST", `/skep/v1/${kind}s/{id}/rollback`, (call) => rollback(kind, call)),
-  atLeader("POST", `/skep/v1/${kind}s/{id}/prune`, (call) => prune(kind, call)),
+export const rotationRoutes: readonly Route[] = payloadKinds.flatMap((kind) => [
+  atLeader("GET", `/skep/v1/${kind}s/{id}/history`, ["read", kind, "view"], (call) => history(kind, call)),
+  atLeader("POST", `/skep/v1/${kind}s/{id}/rotate`, ["rotate", kind, "deploy"], (call) => rotate(kind, call)),
+  atLeader("POST", `/skep/v1/${kind}s/{id}/rollback`, ["rollback", kind, "deploy"], (call) => rollback(kind, call)),
+  atLeader("POST", `/skep/v1/${kind}s/{id}/prune`, ["prune", kind, "deploy"], (call) => prune(kind, call)),
 ]);
 
 function history(kind: PayloadKind, { control: { view }, id }: LeaderCall): ApiResponse {
@@ -32,7 +33,7 @@ async function rotate(kind: PayloadKind, { control, id, query, request }: Leader
   const { data, annotations, templating } = decodePayloadSpec(kind, body);
   const labels = body.has("Labels") ? annotations?.labels : undefined;
   const wish = { data, labels, templating, except: new Set(query.get("except").split(",")) };
-  if (query.flag("dryRun")) return answer(control.rotations.rehearse(kind, id, wish));
+  if (query.flag("dryRun")) return { ...answer(control.rotations.rehearse(kind, id, wish)), logFields: [] };
   return answer(await control.rotations.rotate(request.id, kind, id, wish));
 }
 

@@ -6,7 +6,7 @@ import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
 import { attemptsMax, specWarnings } from "../../model/index.js";
-import { atLeader, type Call, type LeaderCall, type RouteSpec } from "../call.js";
+import { type Call, type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
 import { decodeRegistryAuth } from "../decode/registry-auth.js";
@@ -15,20 +15,17 @@ import { type ApiResponse, done, jsonText } from "../http.js";
 import { listResponse, objectResponse } from "../list.js";
 import { byNetworkName, withNetworkNames } from "../local-networks.js";
 import { refuseNewerService } from "../older-leader.js";
+import { atLeader, type Route } from "../route.js";
 import { refuseTopLevelChange } from "../top-level-networks.js";
 
 const filterKeys = ["id", "label", "mode", "name", "runtime"];
 
-export const serviceRoutes: readonly RouteSpec[] = [
-  atLeader("GET", "/services", list),
-  { method: "POST", path: "/services/create", handler: { where: "leader", handle: create, prepare } },
-  atLeader("GET", "/services/{id}", inspect),
-  {
-    method: "POST",
-    path: "/services/{id}/update",
-    handler: { where: "leader", handle: update, prepare },
-  },
-  atLeader("DELETE", "/services/{id}", remove),
+export const serviceRoutes: readonly Route[] = [
+  atLeader("GET", "/services", ["read", "service", "view"], list),
+  { ...atLeader("POST", "/services/create", ["create", "service", "deploy"], create), prepare },
+  atLeader("GET", "/services/{id}", ["read", "service", "view"], inspect),
+  { ...atLeader("POST", "/services/{id}/update", ["update", "service", "deploy"], update), prepare },
+  atLeader("DELETE", "/services/{id}", ["remove", "service", "deploy"], remove),
 ];
 
 function prepare(call: Call): Promise<Call> {

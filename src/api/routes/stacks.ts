@@ -3,11 +3,14 @@
 import { SwarmError } from "../../base/index.js";
 import { type NodeVolumesReport, stackLabel, toJson } from "../../docker/index.js";
 import { specOf, volumeUsers } from "../../manager/control/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
 import { nodeVolumesOf } from "../volumes/nodes.js";
 
-export const stackRoutes: readonly RouteSpec[] = [atLeader("POST", "/skep/v1/stacks/{id}/volumes/prune", pruneVolumes)];
+export const stackRoutes: readonly Route[] = [
+  atLeader("POST", "/skep/v1/stacks/{id}/volumes/prune", ["prune-volumes", "stack", "deploy"], pruneVolumes),
+];
 
 async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
   const { id: stack, control } = call;

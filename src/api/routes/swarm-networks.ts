@@ -5,7 +5,7 @@ import { decodeNetwork, encodeNetwork, toJson } from "../../docker/index.js";
 import type { Network } from "../../gen/skep/v1/objects.js";
 import { findNetwork, type View } from "../../manager/control/index.js";
 import type { NetworkRequest } from "../../model/index.js";
-import { atLeader, type Handler, type LeaderCall, type RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { isBefore } from "../decode/until.js";
 import { shownNetwork } from "../encode/network.js";
@@ -13,31 +13,16 @@ import { networkStatus } from "../encode/network-status.js";
 import { Filters } from "../filters.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { isAskedFor, networkFilterKeys } from "../network-filters.js";
+import { atLeader } from "../route.js";
 
-/** Nodes ask the leader at this path, because /networks also includes the engine's networks. */
-export const swarmNetworksPath = "/skep/v1/networks";
-
-type AtLeader = Handler & { readonly where: "leader" };
-const leader = (handle: (call: LeaderCall) => ApiResponse | Promise<ApiResponse>): AtLeader => ({
-  where: "leader",
-  handle,
-});
-
+/** Nodes ask the leader at these paths, because /networks also includes the engine's networks. */
 export const swarmNetworks = {
-  list: leader(list),
-  inspect: leader(inspect),
-  create: leader(create),
-  remove: leader(remove),
-  prune: leader(prune),
+  list: atLeader("GET", "/skep/v1/networks", ["read", "network", "view"], list),
+  inspect: atLeader("GET", "/skep/v1/networks/{id}", ["read", "network", "view"], inspect),
+  create: atLeader("POST", "/skep/v1/networks/create", ["create", "network", "deploy"], create),
+  prune: atLeader("POST", "/skep/v1/networks/prune", ["prune", "network", "deploy"], prune),
+  remove: atLeader("DELETE", "/skep/v1/networks/{id}", ["remove", "network", "deploy"], remove),
 };
-
-export const swarmNetworkRoutes: readonly RouteSpec[] = [
-  atLeader("GET", swarmNetworksPath, list),
-  atLeader("GET", `${swarmNetworksPath}/{id}`, inspect),
-  atLeader("POST", `${swarmNetworksPath}/create`, create),
-  atLeader("POST", `${swarmNetworksPath}/prune`, prune),
-  atLeader("DELETE", `${swarmNetworksPath}/{id}`, remove),
-];
 
 function list({ control: { view }, query }: LeaderCall): ApiResponse {
   const filters = Filters.parse(query.get("filters"), networkFilterKeys);

@@ -9,23 +9,23 @@ import {
   type VolumeRemoval,
 } from "../../docker/index.js";
 import { findNode, forgettable, volumeUsers } from "../../manager/control/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
-import { askerOf } from "../changes.js";
+import { type LeaderCall } from "../call.js";
 import { printable, readBody } from "../decode/body.js";
 import { Filters } from "../filters.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
 import { filtered, volumeFilterKeys } from "../volumes/filters.js";
 import { removeCopies, survey } from "../volumes/nodes.js";
 import { copiesToPrune, copiesToRemove } from "../volumes/removable.js";
 
-export const swarmVolumeRoutes: readonly RouteSpec[] = [
-  atLeader("GET", "/skep/v1/volumes", list),
-  atLeader("GET", "/skep/v1/volume-records", records),
-  atLeader("POST", "/skep/v1/volumes/prune", prune),
-  atLeader("GET", "/skep/v1/volumes/{id}", inspect),
-  atLeader("DELETE", "/skep/v1/volumes/{id}", remove),
-  atLeader("POST", "/skep/v1/volumes/{id}/forget", forget),
-  atLeader("POST", "/skep/v1/volumes/{id}/dismiss", dismiss),
+export const swarmVolumeRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/volumes", ["read", "volume", "view"], list),
+  atLeader("GET", "/skep/v1/volume-records", ["read", "volume", "view"], records),
+  atLeader("POST", "/skep/v1/volumes/prune", ["remove-copies", "volume", "deploy"], prune),
+  atLeader("GET", "/skep/v1/volumes/{id}", ["read", "volume", "view"], inspect),
+  atLeader("DELETE", "/skep/v1/volumes/{id}", ["remove-copies", "volume", "deploy"], remove),
+  atLeader("POST", "/skep/v1/volumes/{id}/forget", ["forget", "volume", "deploy"], forget),
+  atLeader("POST", "/skep/v1/volumes/{id}/dismiss", ["dismiss", "volume", "deploy"], dismiss),
 ];
 
 async function list(call: LeaderCall): Promise<ApiResponse> {
@@ -65,10 +65,7 @@ async function remove(call: LeaderCall): Promise<ApiResponse> {
     else if (!force) throw notFound(nodeId === "" ? name : `${name} on ${node}`, warnings);
   }
   const report = await removeCopies(call, copies);
-  return json({
-    ...report,
-    Warnings: [...(nodeId === "" ? warnings : []), ...report.Warnings],
-  } satisfies VolumeRemoval);
+  return removal({ ...report, Warnings: [...(nodeId === "" ? warnings : []), ...report.Warnings] });
 }
 
 /** The body's `Copies` limits the prune to the copies that a user has confirmed. */
@@ -85,27 +82,29 @@ async function prune(call: LeaderCall): Promise<ApiResponse> {
   const judged = Volumes.filter(({ Copies }) => Copies.some(isWanted)).map((volume) => copiesToPrune(volume, all));
   const copies = judged.flatMap(({ copies }) => copies).filter(isWanted);
   const report = isDryRun ? { Removed: copies, Errors: [] } : await removeCopies(call, copies);
-  return json({ ...report, Warnings: [...Warnings, ...judged.flatMap(({ kept }) => kept)] } satisfies VolumeRemoval);
+  return removal({ ...report, Warnings: [...Warnings, ...judged.flatMap(({ kept }) => kept)] }, isDryRun);
+}
+
+function removal(report: VolumeRemoval, isDryRun = false): ApiResponse {
+  const logFields = isDryRun ? [] : report.Removed.map(({ Name, Node }) => ({ name: Name, node: Node.Hostname }));
+  return { ...json(report), logFields };
 }
 
 /** Answers with the record from before the change. */
-async function forget(call: LeaderCall): Promise<ApiResponse> {
-  const { id: name, query, control, request, shared } = call;
+async function forget({ id: name, query, control, request }: LeaderCall): Promise<ApiResponse> {
   const { view } = control;
   const options = { force: query.flag("force"), home: query.get("home") };
   const row = forgettable(view, name, options);
   const services = (volumeUsers(view).get(name) ?? []).map(({ service }) => service.name).sort();
   const before = encodeVolumeRecord(row, services, view.table("node"));
-  if (query.flag("dryRun") || before.Home === undefined) return json(before);
+  if (query.flag("dryRun") || before.Home === undefined) return { ...json(before), logFields: [] };
   await control.volumeRecords.forget(request.id, name, options);
-  shared.modules.log.info("volume forgotten", { name, node: before.Home.Hostname, ...askerOf(call) });
-  return json(before);
+  return { ...json(before), logFields: [{ name, node: before.Home.Hostname }] };
 }
 
 async function dismiss(call: LeaderCall): Promise<ApiResponse> {
   await call.control.volumeRecords.dismiss(call.request.id, call.id);
-  call.shared.modules.log.info("volume warning dismissed", { name: call.id, ...askerOf(call) });
-  return done();
+  return { ...done(), logFields: [{ name: call.id }] };
 }
 
 /** The path names a volume, or one of its set-aside copies. */

@@ -11,12 +11,13 @@ import {
 } from "../../docker/index.js";
 import { initialClusterSpec, parseSubnet, validateCluster } from "../../model/index.js";
 import { advertiseAddress, dataPathAddress, listenAddress, parseTcpAddress } from "../addresses.js";
-import { atLeader, type Call, here, type LeaderCall, type RouteSpec } from "../call.js";
+import { type Call, type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import type { InitOptions, JoinOptions } from "../modules.js";
 import { refuseNewerSwarm } from "../older-leader.js";
+import { atLeader, here, type Route } from "../route.js";
 import { alreadyInSwarm, checkedUnlockKey, joinWithoutToken, locked, notInSwarm, unavailable } from "../texts.js";
 import { leaveSwarm } from "./leave.js";
 
@@ -24,20 +25,15 @@ import { leaveSwarm } from "./leave.js";
 const dataPathPortMin = 1024;
 const dataPathPortMax = 49_151;
 
-export const swarmRoutes: readonly RouteSpec[] = [
-  atLeader("GET", "/swarm", inspect),
-  { method: "POST", path: "/swarm/update", handler: { where: "leader", handle: update, prepare } },
-  atLeader("GET", "/swarm/unlockkey", unlockKey),
-  here("POST", "/swarm/init", init),
-  here("POST", "/swarm/join", join),
-  here("POST", "/swarm/leave", leaveSwarm),
-  here("POST", "/swarm/unlock", unlock),
+export const swarmRoutes: readonly Route[] = [
+  atLeader("GET", "/swarm", ["reveal", "join tokens", "admin"], inspect),
+  { ...atLeader("POST", "/swarm/update", ["update", "swarm", "admin"], update), prepare: refuseNewerSwarm },
+  atLeader("GET", "/swarm/unlockkey", ["reveal", "unlock key", "admin"], unlockKey),
+  here("POST", "/swarm/init", ["init", "swarm", "admin"], init),
+  here("POST", "/swarm/join", ["join", "swarm", "admin"], join),
+  here("POST", "/swarm/leave", ["leave", "swarm", "admin"], leaveSwarm),
+  here("POST", "/swarm/unlock", ["unlock", "swarm", "admin"], unlock),
 ];
-
-async function prepare(call: Call): Promise<Call> {
-  refuseNewerSwarm(call);
-  return call;
-}
 
 function inspect({ control }: LeaderCall): ApiResponse {
   const { cluster } = control.view;

@@ -6,27 +6,33 @@ import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { Control } from "../../manager/control/index.js";
 import type { Quorum } from "../../model/index.js";
 import { askEngine } from "../ask-engine.js";
-import { atLeader, type Call, here, type LeaderCall, type RouteSpec, type Shared } from "../call.js";
+import { type Call, type LeaderCall, type Shared } from "../call.js";
 import { collect } from "../collect.js";
 import { swarmEventStream } from "../events/stream.js";
 import { type ApiResponse, emptyBody, jsonText, textBody } from "../http.js";
 import type { SwarmNodeState } from "../modules.js";
 import { staleWarning } from "../no-leader.js";
+import { atLeader, here, type Route } from "../route.js";
 import { locked, twoManagersWarning } from "../texts.js";
+import { readFromLeader } from "../to-leader.js";
 
 /**
  * After this time `/info` and `/version` answer without the engine's or the leader's part, so that neither ever hangs.
  */
 const partLimitMs = 1_000;
 
-export const systemRoutes: readonly RouteSpec[] = [
-  here("GET", "/_ping", ping),
-  here("HEAD", "/_ping", ping),
-  here("GET", "/version", version),
-  here("GET", "/info", info),
-  here("GET", "/events", swarmEventStream),
-  here("GET", "/skep/v1/status", async ({ shared }) => jsonText(toJson(await shared.modules.status()))),
-  atLeader("GET", "/skep/v1/cluster", ({ control }: LeaderCall) => jsonText(toJson(clusterPart(control)))),
+export const systemRoutes: readonly Route[] = [
+  here("GET", "/_ping", ["read", "engine", "view"], ping),
+  here("HEAD", "/_ping", ["read", "engine", "view"], ping),
+  here("GET", "/version", ["read", "engine", "view"], version),
+  here("GET", "/info", ["read", "engine", "view"], info),
+  here("GET", "/events", ["read", "swarm", "view"], swarmEventStream),
+  here("GET", "/skep/v1/status", ["read", "node", "view"], async ({ shared }) =>
+    jsonText(toJson(await shared.modules.status())),
+  ),
+  atLeader("GET", "/skep/v1/cluster", ["read", "swarm", "view"], ({ control }: LeaderCall) =>
+    jsonText(toJson(clusterPart(control))),
+  ),
 ];
 
 async function ping({ request, shared }: Call): Promise<ApiResponse> {
@@ -112,7 +118,7 @@ async function swarmInfo(call: Call): Promise<SwarmInfo> {
     Error: errorOf(state),
     RemoteManagers: peersOf(active?.managers ?? []),
     ...cluster,
-    ...swarmWarnings(isManager ? call.shared.modules.node.quorum?.() : undefined, cluster),
+    ...swarmWarnings(isManager ? call.shared.modules.node.quorum() : undefined, cluster),
   };
 }
 
@@ -139,26 +145,13 @@ type ClusterPart = Pick<SwarmInfo, "Nodes" | "Managers" | "Cluster">;
  * From this node if it leads, otherwise from the leader. If there is no leader or it is silent, from this node's own
  * store.
  */
-async function clusterInfo({ request, shared }: Call): Promise<ClusterPart | undefined> {
-  const { node, clock } = shared.modules;
+async function clusterInfo(call: Call): Promise<ClusterPart | undefined> {
+  const { node } = call.shared.modules;
   const control = node.control();
   if (control) return clusterPart(control);
-  const own = (): ClusterPart | undefined => {
-    const local = node.localControl?.();
-    return local?.view.cluster && clusterPart(local);
-  };
-  const leader = node.leader();
-  if (leader === undefined) return own();
-  const asked = { ...request, method: "GET", path: "/skep/v1/cluster", query: "", body: new Uint8Array(0) };
-  const ask = async (signal: AbortSignal): Promise<ClusterPart | undefined> => {
-    const response = await leader.forward({ ...asked, closed: () => signal });
-    return response.status === 200 ? (JSON.parse(await collect(response.body)) as ClusterPart) : own();
-  };
-  try {
-    return await within(clock, partLimitMs, ask, request.closed());
-  } catch {
-    return own();
-  }
+  const ofLeader = await readFromLeader<ClusterPart>(call, "/skep/v1/cluster", partLimitMs);
+  const local = node.localControl();
+  return ofLeader ?? (local?.view.cluster && clusterPart(local));
 }
 
 function clusterPart({ view }: Control): ClusterPart {

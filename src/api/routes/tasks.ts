@@ -5,19 +5,20 @@ import { shownDesiredState } from "../../docker/index.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { findNode, findService, findTask, isUpToDate, revisionId, type View } from "../../manager/control/index.js";
 import { stateText, taskName } from "../../model/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { printable } from "../decode/body.js";
 import { Filters } from "../filters.js";
 import type { ApiResponse } from "../http.js";
 import { listResponse, objectResponse } from "../list.js";
+import { atLeader, type Route } from "../route.js";
 
 /** `_up-to-date` is undocumented, but the Docker CLI uses it. Without it, it could not show any progress. */
 const filterKeys = ["_up-to-date", "desired-state", "id", "label", "name", "node", "runtime", "service"];
 const stateWords: ReadonlySet<string> = new Set([...Object.values(TaskState).map(stateText), "allocated"]);
 
-export const taskRoutes: readonly RouteSpec[] = [
-  atLeader("GET", "/tasks", list),
-  atLeader("GET", "/tasks/{id}", inspect),
+export const taskRoutes: readonly Route[] = [
+  atLeader("GET", "/tasks", ["read", "task", "view"], list),
+  atLeader("GET", "/tasks/{id}", ["read", "task", "view"], inspect),
 ];
 
 function list({ control, query, shared }: LeaderCall): ApiResponse {

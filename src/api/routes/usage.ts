@@ -1,18 +1,20 @@
 // /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage: the newest samples, and the last hour of one object.
 
 import { findNode, findService, findTask } from "../../manager/control/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
+import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import type { UsageSource } from "../modules.js";
+import { atLeader, type Route } from "../route.js";
 import { unavailable } from "../texts.js";
+import { whileLeading } from "../to-leader.js";
 
 const finders = { node: findNode, service: findService, task: findTask };
 
-export const usageRoutes: readonly RouteSpec[] = [
-  atLeader("GET", "/skep/v1/usage", current),
-  atLeader("GET", "/skep/v1/nodes/{id}/usage", (call) => history("node", call)),
-  atLeader("GET", "/skep/v1/services/{id}/usage", (call) => history("service", call)),
-  atLeader("GET", "/skep/v1/tasks/{id}/usage", (call) => history("task", call)),
+export const usageRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/usage", ["read", "task", "view"], current),
+  atLeader("GET", "/skep/v1/nodes/{id}/usage", ["read", "node", "view"], (call) => history("node", call)),
+  atLeader("GET", "/skep/v1/services/{id}/usage", ["read", "service", "view"], (call) => history("service", call)),
+  atLeader("GET", "/skep/v1/tasks/{id}/usage", ["read", "task", "view"], (call) => history("task", call)),
 ];
 
 function current(call: LeaderCall): ApiResponse {
@@ -29,7 +31,5 @@ function history(table: keyof typeof finders, call: LeaderCall): ApiResponse {
 }
 
 function sourceOf({ shared }: LeaderCall): UsageSource {
-  const source = shared.modules.node.usage?.();
-  if (source === undefined) throw unavailable("usage comes from the leader, and there is none: try again");
-  return source;
+  return whileLeading(shared.modules.node.usage());
 }

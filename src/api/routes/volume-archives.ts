@@ -11,32 +11,33 @@ import {
   nodeName,
   type VolumeArchives,
 } from "../../model/index.js";
-import { atLeader, type LeaderCall, type RouteSpec, streamAtLeader } from "../call.js";
-import { askerOf } from "../changes.js";
+import { type LeaderCall } from "../call.js";
 import { printable } from "../decode/body.js";
 import { decodeOffset } from "../decode/exec.js";
 import { type ApiResponse, bytesOf, done, frameOf, jsonText } from "../http.js";
+import { atLeader, type Route, streamAtLeader } from "../route.js";
 import { unavailable } from "../texts.js";
+import { whileLeading } from "../to-leader.js";
 
-export const volumeArchiveRoutes: readonly RouteSpec[] = [
-  streamAtLeader("POST", "/skep/v1/volumes/{id}/backup", backup),
-  streamAtLeader("POST", "/skep/v1/volumes/{id}/restore", restore),
-  atLeader("POST", "/skep/v1/restores/{id}/input", input),
-  atLeader("POST", "/skep/v1/restores/{id}/close", close),
+export const volumeArchiveRoutes: readonly Route[] = [
+  streamAtLeader("POST", "/skep/v1/volumes/{id}/backup", ["backup", "volume", "admin"], backup),
+  streamAtLeader("POST", "/skep/v1/volumes/{id}/restore", ["restore", "volume", "admin"], restore),
+  atLeader("POST", "/skep/v1/restores/{id}/input", ["stream", "volume", "admin"], input),
+  atLeader("POST", "/skep/v1/restores/{id}/close", ["stream", "volume", "admin"], close),
 ];
 
 async function backup(call: LeaderCall): Promise<ApiResponse> {
   const asked = call.query.get("mode") || "snapshot";
   const mode = backupModes.find((each) => each === asked);
   if (!mode) throw new SwarmError("InvalidArgument", `invalid mode ${printable(asked)}: use ${backupModes.join(", ")}`);
-  return answer(call, "backup", await archivesOf(call).backup(requestOf(call), mode, call.request.closed()));
+  return answer(call, await archivesOf(call).backup(requestOf(call), mode, call.request.closed()));
 }
 
 function restore(call: LeaderCall): ApiResponse {
   const size = call.query.get("size") || "0";
   if (!/^\d{1,15}$/.test(size)) throw new SwarmError("InvalidArgument", `invalid size ${printable(size)}: use bytes`);
   const { id, events } = archivesOf(call).restore(requestOf(call), Number(size), call.request.closed());
-  return answer(call, "restore", events, id);
+  return answer(call, events, id);
 }
 
 async function input(call: LeaderCall): Promise<ApiResponse> {
@@ -59,13 +60,10 @@ function requestOf({ id, query, control }: LeaderCall): ArchiveRequest {
 }
 
 function archivesOf({ shared }: LeaderCall): VolumeArchives {
-  const archives = shared.modules.node.archives?.();
-  if (archives === undefined) throw unavailable("this manager no longer leads");
-  return archives;
+  return whileLeading(shared.modules.node.archives());
 }
 
-function answer(call: LeaderCall, what: string, events: AsyncIterable<ArchiveEvent>, id?: string): ApiResponse {
-  call.shared.modules.log.info(`volume ${what} requested`, { volume: call.id, ...askerOf(call) });
+function answer(call: LeaderCall, events: AsyncIterable<ArchiveEvent>, id?: string): ApiResponse {
   async function* framed(): AsyncGenerator<Uint8Array, void, void> {
     try {
       for await (const event of events) yield frameOf(archiveFrames[event.$case], payloadOf(event, call, id));
@@ -74,7 +72,7 @@ function answer(call: LeaderCall, what: string, events: AsyncIterable<ArchiveEve
     }
   }
   const headers = { "Content-Type": "application/octet-stream" };
-  return { status: 200, headers, body: { kind: "stream", stream: framed() } };
+  return { status: 200, headers, body: { kind: "stream", stream: framed() }, logFields: [{ volume: call.id }] };
 }
 
 function payloadOf(event: ArchiveEvent, { control }: LeaderCall, id: string | undefined): Uint8Array {

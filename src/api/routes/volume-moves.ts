@@ -5,18 +5,19 @@ import { type MoveBegun, type MoveStatus, toJson } from "../../docker/index.js";
 import { MovePhase } from "../../gen/skep/v1/volume.js";
 import { findNode } from "../../manager/control/index.js";
 import { nodeName, type VolumeMoves } from "../../model/index.js";
-import { atLeader, type LeaderCall, type RouteSpec } from "../call.js";
-import { askerOf } from "../changes.js";
+import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
+import { whileLeading } from "../to-leader.js";
 
-export const volumeMoveRoutes: readonly RouteSpec[] = [
-  atLeader("POST", "/skep/v1/volumes/{id}/move", begin),
-  atLeader("GET", "/skep/v1/volumes/{id}/move", status),
-  atLeader("POST", "/skep/v1/volumes/{id}/move/cancel", cancel),
+export const volumeMoveRoutes: readonly Route[] = [
+  atLeader("POST", "/skep/v1/volumes/{id}/move", ["move", "volume", "deploy"], begin),
+  atLeader("GET", "/skep/v1/volumes/{id}/move", ["read", "volume", "view"], status),
+  atLeader("POST", "/skep/v1/volumes/{id}/move/cancel", ["cancel-move", "volume", "deploy"], cancel),
 ];
 
 async function begin(call: LeaderCall): Promise<ApiResponse> {
-  const { control, id, query, request, shared } = call;
+  const { control, id, query, request } = call;
   if (query.get("node") === "")
     throw new SwarmError("InvalidArgument", "node is required: name the volume's next home");
   const node = findNode(control.view, query.get("node"));
@@ -28,9 +29,7 @@ async function begin(call: LeaderCall): Promise<ApiResponse> {
     Hostname: nodeName(node),
     Volumes: [...new Set([id, ...together])],
   };
-  if (moveId !== "")
-    shared.modules.log.info("volume move requested", { name: id, to: begun.Hostname, ...askerOf(call) });
-  return jsonText(toJson(begun));
+  return { ...jsonText(toJson(begun)), logFields: moveId === "" ? [] : [{ name: id, to: begun.Hostname }] };
 }
 
 function status(call: LeaderCall): ApiResponse {
@@ -50,12 +49,9 @@ function status(call: LeaderCall): ApiResponse {
 
 async function cancel(call: LeaderCall): Promise<ApiResponse> {
   await movesOf(call).cancel(call.request.id, call.id);
-  call.shared.modules.log.info("volume move cancelled", { name: call.id, ...askerOf(call) });
-  return jsonText("{}");
+  return { ...jsonText("{}"), logFields: [{ name: call.id }] };
 }
 
 function movesOf({ shared }: LeaderCall): VolumeMoves {
-  const moves = shared.modules.node.moves?.();
-  if (moves === undefined) throw new SwarmError("Unavailable", "this manager no longer leads");
-  return moves;
+  return whileLeading(shared.modules.node.moves());
 }

@@ -1,12 +1,13 @@
 // /volumes: cluster volumes are refused here, because they are not built yet. All other requests go to the engine.
 
 import { SwarmError } from "../../base/index.js";
-import { type Answer, atLeader, type Call, here, passOn, type RouteSpec } from "../call.js";
+import { type Answer, type Call, passOn } from "../call.js";
 import { readBody } from "../decode/body.js";
+import { atLeader, delegating, type Route } from "../route.js";
 
-export const volumeRoutes: readonly RouteSpec[] = [
-  here("POST", "/volumes/create", create),
-  atLeader("PUT", "/volumes/{id}", ({ id }) => {
+export const volumeRoutes: readonly Route[] = [
+  delegating("POST", "/volumes/create", ["create", "volume", "admin"], create),
+  atLeader("PUT", "/volumes/{id}", ["update", "volume", "deploy"], ({ id }) => {
     throw new SwarmError("NotFound", `volume ${id} not found: there are no cluster volumes`);
   }),
 ];

@@ -5,7 +5,7 @@ import type { SwarmVolumeCopy, SwarmVolumeList, VolumeRemoval } from "../../dock
 import type { GoneCopy } from "../../manager/control/index.js";
 import { isBindFolder, type NodeCopies, type NodeVolumes } from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
-import { askerOf } from "../changes.js";
+import { whileLeading } from "../to-leader.js";
 import { isReachable } from "./removable.js";
 import { surveyOf } from "./survey.js";
 
@@ -14,9 +14,7 @@ const listAnswerMs = 8_000;
 const measureAnswerMs = 14_000;
 
 export function nodeVolumesOf({ shared }: LeaderCall): NodeVolumes {
-  const volumes = shared.modules.node.volumes?.();
-  if (volumes === undefined) throw new SwarmError("Unavailable", "this manager no longer leads");
-  return volumes;
+  return whileLeading(shared.modules.node.volumes());
 }
 
 export interface SurveyWish {
@@ -68,8 +66,6 @@ export async function removeCopies(call: LeaderCall, copies: readonly SwarmVolum
   await call.control.volumeRecords.dropCopies(
     removed.map(({ Name, Node }): GoneCopy => ({ name: Name, nodeId: Node.ID })),
   );
-  for (const { Name, Node } of removed)
-    call.shared.modules.log.info("volume copy removed", { name: Name, node: Node.Hostname, ...askerOf(call) });
   const silent = volumes.filter((copy) => !isReachable(copy));
   return {
     Removed: removed,

@@ -112,7 +112,7 @@ export class FuzzedSwarm {
         interfaces: () => [{ name: "eth0", addresses: ["10.0.0.1"] }],
         status: async () => ({}) as SystemStatus,
         newId: () => newId(random),
-        insight: createInsight(async () => undefined),
+        insight: async () => createInsight(async () => undefined),
       },
     );
   }
@@ -175,7 +175,7 @@ export class FuzzedSwarm {
       upload: nothing(),
       closed: () => client.signal,
     };
-    const answer = await this.#api.handle(request);
+    const answer = await this.#api.handle({ ...request, caller: { kind: "local" } });
     // While time passes, the loops write too.
     const hasWritten = store.version !== version && clock.monotonic() === atMs;
     if ("passOn" in answer) return { status: 0, text: "", isJson: false, hasWritten };

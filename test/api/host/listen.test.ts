@@ -22,7 +22,7 @@ const modules = {
   metrics: silentMetrics,
   status: () => Promise.reject(new Error("none")),
   newId: () => "id",
-  insight: createInsight(async () => undefined),
+  insight: async () => createInsight(async () => undefined),
 };
 
 test("the unix socket is for its owner and its group", async () => {

@@ -31,7 +31,7 @@ export async function boardFixture() {
       interfaces: () => [],
       status: absent,
       newId: () => newId(systemRandom),
-      insight: createInsight(async () => undefined),
+      insight: async () => createInsight(async () => undefined),
     },
   );
   const link = { isSilent: false };
@@ -45,7 +45,11 @@ export async function boardFixture() {
     const [path = "", query = ""] = url.split("?");
     if (path === "/_ping") return answer(200, undefined, { "api-version": "1.50" });
     const request = { id: newId(systemRandom), method, path, query, body: Buffer.from(body), closed: () => signal };
-    const reply = await api.handle({ ...request, headers: { "content-type": "application/json" } });
+    const reply = await api.handle({
+      caller: { kind: "local" },
+      ...request,
+      headers: { "content-type": "application/json" },
+    });
     if ("passOn" in reply) return answer(404, "no engine");
     const { status, body: sent } = reply;
     const headers = Object.fromEntries(new Headers(reply.headers));

@@ -62,14 +62,14 @@ function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTransport
       interfaces: () => [],
       status: absent,
       newId,
-      insight: createInsight(async () => undefined),
+      insight: async () => createInsight(async () => undefined),
     },
   );
   return async (_, { method, path: url, headers, body = "", signal = new AbortController().signal }) => {
     const [path = "", query = ""] = url.split("?");
     if (isOlderLeader && path === "/skep/v1/convergence") return answer(404, { message: "page not found" });
     const request = { id: newId(), method, path, query, headers: lowerCase(headers), body: Buffer.from(body) };
-    const reply = await api.handle({ ...request, closed: () => signal });
+    const reply = await api.handle({ caller: { kind: "local" }, ...request, closed: () => signal });
     if ("passOn" in reply) return answer(502, { message: "no engine in this test" });
     return { ...reply, headers: lowerCase({ ...api.headers(), ...reply.headers }), body: chunksOf(reply.body) };
   };

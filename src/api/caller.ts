@@ -1,0 +1,36 @@
+// Who sent a request, and how that travels to the leader.
+
+/** `unknown`: a manager of an older release forwarded the request without its caller. */
+export type Caller = (
+  | { readonly kind: "local" | "unknown" }
+  /** `name`: the common name of the client's certificate. */
+  | { readonly kind: "remote"; readonly address: string; readonly name?: string }
+) & {
+  /** The id of the manager that forwarded the request. */
+  readonly via?: string;
+};
+
+type Headers = Readonly<Record<string, string | undefined>>;
+
+/** Managers of all releases exchange the caller in these headers. A client's own headers of these names are replaced. */
+const callerHeader = "skep-asked-by";
+const viaHeader = "skep-asked-at";
+const localText = "a local socket";
+
+/** `alice (10.0.0.9)`, an address, or this host. */
+export function callerText(caller: Caller): string {
+  if (caller.kind !== "remote") return caller.kind === "local" ? localText : "unknown";
+  return caller.name === undefined ? caller.address : `${caller.name} (${caller.address})`;
+}
+
+export function encodeCaller(caller: Caller): Headers {
+  return { [callerHeader]: caller.kind === "unknown" ? undefined : callerText(caller), [viaHeader]: caller.via };
+}
+
+/** Only for the headers of a forwarded request. */
+export function decodeCaller({ [callerHeader]: text, [viaHeader]: via }: Headers): Caller {
+  const origin = via === undefined ? {} : { via };
+  if (text === undefined || text === localText) return { kind: text ? "local" : "unknown", ...origin };
+  const [, name, address = text] = /^(.*) \(([^ ()]+)\)$/.exec(text) ?? [];
+  return { kind: "remote", address, ...(name !== undefined && { name }), ...origin };
+}

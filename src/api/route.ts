@@ -1,0 +1,131 @@
+// A route of the API: where it is answered, and what it declares about itself.
+
+import type { Answer, Call, LeaderCall } from "./call.js";
+import type { ApiResponse } from "./http.js";
+
+/**
+ * The right that a request needs. No request is refused for it yet, because every caller is an administrator.
+ * `view` reads state. `logs` reads the output of tasks, and `exec` runs commands in them. `deploy` changes services,
+ * secrets, configs, networks and volumes. `admin` covers nodes, keys, tokens, files of hosts and the engine.
+ */
+export type Permission = "view" | "logs" | "exec" | "deploy" | "admin";
+
+export type ObjectKind =
+  | "service"
+  | "task"
+  | "node"
+  | "secret"
+  | "config"
+  | "network"
+  | "volume"
+  | "stack"
+  | "registry"
+  | "swarm"
+  | "join tokens"
+  | "unlock key"
+  | "container"
+  | "engine";
+
+/** Each action with its words in the change log, which follow the object. An action without words is not logged. */
+export const actions = {
+  read: undefined,
+  plan: undefined,
+  /** Continues an exec or a restore, whose start was logged. */
+  stream: undefined,
+  /** The engine gets the request, and Skep does not know its effect. */
+  pass: undefined,
+  reveal: "read",
+  create: "created",
+  update: "changed",
+  remove: "removed",
+  rollback: "rolled back",
+  rotate: "rotated",
+  prune: "pruned",
+  exec: "exec requested",
+  backup: "backup requested",
+  restore: "restore requested",
+  init: "initialized",
+  join: "joined",
+  leave: "left",
+  unlock: "unlocked",
+  login: "login stored",
+  logout: "login removed",
+  forget: "forgotten",
+  dismiss: "warning dismissed",
+  move: "move requested",
+  "cancel-move": "move cancelled",
+  "remove-copies": "copy removed",
+  "prune-volumes": "volumes pruned",
+} as const;
+
+export type Action = keyof typeof actions;
+
+export interface Declaration {
+  readonly action: Action;
+  readonly object: ObjectKind;
+  readonly permission: Permission;
+}
+
+interface Declared extends Declaration {
+  readonly method: string;
+  /** `{id}` stands for any one segment. */
+  readonly path: string;
+}
+
+export interface LocalRoute extends Declared {
+  readonly where: "here";
+  readonly handle: (call: Call) => Answer | Promise<Answer>;
+  /** The handler reads the body itself, as a stream: `request.upload`. */
+  readonly upload?: true;
+  /** The handler leaves the change to the engine, or to a route of the leader that logs it. */
+  readonly delegates?: true;
+}
+
+export interface LeaderRoute extends Declared {
+  readonly where: "leader";
+  readonly handle: (call: LeaderCall) => Answer | Promise<Answer>;
+  /** Checks the request, or adds facts that only this node knows, before the request goes to the leader. */
+  readonly prepare?: (call: Call) => Call | Promise<Call>;
+  /** Changes an answer on its way to the client, whichever node gave it. */
+  readonly finish?: (answer: ApiResponse) => ApiResponse;
+}
+
+/** The request passes to the engine as bytes. */
+export interface EngineRoute extends Declared {
+  readonly where: "engine";
+}
+
+export type Route = LocalRoute | LeaderRoute | EngineRoute;
+
+type Declares = readonly [Action, ObjectKind, Permission];
+
+export function here(
+  method: string,
+  path: string,
+  [action, object, permission]: Declares,
+  handle: LocalRoute["handle"],
+): LocalRoute {
+  return { where: "here", method, path, action, object, permission, handle };
+}
+
+export function atLeader(
+  method: string,
+  path: string,
+  [action, object, permission]: Declares,
+  handle: LeaderRoute["handle"],
+): LeaderRoute {
+  return { where: "leader", method, path, action, object, permission, handle };
+}
+
+export function atEngine(method: string, path: string, [action, object, permission]: Declares): EngineRoute {
+  return { where: "engine", method, path, action, object, permission };
+}
+
+/** For a request that has an effect and a streamed answer. */
+export function streamAtLeader(...route: Parameters<typeof atLeader>): LeaderRoute {
+  return { ...atLeader(...route), prepare: (call) => ({ ...call, request: { ...call.request, needsOwnStream: true } }) };
+}
+
+export function delegating(...route: Parameters<typeof here>): LocalRoute {
+  return { ...here(...route), delegates: true };
+}

@@ -1,0 +1,61 @@
+// Each route declares its action, its object and its permission.
+
+import { expect, test } from "vitest";
+import { type Caller, decodeCaller, encodeCaller } from "../../src/api/caller.js";
+import { actions } from "../../src/api/route.js";
+import { Router } from "../../src/api/router.js";
+import { routes } from "../../src/api/routes/index.js";
+
+const router = new Router(routes);
+
+test("the reference lists the declaration of every route", async () => {
+  const rows = routes
+    .toSorted((a, b) => a.path.localeCompare(b.path, "en") || a.method.localeCompare(b.method, "en"))
+    .map(({ method, path, where, action, object, permission }) => {
+      const line = actions[action] === undefined ? "" : `${object} ${actions[action]}`;
+      return `| \`${method} ${path}\` | ${where} | ${action} | ${object} | ${permission} | ${line} |`;
+    });
+  const page = [
+    "# Routes",
+    "",
+    "[The API](api.md#declarations) explains the columns. `npx vitest run test/api/routes.test.ts -u` writes this page.",
+    "",
+    "| route | answered | action | object | permission | log line |",
+    "|---|---|---|---|---|---|",
+  ];
+  await expect(`${[...page, ...rows].join("\n")}\n`).toMatchFileSnapshot("../../docs/internals/routes.md");
+});
+
+test.each(routes)("$method $path is reachable, and a viewer could not change or reveal anything with it", (route) => {
+  const { method, path, action, permission } = route;
+  expect(router.find(method, path.replace("{id}", "x"))?.route).toBe(route);
+  if (permission === "view" || permission === "logs") expect(["read", "plan"]).toContain(action);
+  if (action === "read") expect(["GET", "HEAD"]).toContain(method);
+  if (["reveal", "backup", "restore", "init", "join", "leave", "unlock"].includes(action))
+    expect(permission).toBe("admin");
+});
+
+test.each([
+  ["POST", "/containers/x/start"],
+  ["GET", "/containers/x/archive"],
+  ["GET", "/containers/x/json"],
+  ["POST", "/build"],
+  ["GET", "/a/path/of/a/later/engine"],
+])("%s %s passes to the engine, and needs an administrator", (method, path) => {
+  expect(router.find(method, path)?.route).toMatchObject({ where: "engine", permission: "admin" });
+});
+
+test("an unknown path of the cluster has no route", () => {
+  expect(router.find("POST", "/services/x/unknown")).toBeUndefined();
+});
+
+test.each<[Caller, string | undefined]>([
+  [{ kind: "local", via: "n1" }, "a local socket"],
+  [{ kind: "remote", address: "fd00::9" }, "fd00::9"],
+  [{ kind: "remote", address: "10.0.0.9", name: "alice (ops)", via: "n1" }, "alice (ops) (10.0.0.9)"],
+  [{ kind: "remote", address: "10.0.0.9", name: "a local socket" }, "a local socket (10.0.0.9)"],
+  [{ kind: "unknown" }, undefined],
+])("the caller %j travels in the headers that older managers use", (caller, text) => {
+  expect(encodeCaller(caller)).toEqual({ "skep-asked-by": text, "skep-asked-at": caller.via });
+  expect(decodeCaller(encodeCaller(caller))).toEqual(caller);
+});
