@@ -64,16 +64,14 @@ function onlyAddress(interfaces: Interfaces): string {
   const v4 = choices.filter(({ address }) => !isIpv6(address));
   const candidates = v4.length > 0 ? v4 : choices;
   const [first, second] = candidates;
-  if (first === undefined) throw new SwarmError("InvalidArgument", "could not find the system's IP address");
+  const refusal = (text: string) => new SwarmError("InvalidArgument", text, { code: "no-advertise-address" });
+  if (first === undefined) throw refusal("could not find the system's IP address");
   if (second === undefined) return first.address;
   const where =
     first.name === second.name
       ? `on interface ${first.name} (${first.address} and ${second.address})`
       : `on different interfaces (${first.address} on ${first.name} and ${second.address} on ${second.name})`;
-  throw new SwarmError(
-    "InvalidArgument",
-    `could not choose an IP address to advertise since this system has multiple addresses ${where}`,
-  );
+  throw refusal(`could not choose an IP address to advertise since this system has multiple addresses ${where}`);
 }
 
 function resolve(host: string, interfaces: Interfaces): string | undefined {

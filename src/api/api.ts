@@ -154,7 +154,7 @@ export class Api {
     }
     if (error instanceof SwarmError) {
       this.#modules.log.debug("request refused", { method: request.method, path: request.path, error: error.message });
-      return errorResponse(httpStatusOf[error.kind], error.dockerMessage);
+      return errorResponse(httpStatusOf[error.kind], error.dockerMessage, error.code);
     }
     // The client gave up: nothing is wrong, and nobody reads the answer.
     if (error === request.closed().reason) {
@@ -187,7 +187,7 @@ export class Api {
 }
 
 function pageNotFound(): ApiResponse {
-  return errorResponse(404, "page not found");
+  return errorResponse(404, "page not found", "unknown-route");
 }
 
 /** A bug must not be caught: it leaves this call and ends the process. */

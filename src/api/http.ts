@@ -1,5 +1,6 @@
 // A request and its answer, independent of their transport. Node's HTTP server, forwarding and tests use these types.
 
+import type { ErrorCode } from "../base/index.js";
 import type { Caller } from "./caller.js";
 
 export interface ApiRequest extends ForwardedRequest {
@@ -74,9 +75,10 @@ export function jsonText(text: string, status = 200): ApiResponse {
 const messageLengthMax = 1_000;
 
 /** `{"message": …}`: every Docker client shows this text. */
-export function errorResponse(status: number, message: string): ApiResponse {
+export function errorResponse(status: number, message: string, code?: ErrorCode): ApiResponse {
   const text = message.length > messageLengthMax ? `${message.slice(0, messageLengthMax - 1)}…` : message;
-  return jsonText(JSON.stringify({ message: text }), status);
+  const response = jsonText(JSON.stringify({ message: text }), status);
+  return code ? { ...response, headers: { ...jsonHeaders, "Skep-Error": code } } : response;
 }
 
 /** A frame of Docker's streams: its kind, three zeros, its length, and its bytes. */

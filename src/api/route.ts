@@ -123,7 +123,10 @@ export function atEngine(method: string, path: string, [action, object, permissi
 
 /** For a request that has an effect and a streamed answer. */
 export function streamAtLeader(...route: Parameters<typeof atLeader>): LeaderRoute {
-  return { ...atLeader(...route), prepare: (call) => ({ ...call, request: { ...call.request, needsOwnStream: true } }) };
+  return {
+    ...atLeader(...route),
+    prepare: (call) => ({ ...call, request: { ...call.request, needsOwnStream: true } }),
+  };
 }
 
 export function delegating(...route: Parameters<typeof here>): LocalRoute {

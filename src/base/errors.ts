@@ -38,7 +38,11 @@ export const httpStatusOf: Readonly<Record<ErrorKind, number>> = {
   Internal: 500,
 };
 
+/** Names the failures that a client reacts to and that their kind does not tell apart. The API sends it as a header. */
+export type ErrorCode = "stale-version" | "unknown-route" | "needs-unlock-key" | "no-advertise-address";
+
 export interface SwarmErrorOptions {
+  readonly code?: ErrorCode;
   readonly cause?: unknown;
   /**
    * True if Docker's daemon gets this failure from its cluster store. Then its message has the prefix `rpc error: code
@@ -52,11 +56,13 @@ export class SwarmError extends Error {
   override readonly name = "SwarmError";
   readonly kind: ErrorKind;
   readonly rpc: boolean;
+  readonly code: ErrorCode | undefined;
 
   constructor(kind: ErrorKind, message: string, options: SwarmErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.kind = kind;
     this.rpc = options.rpc ?? false;
+    this.code = options.code;
   }
 
   /** The text for Docker's clients. */

@@ -156,7 +156,8 @@ export class Client {
 
   private async refuseFailure(response: HttpResponse): Promise<void> {
     if (response.status < 400) return;
-    throw new DaemonError(response.status, messageIn(await textOf(response), response.status));
+    const { status, headers } = response;
+    throw new DaemonError(status, messageIn(await textOf(response), status), headers["skep-error"]);
   }
 }
 

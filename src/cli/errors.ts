@@ -1,5 +1,7 @@
 // The ways in which a command can fail. Each has its own output, and the exit code that scripts expect.
 
+import type { ErrorCode } from "../base/index.js";
+
 /** Its text is printed to stderr as it is. The exit code is 1 by default. */
 export class CliError extends Error {
   override readonly name: string = "CliError";
@@ -15,11 +17,26 @@ export class CliError extends Error {
 export class DaemonError extends CliError {
   override readonly name = "DaemonError";
   readonly status: number;
+  readonly code: ErrorCode | undefined;
 
-  constructor(status: number, message: string) {
+  /** `code`: the header Skep-Error. */
+  constructor(status: number, message: string, code?: string) {
     super(`Error response from daemon: ${message}`);
     this.status = status;
+    this.code = (code as ErrorCode | undefined) ?? olderErrors.find(([text]) => text.test(message))?.[1];
   }
+}
+
+/** Docker and older releases send no code. Their texts no longer change, and become a code here. */
+const olderErrors: readonly (readonly [RegExp, ErrorCode])[] = [
+  [/update out of sequence/, "stale-version"],
+  [/^page not found$/, "unknown-route"],
+  [/its unlock key/, "needs-unlock-key"],
+  [/could not (choose an|find the system's) IP address/, "no-advertise-address"],
+];
+
+export function hasCode(error: unknown, code: ErrorCode): error is DaemonError {
+  return error instanceof DaemonError && error.code === code;
 }
 
 /** The daemon does not listen, or the connection broke. */
@@ -54,8 +71,9 @@ export function isNotFound(error: unknown): boolean {
 /** For `catch`: explains the answer of a manager that does not know the command's route. */
 export function needsNewerManagers(command: string): (error: unknown) => never {
   return (error) => {
-    const isOld = isNotFound(error) && (error as Error).message.endsWith(": page not found");
-    throw isOld ? new CliError(`${command} needs a newer Skep on this manager and on the leader`) : error;
+    throw hasCode(error, "unknown-route")
+      ? new CliError(`${command} needs a newer Skep on this manager and on the leader`)
+      : error;
   };
 }
 

@@ -143,3 +143,8 @@ export const node = table("swarm.Node", {
 export type Node = JsonOf<typeof node>;
 /** Without ManagerStatus, which is not stored in the row. */
 export const encodeNode = (row: NodeRow): Node => encode(node, row);
+
+/** Why the node's manager cannot run. Docker's JSON has only the status message for it. */
+export function managerErrorOf({ Status: { Message = "" } }: Node): string | undefined {
+  return Message.startsWith(brokenManager) ? Message.slice(brokenManager.length) : undefined;
+}

@@ -2,7 +2,7 @@
 
 import { escapeControls } from "../base/index.js";
 import type { Task as TaskRow } from "../gen/skep/v1/objects.js";
-import { isStranded, shownSlot, stateText } from "../model/index.js";
+import { drainingMark, isStranded, shownSlot, stateText } from "../model/index.js";
 import { elsewhere, type Labels, made, unused } from "./fields.js";
 import { timeText } from "./json/write.js";
 import { meta, version } from "./meta.js";
@@ -120,4 +120,9 @@ export const encodeTask: (row: ShownTask) => readonly [object, object] = encodeA
 /** Docker's CLI prints these texts as they are, and an engine's error may quote a path or a registry's answer. */
 function printable(text: string | undefined): string | undefined {
   return text ? text.split("\n").map(escapeControls).join("\n") : undefined;
+}
+
+/** Whether the task waits for its connections to end. Docker's JSON has only the status message for it. */
+export function isDraining({ Status }: Task): boolean {
+  return Status.State === "running" && Status.Message?.endsWith(drainingMark) === true;
 }

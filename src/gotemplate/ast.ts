@@ -3,6 +3,13 @@
 /** An error in a template or in its use, with Go's text. */
 export class TemplateError extends Error {
   override readonly name = "TemplateError";
+  readonly line: number;
+
+  /** `why` follows the place: `template: NAME:LINE`. */
+  constructor(name: string, line: number, why: string) {
+    super(`template: ${name}:${line}:${why}`);
+    this.line = line;
+  }
 }
 
 interface Positioned {

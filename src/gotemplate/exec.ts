@@ -375,10 +375,8 @@ class Execution {
   private fail(why: string): TemplateError {
     const { name, text } = this.options;
     const before = text.slice(0, this.place.pos).split("\n");
-    const where = `${name}:${before.length}:${before.at(-1)?.length ?? 0}`;
-    return new TemplateError(
-      `template: ${where}: executing ${JSON.stringify(name)} at <${this.place.context}>: ${why}`,
-    );
+    const where = `${before.at(-1)?.length ?? 0}: executing ${JSON.stringify(name)} at <${this.place.context}>`;
+    return new TemplateError(name, before.length, `${where}: ${why}`);
   }
 }
 

@@ -142,7 +142,7 @@ function matchAt(rule: RegExp, text: string, at: number): string | undefined {
 }
 
 function fail(text: string, at: number, name: string, why: string): TemplateError {
-  return new TemplateError(`template: ${name}:${lineAt(text, at)}: ${why}`);
+  return new TemplateError(name, lineAt(text, at), ` ${why}`);
 }
 
 /** 1-based. */

@@ -294,6 +294,6 @@ class Parser {
 
   private fail(why: string): TemplateError {
     const pos = this.tokens[Math.max(0, this.at - 1)]?.pos ?? 0;
-    return new TemplateError(`template: ${this.name}:${lineAt(this.text, pos)}: ${why}`);
+    return new TemplateError(this.name, lineAt(this.text, pos), ` ${why}`);
   }
 }

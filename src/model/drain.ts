@@ -35,3 +35,6 @@ export function validateDrain(container: ContainerSpec | undefined): void {
 function graceMsOf(container: ContainerSpec | undefined): number {
   return millis(container?.stopGracePeriod ?? defaultStopGracePeriod);
 }
+
+/** Ends the status message of a draining task in every release. */
+export const drainingMark = " finishing";

@@ -19,7 +19,7 @@ export {
 } from "./constraints.js";
 export * from "./data.js";
 export * from "./defaults.js";
-export { drainMsAsked, drainMsOf } from "./drain.js";
+export { drainingMark, drainMsAsked, drainMsOf } from "./drain.js";
 export * from "./duration.js";
 export { engineDiedTwice, hasKilledEngines } from "./engine-deaths.js";
 export { type EngineNeed, engineNeedOf, isEngineTooOld } from "./engine-needs.js";

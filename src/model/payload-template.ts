@@ -1,7 +1,7 @@
 // Expands a secret or config with the template driver `golang`. An error never quotes a part of a secret.
 
 import { messageOf, SwarmError } from "../base/index.js";
-import { Budget, fn, parseTemplate } from "../gotemplate/index.js";
+import { Budget, fn, parseTemplate, TemplateError } from "../gotemplate/index.js";
 import type { PayloadKind, PayloadUse } from "./payloads.js";
 import { contextOf, join, type TemplateFacts } from "./templates.js";
 
@@ -48,16 +48,12 @@ export function expandPayload(use: PayloadUse, template: Uint8Array, sources: Pa
     const data = new TextEncoder().encode(parseTemplate(textOf(template), options).execute(contextOf(sources.facts)));
     return data.length <= expandedBytesMax ? data : refuse(`the result is larger than ${expandedBytesMax} bytes`);
   } catch (error) {
-    const why = isSensitive ? `${placeOf(error)}${plainReason} (details could show a secret)` : messageOf(error);
+    const place = error instanceof TemplateError ? `line ${error.line}: ` : "";
+    const why = isSensitive ? `${place}${plainReason} (details could show a secret)` : messageOf(error);
     throw new SwarmError("InvalidArgument", `failed to expand templated ${use.kind} ${use.name}: ${why}`);
   }
 }
 
 function variable(env: readonly string[], name: string): string {
   return env.findLast((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
-}
-
-function placeOf(error: unknown): string {
-  const line = /^template: expansion:(\d+)/.exec(messageOf(error))?.[1];
-  return line === undefined ? "" : `line ${line}: `;
 }

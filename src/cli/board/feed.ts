@@ -59,19 +59,20 @@ export class BoardFeed {
 
   async #follow(): Promise<never> {
     for (;;) {
-      const stale = await this.#read().catch((error: unknown) => {
+      const end = await this.#read().catch((error: unknown) => {
         const failure = isNotFound(error) ? new CliError(tooOld) : error;
         if (this.#board.atMs === 0 || this.#signal.aborted) throw failure;
         return failure instanceof CliError ? failure.message : `The connection broke: ${messageOf(failure)}.`;
       });
+      const stale = end ?? noLeader;
       if (this.#board.atMs === 0) throw new CliError(stale);
       if (stale !== this.#board.stale) this.#publish({ stale });
-      await this.#modules.world.sleep(stale === noLeader ? noLeaderRetryMs : reconnectMs, this.#signal);
+      await this.#modules.world.sleep(end === undefined ? noLeaderRetryMs : reconnectMs, this.#signal);
     }
   }
 
-  /** Reads one answer to its end. Returns why the board is stale from then on. */
-  async #read(): Promise<string> {
+  /** Reads one answer to its end. Returns why the board is stale from then on, or undefined without a leader. */
+  async #read(): Promise<string | undefined> {
     const { client, world } = this.#modules;
     const connection = new AbortController();
     const { signal } = connection;
@@ -93,7 +94,7 @@ export class BoardFeed {
         }
         deadlineMs = world.monotonic() + (isFirst ? connectMs : staleAfterMs);
       }
-      return stale || "The leader has stepped down.";
+      return stale ? undefined : "The leader has stepped down.";
     } catch (error) {
       throw signal.aborted ? new CliError("The leader does not answer.") : error;
     } finally {

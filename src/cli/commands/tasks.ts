@@ -1,7 +1,7 @@
 // The table of tasks in `service ps` and `node ps`, with names instead of ids. In each slot the newest task comes
 // first, and its history follows.
 import { escapeControls } from "../../base/index.js";
-import type { Node, Service, Task } from "../../docker/index.js";
+import { isDraining, type Node, type Service, type Task } from "../../docker/index.js";
 import { type Client, segment } from "../client.js";
 import { CliError, isNotFound } from "../errors.js";
 import { text, toggle } from "../flags/basic.js";
@@ -157,9 +157,9 @@ function stateText({ Status }: Task, nowMs: number): string {
 }
 
 /** The task's error or, if it has none, why it waits (only Skep reports that). */
-function errorText({ Status, Wait }: Task, truncates: boolean): string {
-  const isFinishing = Status.State === "running" && Status.Message?.endsWith(" finishing");
-  const why = escapeControls(Status.Err || Wait?.Reason || (isFinishing && Status.Message) || "");
+function errorText(task: Task, truncates: boolean): string {
+  const { Status, Wait } = task;
+  const why = escapeControls(Status.Err || Wait?.Reason || (isDraining(task) && Status.Message) || "");
   if (why === "") return "";
   return `"${truncates ? ellipsis(why, errorCharactersMax) : why}"`;
 }

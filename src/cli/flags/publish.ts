@@ -50,8 +50,8 @@ function oneOf(value: string, allowed: readonly string[], why: string): string {
 function longPort(name: string, value: string): number {
   try {
     return parseUint(value, 16, 10);
-  } catch (error) {
-    const why = String(error).includes("out of range") ? "value out of range" : "invalid syntax";
+  } catch {
+    const why = /^\d+$/.test(value) ? "value out of range" : "invalid syntax";
     throw new Error(`invalid ${name} port (${value}): value must be an integer: ${why}`);
   }
 }

@@ -23,12 +23,13 @@ export function parseSyntax(text: string, file: string): Parsed {
 }
 
 /** The parser misses a closing quote far below the opening quote. */
-function startOf({ message, pos: [end] }: YAMLError, { documents }: Parsed): number {
+function startOf({ code, pos: [end] }: YAMLError, { documents }: Parsed): number {
   let start = end;
-  for (const document of message.startsWith("Missing closing") ? documents : []) {
+  for (const document of code === "MISSING_CHAR" ? documents : []) {
     visit(document, {
-      Scalar: (_, { range }) => {
-        if (range?.[1] === end) start = Math.min(start, range[0]);
+      Scalar: (_, { type, range }) => {
+        if ((type === "QUOTE_DOUBLE" || type === "QUOTE_SINGLE") && range?.[1] === end)
+          start = Math.min(start, range[0]);
       },
     });
   }
@@ -44,7 +45,9 @@ function parse(text: string, file: string): Parsed {
       prettyErrors: false,
       lineCounter,
     });
-    const error = documents.flatMap(({ errors }) => errors).find(({ message }) => !message.startsWith("Comments must"));
+    // Docker's parser needs no space before a comment.
+    const isTightComment = ({ code, pos }: YAMLError): boolean => code === "MISSING_CHAR" && text[pos[0]] === "#";
+    const error = documents.flatMap(({ errors }) => errors).find((each) => !isTightComment(each));
     return { documents, error, lineAt: (offset) => Math.max(1, lineCounter.linePos(offset).line) };
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;

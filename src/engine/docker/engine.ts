@@ -26,7 +26,7 @@ import { attachedOf, candidatesIn } from "./attached.js";
 import { withCreatingBinds } from "./binds.js";
 import { containerOf, eventNames, eventOf, summaryOf } from "./container.js";
 import { refuseIgnored } from "./create.js";
-import { pullFailure, unreachable, withoutCredentials } from "./errors.js";
+import { pullFailure, RemovalInProgress, UnsupportedVersion, unreachable, withoutCredentials } from "./errors.js";
 import { type ExecCalls, startExec } from "./exec.js";
 import { type Answer, type Call, EngineHttp, path, type Query } from "./http.js";
 import { infoOf } from "./info.js";
@@ -140,7 +140,7 @@ export class DockerEngine implements Engine {
     try {
       await absentIsUndefined(this.#send("DELETE", path`/containers/${id}`, request));
     } catch (error) {
-      if (!isKind(error, "FailedPrecondition")) throw error;
+      if (!(error instanceof RemovalInProgress)) throw error;
       await this.#awaitRemoval(id, error, signal);
     }
   }
@@ -317,7 +317,6 @@ export class DockerEngine implements Engine {
   }
 
   async #awaitRemoval(id: string, refusal: SwarmError, signal: AbortSignal): Promise<void> {
-    if (!/already in progress/.test(refusal.message)) throw refusal;
     const endMs = this.#clock.monotonic() + bounds.workMs;
     while (await this.inspect(id, signal)) {
       if (this.#clock.monotonic() > endMs) throw refusal;
@@ -346,7 +345,7 @@ export class DockerEngine implements Engine {
 
   /** Whether the engine was replaced by one of another version, and did not carry out the call. */
   #forgets(error: unknown): boolean {
-    const isOther = isKind(error, "InvalidArgument") && /is too (new|old)\./.test(error.message);
+    const isOther = error instanceof UnsupportedVersion;
     if (isOther || isKind(error, "Unavailable")) this.#version = undefined;
     return isOther;
   }

@@ -14,9 +14,18 @@ const kindOfStatus: Readonly<Record<number, ErrorKind>> = {
   503: "Unavailable",
 };
 
-/** An answer of 400 and above, with the engine's own text. */
+/** Another call is removing the container. */
+export class RemovalInProgress extends SwarmError {}
+
+/** The engine does not support the API version of the call, and did nothing. */
+export class UnsupportedVersion extends SwarmError {}
+
+/** An answer of 400 and above, with the engine's own text. Only that text tells two of its errors apart. */
 export function refusal(status: number, body: string, what: string): SwarmError {
-  return new SwarmError(kindOfStatus[status] ?? "Unknown", wordsOf(status, body, what));
+  const [kind, message] = [kindOfStatus[status] ?? "Unknown", wordsOf(status, body, what)];
+  if (status === 409 && /already in progress/.test(message)) return new RemovalInProgress(kind, message);
+  if (status === 400 && /is too (new|old)\./.test(message)) return new UnsupportedVersion(kind, message);
+  return new SwarmError(kind, message);
 }
 
 function wordsOf(status: number, body: string, what: string): string {

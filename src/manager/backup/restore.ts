@@ -55,6 +55,7 @@ export async function readBackup(bytes: AsyncIterable<Uint8Array>, modules: Read
     throw new SwarmError(
       "FailedPrecondition",
       "the backup is encrypted: restoring it needs its unlock key (from the time of the backup) or its --key-file",
+      { code: "needs-unlock-key" },
     );
   }
   const store = scratchStore(modules.clock);

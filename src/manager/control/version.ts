@@ -1,6 +1,6 @@
 // Compares the version in an update with the stored one, so that no change is lost (C2).
 
-import { rpcError } from "../../base/index.js";
+import { SwarmError } from "../../base/index.js";
 import type { Meta } from "../../gen/skep/v1/objects.js";
 
 /** A row whose spec was last written at `specVersion`. Skep's own writes also raise `meta.version`. */
@@ -17,5 +17,5 @@ export function refuseStale(row: Versioned, asked: number): void {
 
 /** Clients and their tests compare this text with Docker's. */
 export function outOfSequence(): Error {
-  return rpcError("Unknown", "update out of sequence");
+  return new SwarmError("Unknown", "update out of sequence", { rpc: true, code: "stale-version" });
 }

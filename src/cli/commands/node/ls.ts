@@ -1,5 +1,5 @@
 // `skep node ls`: a star marks the node that was asked.
-import type { ClusterInfo, Info, Node } from "../../../docker/index.js";
+import { type ClusterInfo, type Info, managerErrorOf, type Node } from "../../../docker/index.js";
 import { filtersParam } from "../../client.js";
 import { noArguments, verb } from "../../command.js";
 import { toggle } from "../../flags/basic.js";
@@ -55,14 +55,13 @@ function listing(info: Info | undefined): Listing<Node> {
   };
 }
 
-/** The beginning of the status message of a node whose worker runs while its manager cannot. */
-const brokenManager = "the manager on this node is broken: ";
-
-function managerStatus({ ManagerStatus, Status: { Message = "" } }: Node): string {
+function managerStatus(node: Node): string {
+  const { ManagerStatus } = node;
   if (ManagerStatus === undefined) return "";
   if (ManagerStatus.Leader === true) return "Leader";
   const status = capital(ManagerStatus.Reachability);
-  return Message.startsWith(brokenManager) ? `${status} (${Message.slice(brokenManager.length)})` : status;
+  const error = managerErrorOf(node);
+  return error === undefined ? status : `${status} (${error})`;
 }
 
 /** Whether the cluster's current root issued the node's certificate. */

@@ -1,7 +1,7 @@
 // Sends one service of a stack to the daemon.
 import type { Service, ServiceCreateResponse, ServiceUpdateResponse } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
-import { DaemonError } from "../../errors.js";
+import { hasCode } from "../../errors.js";
 import type { ServiceChange } from "./changes.js";
 import type { Parts } from "./members.js";
 import { blaming } from "./origin.js";
@@ -44,8 +44,7 @@ async function update(id: string, request: object, client: Client): Promise<Serv
         query: { version: Version.Index },
       });
     } catch (error) {
-      const isStale = error instanceof DaemonError && error.message.includes("update out of sequence");
-      if (!isStale || attempt === updateTries) throw error;
+      if (!hasCode(error, "stale-version") || attempt === updateTries) throw error;
     }
   }
 }

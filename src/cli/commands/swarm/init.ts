@@ -2,7 +2,7 @@
 import type { Info, InitRequest } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { noArguments, verb } from "../../command.js";
-import { CliError } from "../../errors.js";
+import { CliError, hasCode } from "../../errors.js";
 import { oneOf, text, toggle, uint32 } from "../../flags/basic.js";
 import { addressPools, availabilities, availabilityOf, defaultListenAddr, listenAddress } from "../../flags/swarm.js";
 import { patiently } from "../../patience.js";
@@ -74,10 +74,8 @@ async function initialize(call: () => Promise<string>): Promise<string> {
   try {
     return await call();
   } catch (error) {
-    const isChoice =
-      error instanceof CliError &&
-      /could not choose an IP address|could not find the system's IP address/.test(error.message);
-    if (isChoice) throw new CliError(`${error.message} - specify one with --advertise-addr`);
+    if (hasCode(error, "no-advertise-address"))
+      throw new CliError(`${error.message} - specify one with --advertise-addr`);
     throw error;
   }
 }

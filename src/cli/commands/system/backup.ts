@@ -3,7 +3,7 @@
 import { resolve } from "node:path";
 import type { Client } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
-import { CliError, DaemonError } from "../../errors.js";
+import { CliError, hasCode } from "../../errors.js";
 import { text } from "../../flags/basic.js";
 import { showBytes } from "../../flags/quantities.js";
 import { listenAddress } from "../../flags/swarm.js";
@@ -78,7 +78,7 @@ export const restore = verb({
     const keyFile = flags["key-file"];
     const known = keyFile === undefined ? {} : { [keyHeader]: await readKeyFile(keyFile, world) };
     const nodeId = await send(known).catch(async (error: unknown) => {
-      if (!wantsKey(error)) throw error;
+      if (!hasCode(error, "needs-unlock-key")) throw error;
       return send({ [keyHeader]: await readKey(world) });
     });
     world.stdout.write(
@@ -104,9 +104,4 @@ async function upload({ file, client, world, query, headers }: Upload): Promise<
   });
   const restored = client.uploadOwn<string>("/skep/v1/restore", chunks, { query, headers });
   return patiently("the swarm to come up", restored, world);
-}
-
-/** Whether the daemon refused because the backup is from a locked swarm. */
-function wantsKey(error: unknown): boolean {
-  return error instanceof DaemonError && error.message.includes("its unlock key");
 }
