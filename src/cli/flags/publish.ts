@@ -1,5 +1,5 @@
 // `--publish [IP:]8080:80/udp`, port ranges, or `published=8080,target=80,mode=host,host_ip=IP`.
-import { isAddress } from "../../base/index.js";
+import { isAddress, portRange, splitShortPort } from "../../base/index.js";
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
 import { parseUint } from "./basic.js";
 import { type Flag, flag } from "./flag.js";
@@ -57,7 +57,7 @@ function longPort(name: string, value: string): number {
 }
 
 function parseShort(text: string): readonly PortConfig[] {
-  const { ip, host, container } = splitShort(text);
+  const { ip, published: host, target: container } = splitShortPort(text);
   const slash = container.indexOf("/");
   const numbers = slash < 0 ? container : container.slice(0, slash);
   const protocol = (slash < 0 ? "tcp" : container.slice(slash + 1)).toLowerCase();
@@ -74,39 +74,15 @@ function parseShort(text: string): readonly PortConfig[] {
   return targets.map((target, index) => portConfig(protocol, target, published[index] ?? 0, "ingress", ip));
 }
 
-/** `[IP:]HOST:CONTAINER`, read from the right. An IPv6 address is in brackets. */
-function splitShort(text: string): { readonly ip: string; readonly host: string; readonly container: string } {
-  const parts = text.split(":");
-  const container = parts.at(-1) ?? "";
-  if (parts.length === 1) return { ip: "", host: "", container };
-  const host = parts.at(-2) ?? "";
-  return {
-    ip: parts
-      .slice(0, -2)
-      .join(":")
-      .replace(/^\[(.*)\]$/, "$1"),
-    host,
-    container,
-  };
-}
-
 function hostIp(text: string): string {
   if (isAddress(text)) return text;
   throw new Error(`invalid IP address: ${text}`);
 }
 
 function range(text: string, name: string): number[] {
-  const [from = "", to = from, ...more] = text.split("-");
-  if (more.length > 0) throw new Error(`invalid ${name}: ${text}`);
-  const [first, last] = [shortPort(from, text, name), shortPort(to, text, name)];
-  if (last < first) throw new Error(`invalid ${name}: ${text}`);
-  return Array.from({ length: last - first + 1 }, (_, index) => first + index);
-}
-
-function shortPort(digits: string, text: string, name: string): number {
-  const port = /^\d{1,5}$/.test(digits) ? Number(digits) : Number.NaN;
-  if (!(port <= 65_535)) throw new Error(`invalid ${name}: ${text}`);
-  return port;
+  const ports = portRange(text);
+  if (!ports) throw new Error(`invalid ${name}: ${text}`);
+  return Array.from({ length: ports.length }, (_, index) => ports.first + index);
 }
 
 function portConfig(protocol: string, target: number, published: number, mode: string, ip: string): PortConfig {
