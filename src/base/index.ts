@@ -17,10 +17,10 @@ export * from "./errors.js";
 export * from "./escape.js";
 export * from "./go-quote.js";
 export * from "./ids.js";
+export * from "./image.js";
 export * from "./invariant.js";
 export * from "./ip.js";
 export * from "./json.js";
-
 export * from "./log.js";
 export * from "./maps.js";
 export * from "./merged-stream.js";

@@ -1,9 +1,9 @@
 // Compares values of the model, and decides whether a task must be replaced.
 
+import { parseImage } from "../base/index.js";
 import { type Network, type Node, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { EndpointMode, type Mount, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import { parseConstraints, satisfiesAll } from "./constraints.js";
-import { parseImage } from "./image.js";
 import { restartOf } from "./policy.js";
 import { stateOf } from "./task.js";
 

@@ -4,7 +4,7 @@
  * task.ts.
  */
 
-export { ipv4Text, ipv6Text, parseIpv4 } from "../base/index.js";
+export { ipv4Text, isAddress, parseIpv4 } from "../base/index.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
 export * from "./attachments.js";
 export * from "./cluster-defaults.js";
@@ -35,7 +35,7 @@ export {
 export { crashesEngine, validateHealthTest } from "./health.js";
 export { heartbeatMsOf } from "./heartbeat.js";
 export { type Held, heldBy, heldByPredecessor, nodeName, type Predecessor, stopWaitOf } from "./held.js";
-export * from "./image.js";
+
 export { type LevelNeed, levelNeedOf, nodeLocalNeed } from "./level-needs.js";
 export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";

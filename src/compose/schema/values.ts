@@ -1,5 +1,7 @@
 // The shapes of single values, and of the lists that many keys share.
-import { isAddress, parseBytes, parseDuration, parseNanoCpus } from "../../base/index.js";
+
+import { parseBytes, parseDuration, parseNanoCpus } from "../../base/index.js";
+import { isAddress } from "../../model/index.js";
 import { quoted, refuse } from "../messages.js";
 import { resolvePath } from "../paths.js";
 import { stockNumber } from "../quirks.js";

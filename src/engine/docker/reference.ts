@@ -1,5 +1,7 @@
 // Splits an image reference for the engine's calls. Its syntax is checked elsewhere.
 
+import { splitTag } from "../../base/index.js";
+
 /**
  * `fromImage` and `tag` of a pull. Without a tag the engine would pull all tags, so `latest` is added. A digest takes
  * precedence over a tag.
@@ -17,9 +19,5 @@ export function lookupName(image: string): string {
 
 function cut(image: string): { name: string; tag: string | undefined; digest: string | undefined } {
   const [named = "", digest] = image.split("@", 2);
-  // A colon before the last slash belongs to the registry's port.
-  const colon = named.indexOf(":", named.lastIndexOf("/") + 1);
-  return colon < 0
-    ? { name: named, tag: undefined, digest }
-    : { name: named.slice(0, colon), tag: named.slice(colon + 1), digest };
+  return { ...splitTag(named), digest };
 }

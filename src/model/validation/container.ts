@@ -1,10 +1,9 @@
 // Checks a task's container: its image, mounts, healthcheck and times.
 
-import { rpcError } from "../../base/index.js";
+import { parseImage, rpcError } from "../../base/index.js";
 import type { Duration } from "../../gen/google/protobuf/duration.js";
 import type { ContainerSpec, HealthConfig, Mount } from "../../gen/skep/v1/specs.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
-import { parseImage } from "../image.js";
 import { validateHostAccess } from "./host-access.js";
 import { validateReferences } from "./payload.js";
 

@@ -43,13 +43,8 @@ export function familiarImage({ domain, path, tag, digest }: ImageReference): st
   return withSuffix(familiarName(domain, path), tag, digest);
 }
 
-/** The full form for a pull. `latest` is added if there is neither a tag nor a digest. */
-export function normalisedImage({ domain, path, tag, digest }: ImageReference): string {
-  return withSuffix(`${domain}/${path}`, tag ?? (digest === undefined ? "latest" : undefined), digest);
-}
-
 /** The tag follows the last colon. But if a slash comes after that colon, it belongs to a port. */
-function splitTag(text: string): { readonly name: string; readonly tag: string | undefined } {
+export function splitTag(text: string): { readonly name: string; readonly tag: string | undefined } {
   const colon = text.lastIndexOf(":");
   if (colon < 0 || text.includes("/", colon)) return { name: text, tag: undefined };
   return { name: text.slice(0, colon), tag: text.slice(colon + 1) };
