@@ -80,11 +80,3 @@ export function errorResponse(status: number, message: string, code?: ErrorCode)
   const response = jsonText(JSON.stringify({ message: text }), status);
   return code ? { ...response, headers: { ...jsonHeaders, "Skep-Error": code } } : response;
 }
-
-/** A frame of Docker's streams: its kind, three zeros, its length, and its bytes. */
-export function frameOf(kind: number, payload: Uint8Array): Uint8Array {
-  const header = Buffer.alloc(8);
-  header[0] = kind;
-  header.writeUInt32BE(payload.length, 4);
-  return Buffer.concat([header, payload]);
-}

@@ -2,7 +2,7 @@
 // leader goes away meanwhile, the next one gets the request with the same id. So a write happens once and has one
 // answer.
 
-import { childController, rpcError, SwarmError, within } from "../base/index.js";
+import { childController, exponentialMs, rpcError, SwarmError, within } from "../base/index.js";
 import { lostLeadership } from "../manager/control/index.js";
 import type { Answer, Call } from "./call.js";
 import { encodeCaller } from "./caller.js";
@@ -224,7 +224,7 @@ function isUnanswered(error: unknown, { at }: Reached): error is SwarmError {
 
 function failed(reached: Reached, error: SwarmError, before: Failure | undefined, nowMs: number): Failure {
   const count = (before?.count ?? 0) + 1;
-  const againAtMs = nowMs + Math.min(againFirstMs * 2 ** (count - 1), againMaxMs);
+  const againAtMs = nowMs + exponentialMs({ firstMs: againFirstMs, maxMs: againMaxMs }, count);
   return { reached, error, againAtMs, count };
 }
 

@@ -1,16 +1,15 @@
 // /skep/v1/services/{id}/exec and /skep/v1/exec/{id}/…: runs a command in a task. All are plain requests, so every
 // manager can forward them (docs/internals/agents.md).
 
-import { messageOf } from "../../base/index.js";
+import { frameOf, messageOf } from "../../base/index.js";
 import { findService } from "../../manager/control/index.js";
 import type { ExecOutput, Execs } from "../../model/index.js";
 import { type LeaderCall } from "../call.js";
 import { callerFields } from "../changes.js";
 import { printable } from "../decode/body.js";
 import { decodeExec, decodeOffset, decodeSize } from "../decode/exec.js";
-import { type ApiResponse, bytesOf, done, frameOf, jsonText } from "../http.js";
+import { type ApiResponse, bytesOf, done, jsonText } from "../http.js";
 import { atLeader, type Route, streamAtLeader } from "../route.js";
-import { unavailable } from "../texts.js";
 import { whileLeading } from "../to-leader.js";
 
 export const execRoutes: readonly Route[] = [

@@ -1,7 +1,7 @@
 // /skep/v1/volumes/{name}/backup and …/restore: a volume as a tar archive. All are plain requests, so every manager can
 // forward them (docs/internals/volumes.md). Docker has no such calls.
 
-import { messageOf, SwarmError } from "../../base/index.js";
+import { frameOf, messageOf, SwarmError } from "../../base/index.js";
 import { type ArchiveOutcome, type ArchiveStatus, archiveFrames } from "../../docker/index.js";
 import { findNode } from "../../manager/control/index.js";
 import {
@@ -14,9 +14,8 @@ import {
 import { type LeaderCall } from "../call.js";
 import { printable } from "../decode/body.js";
 import { decodeOffset } from "../decode/exec.js";
-import { type ApiResponse, bytesOf, done, frameOf, jsonText } from "../http.js";
+import { type ApiResponse, bytesOf, done, jsonText } from "../http.js";
 import { atLeader, type Route, streamAtLeader } from "../route.js";
-import { unavailable } from "../texts.js";
 import { whileLeading } from "../to-leader.js";
 
 export const volumeArchiveRoutes: readonly Route[] = [
