@@ -1,6 +1,7 @@
 // A request and its answer, independent of their transport. Node's HTTP server, forwarding and tests use these types.
 
 import type { ErrorCode } from "../base/index.js";
+import { type ForwardAnswer, type ForwardBody, type ForwardRequest } from "../model/index.js";
 import type { Caller } from "./caller.js";
 
 export interface ApiRequest extends ForwardedRequest {
@@ -8,41 +9,22 @@ export interface ApiRequest extends ForwardedRequest {
 }
 
 /** A request of the cluster's API as managers exchange it. Its body was read completely, except for an upload. */
-export interface ForwardedRequest {
-  /** The request's id. All tries of one write share it, so that it happens once. For a read it does not matter. */
-  readonly id: string;
-  readonly method: string;
-  /** The path as the client sent it: with its version, without the query. */
-  readonly path: string;
-  /** The query without the question mark. */
-  readonly query: string;
-  /** Names in lower case. */
-  readonly headers: Readonly<Record<string, string | undefined>>;
-  readonly body: Uint8Array;
+export interface ForwardedRequest extends ForwardRequest {
   /**
    * The body as a stream of any size, to be read once. Only on routes that take an upload. Throws when it breaks off.
    */
   readonly upload?: AsyncIterable<Uint8Array>;
-  /** Set if the request has an effect and a streamed answer. Otherwise a forwarded request would run twice. */
-  readonly needsOwnStream?: true;
+
   /** Aborts when the client is gone. */
   closed(): AbortSignal;
 }
 
-export interface ApiResponse {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body: ApiBody;
+export interface ApiResponse extends ForwardAnswer {
   /** The fields of each line for the change log. Absent: one line that describes the object in the path. */
   readonly logFields?: readonly object[];
 }
 
-export type ApiBody =
-  | { readonly kind: "bytes"; readonly bytes: Uint8Array }
-  /** The pieces are made while they are sent, for example a list of many rows. */
-  | { readonly kind: "pieces"; readonly pieces: Iterable<Uint8Array> }
-  /** The parts are sent as they come, for example events. The headers are sent at once. */
-  | { readonly kind: "stream"; readonly stream: AsyncIterable<Uint8Array> };
+export type ApiBody = ForwardBody;
 
 export const requestBytesMax = 4 * 1024 * 1024;
 

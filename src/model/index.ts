@@ -32,10 +32,10 @@ export {
   execPieceBytesMax,
   execPiecesMax,
 } from "./exec.js";
+export type * from "./forwarded.js";
 export { crashesEngine, validateHealthTest } from "./health.js";
 export { heartbeatMsOf } from "./heartbeat.js";
 export { type Held, heldBy, heldByPredecessor, nodeName, type Predecessor, stopWaitOf } from "./held.js";
-
 export { type LevelNeed, levelNeedOf, nodeLocalNeed } from "./level-needs.js";
 export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";

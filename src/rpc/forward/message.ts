@@ -1,32 +1,6 @@
 // A request to the leader and its answer, independent of gRPC: the types for both ends, and their bounds.
 
-/** A request with its body. It has the same fields as the API's request. */
-export interface ForwardRequest {
-  /** The id of the request; all tries of one write share it. */
-  readonly id: string;
-  readonly method: string;
-  readonly path: string;
-  readonly query: string;
-  /** Lower-case names. */
-  readonly headers: Readonly<Record<string, string | undefined>>;
-  readonly body: Uint8Array;
-  /** Keeps the request off the shared line, which drops a streamed answer and has the request repeated. */
-  readonly needsOwnStream?: true;
-}
-
-/** It has the same fields as the API's answer. */
-export interface ForwardAnswer {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body: ForwardBody;
-}
-
-export type ForwardBody =
-  | { readonly kind: "bytes"; readonly bytes: Uint8Array }
-  /** The pieces are made while they are sent. */
-  | { readonly kind: "pieces"; readonly pieces: Iterable<Uint8Array> }
-  /** The parts are sent as they come, and the headers at once. */
-  | { readonly kind: "stream"; readonly stream: AsyncIterable<Uint8Array> };
+export type { ForwardAnswer, ForwardBody, ForwardRequest } from "../../model/index.js";
 
 /** The answer of a manager that does not lead. */
 export interface NotLeadingAnswer {
