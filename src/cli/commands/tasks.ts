@@ -2,8 +2,7 @@
 // first, and its history follows.
 import { escapeControls } from "../../base/index.js";
 import { isDraining, type Node, type Service, type Task } from "../../docker/index.js";
-import { type Client, segment } from "../client.js";
-import { CliError, isNotFound } from "../errors.js";
+import { type Client, orMissing, segment } from "../client.js";
 import { text, toggle } from "../flags/basic.js";
 import { filter } from "../flags/filter.js";
 import { type Listing, renderListing } from "../format.js";
@@ -95,23 +94,12 @@ async function resolveNames(tasks: readonly Task[], { resolves }: TaskTableOptio
 /** A deleted service is shown by its id. */
 export async function serviceName(client: Client, id: string): Promise<string> {
   const query = { insertDefaults: false };
-  return orId(id, async () => (await client.get<Service>(`/services/${segment(id)}`, { query })).Spec.Name);
+  return (await orMissing(client.get<Service>(`/services/${segment(id)}`, { query })))?.Spec.Name || id;
 }
 
 export async function nodeName(client: Client, id: string): Promise<string> {
-  return orId(id, async () => {
-    const { Spec, Description } = await client.get<Node>(`/nodes/${segment(id)}`);
-    return Spec.Name || Description.Hostname;
-  });
-}
-
-async function orId(id: string, name: () => Promise<string | undefined>): Promise<string> {
-  try {
-    return (await name()) || id;
-  } catch (error) {
-    if (error instanceof CliError && isNotFound(error)) return id;
-    throw error;
-  }
+  const node = await orMissing(client.get<Node>(`/nodes/${segment(id)}`));
+  return node?.Spec.Name || node?.Description.Hostname || id;
 }
 
 const errorCharactersMax = 30;

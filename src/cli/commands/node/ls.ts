@@ -21,7 +21,6 @@ export const ls = verb({
     const info = nodes.length > 0 && !quiet ? await client.get<Info>("/info") : undefined;
     const sorted = nodes.toSorted((a, b) => compareNatural(a.Description.Hostname ?? "", b.Description.Hostname ?? ""));
     world.stdout.write(renderListing(listing(info), sorted, { format: flags.format, quiet }));
-    return undefined;
   },
 });
 

@@ -59,7 +59,6 @@ export const init = verb({
       );
     }
     if (given.autolock === true) world.stdout.write(await unlockText(client));
-    return undefined;
   },
 });
 
