@@ -7,7 +7,7 @@ import {
   type Log,
   messageOf,
   type SwarmError,
-  ThrottledLog,
+  type ThrottledLog,
   type Timer,
 } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
