@@ -48,8 +48,8 @@ export class Api {
       "Time to handle a cluster API request, excluding the time to send the response.",
       ["method", "status"],
     );
-    const search = new LeaderWatch({ lookMs: searchMs }, modules);
-    const forwarded = new LeaderWatch({ lookMs: forwardedMs }, modules);
+    const search = new LeaderWatch(searchMs, modules);
+    const forwarded = new LeaderWatch(forwardedMs, modules);
     this.#shared = {
       options,
       modules,

@@ -4,18 +4,35 @@
 import { type ApiVersion, earlier } from "../docker/index.js";
 import type { Call } from "./call.js";
 import { collect } from "./collect.js";
-import type { EngineRequest, EngineResponse } from "./modules.js";
+import type { EngineHttp, EngineRequest, EngineResponse } from "./modules.js";
+
+interface EngineText {
+  readonly status: number;
+  readonly text: string;
+}
 
 /** `path` has no version. If the client's version is too old for the engine, the engine's oldest is used. */
-export async function askEngine({ version, shared }: Call, request: EngineRequest): Promise<EngineResponse> {
-  const { engine } = shared.modules;
-  const ask = (spoken: ApiVersion) => engine.fetch({ ...request, path: `/v${spoken}${request.path}` });
-  const { apiVersion } = await shared.probe.known();
-  const answer = await ask(earlier(version, apiVersion));
+export async function openEngine({ version, shared }: Call, request: EngineRequest): Promise<EngineResponse> {
+  const ask = (spoken: ApiVersion) => shared.modules.engine.fetch({ ...request, path: `/v${spoken}${request.path}` });
+  const answer = await ask(earlier(version, (await shared.probe.known()).apiVersion));
   if (answer.status !== 400) return answer;
-  const refusal = await collect({ kind: "stream", stream: answer.body });
-  const oldest = /Minimum supported API version is (\d+\.\d+)/.exec(refusal)?.[1];
-  return oldest === undefined ? { ...answer, body: once(refusal) } : await ask(oldest);
+  // The engine names its oldest version only in this text.
+  const { text } = await withText(answer);
+  const oldest = /Minimum supported API version is (\d+\.\d+)/.exec(text)?.[1];
+  return oldest === undefined ? { ...answer, body: once(text) } : await ask(oldest);
+}
+
+export async function askEngine(call: Call, request: EngineRequest): Promise<EngineText> {
+  return withText(await openEngine(call, request));
+}
+
+/** Sends the path as it is. */
+export async function fetchText(engine: EngineHttp, request: EngineRequest): Promise<EngineText> {
+  return withText(await engine.fetch(request));
+}
+
+async function withText({ status, body }: EngineResponse): Promise<EngineText> {
+  return { status, text: await collect({ kind: "stream", stream: body }) };
 }
 
 async function* once(text: string): AsyncGenerator<Uint8Array, void, void> {

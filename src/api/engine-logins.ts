@@ -4,7 +4,7 @@ import { authConfigOf, messageOf, redactAuthConfig, SwarmError, within } from ".
 import { splitVersion } from "../docker/index.js";
 import type { AskedLogin } from "../manager/control/index.js";
 import { loginAuthFor, loginServer } from "../model/index.js";
-import { collect } from "./collect.js";
+import { fetchText } from "./ask-engine.js";
 import type { ApiModules, SwarmNode } from "./modules.js";
 import { unescape } from "./router.js";
 
@@ -15,8 +15,7 @@ export async function verifyLogin(login: AskedLogin, { engine, clock }: ApiModul
   const config = authConfigOf(login, loginServer(login.id));
   const json = JSON.stringify(config);
   const refusal = await within(clock, verifyMs, async (signal) => {
-    const { status, body } = await engine.fetch({ method: "POST", path: "/auth", query: "", json, signal });
-    const text = await collect({ kind: "stream", stream: body });
+    const { status, text } = await fetchText(engine, { method: "POST", path: "/auth", query: "", json, signal });
     return status === 200
       ? undefined
       : ((JSON.parse(text) as { readonly message?: string }).message ?? `status ${status}`);

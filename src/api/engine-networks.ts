@@ -6,7 +6,6 @@ import { type Network, vxlanIdsOption } from "../docker/index.js";
 import { nodeLocalLabel } from "../model/index.js";
 import { askEngine } from "./ask-engine.js";
 import type { Call } from "./call.js";
-import { collect } from "./collect.js";
 import { type ApiResponse, errorResponse, jsonHeaders, textBody } from "./http.js";
 import { overlayIdOf, overlayLabel, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
 
@@ -96,8 +95,7 @@ export async function askEngineFor<T>(
     clock,
     limitMs,
     async (signal) => {
-      const { status, body } = await askEngine(call, { method, path, query, signal });
-      const text = await collect({ kind: "stream", stream: body });
+      const { status, text } = await askEngine(call, { method, path, query, signal });
       if (status === 200) return { found: JSON.parse(text) as T };
       return { refusal: errorResponse(status, errorMessageIn(text) ?? text), message: errorMessageIn(text) ?? text };
     },
@@ -109,8 +107,7 @@ export async function askEngineFor<T>(
 export function relayToEngine(call: Call, method: string, path: string, json?: string): Promise<ApiResponse> {
   return within(call.shared.modules.clock, changeMs, async (signal) => {
     const request = { method, path, query: call.request.query, signal, ...(json !== undefined && { json }) };
-    const { status, body } = await askEngine(call, request);
-    const text = await collect({ kind: "stream", stream: body });
+    const { status, text } = await askEngine(call, request);
     return { status, headers: text === "" ? {} : jsonHeaders, body: textBody(text) };
   });
 }

@@ -1,6 +1,6 @@
 // Waits for a leader: checks whenever the node reports a possible change, and every few milliseconds.
 
-import type { Clock } from "../base/index.js";
+import { type Clock, Wake } from "../base/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { LeaderProxy, SwarmNode } from "./modules.js";
 
@@ -21,68 +21,55 @@ export function isSame(one: Reached, other: Reached): boolean {
   return other.at === "elsewhere" && one.leader.key === other.leader.key;
 }
 
-export interface LeaderWatchOptions {
-  /** Time between two checks while a call waits, if the node reports no change. */
-  readonly lookMs: number;
-}
-
 export class LeaderWatch {
-  readonly #lookMs: number;
+  readonly #pollMs: number;
   readonly #clock: Clock;
   /** Each function checks once when called. */
   readonly #waiting = new Set<() => void>();
   #isTicking = false;
 
-  constructor({ lookMs }: LeaderWatchOptions, { node, clock }: { readonly node: SwarmNode; readonly clock: Clock }) {
-    this.#lookMs = lookMs;
+  /** `pollMs`: the time between two checks while a call waits, if the node reports no change. */
+  constructor(pollMs: number, { node, clock }: { readonly node: SwarmNode; readonly clock: Clock }) {
+    this.#pollMs = pollMs;
     this.#clock = clock;
-    node.onLeaderChange(() => this.#lookAll());
+    node.onLeaderChange(() => this.#checkAll());
   }
 
   /**
-   * Resolves with the first result of `look`, or with undefined at `deadlineMs` (monotonic). Rejects with the signal's
-   * reason, or with the error of `look`.
+   * Resolves with the first result of `check`, or with undefined at `deadlineMs` (monotonic). Rejects with the signal's
+   * reason, or with the error of `check`.
    */
-  until<T>(look: () => T | undefined, deadlineMs: number, signal: AbortSignal): Promise<T | undefined> {
-    return new Promise((resolve, reject) => {
-      if (signal.aborted) return reject(signal.reason as Error);
-      const onAbort = (): void => {
-        stop();
-        reject(signal.reason as Error);
-      };
-      const lookOnce = (): void => {
-        try {
-          const found = look();
-          if (found === undefined && this.#clock.monotonic() < deadlineMs) return;
-          resolve(found);
-        } catch (error) {
-          reject(error as Error);
-        }
-        stop();
-        signal.removeEventListener("abort", onAbort);
-      };
-      const stop = this.keepLooking(lookOnce);
-      signal.addEventListener("abort", onAbort, { once: true });
-    });
+  async until<T>(check: () => T | undefined, deadlineMs: number, signal: AbortSignal): Promise<T | undefined> {
+    const wake = new Wake();
+    const unsubscribe = this.subscribe(() => wake.ring());
+    try {
+      for (;;) {
+        await wake.wait(signal);
+        const found = check();
+        if (found !== undefined || this.#clock.monotonic() >= deadlineMs) return found;
+      }
+    } finally {
+      unsubscribe();
+    }
   }
 
-  /** From now on calls `lookOnce` whenever something may have changed. Returns a function that stops this. */
-  keepLooking(lookOnce: () => void): () => void {
-    this.#waiting.add(lookOnce);
-    if (!this.#isTicking) this.#lookLater();
-    return () => this.#waiting.delete(lookOnce);
+  /** From now on calls `check` whenever something may have changed. Returns a function that stops this. */
+  subscribe(check: () => void): () => void {
+    this.#waiting.add(check);
+    if (!this.#isTicking) this.#schedule();
+    return () => this.#waiting.delete(check);
   }
 
-  #lookAll(): void {
-    for (const lookOnce of [...this.#waiting]) lookOnce();
+  #checkAll(): void {
+    for (const check of [...this.#waiting]) check();
   }
 
   /** Goes on for one more check after the last caller has gone, because most calls end long before it. */
-  #lookLater(): void {
+  #schedule(): void {
     this.#isTicking = true;
-    this.#clock.after(this.#lookMs, () => {
-      this.#lookAll();
-      if (this.#waiting.size > 0) this.#lookLater();
+    this.#clock.after(this.#pollMs, () => {
+      this.#checkAll();
+      if (this.#waiting.size > 0) this.#schedule();
       else this.#isTicking = false;
     });
   }

@@ -4,8 +4,8 @@
 import { SwarmError, within } from "../base/index.js";
 import type { Network } from "../docker/index.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import { fetchText } from "./ask-engine.js";
 import type { Call, Shared } from "./call.js";
-import { collect } from "./collect.js";
 import type { ApiRequest } from "./http.js";
 import { swarmIdOf } from "./swarm-ids.js";
 import { swarmNetwork } from "./swarm-network.js";
@@ -94,13 +94,12 @@ interface AtEngine {
 async function askedOfEngine({ modules }: Shared, id: string): Promise<AtEngine> {
   try {
     return await within(modules.clock, engineMs, async (signal) => {
-      const { status, body } = await modules.engine.fetch({
+      const { status, text } = await fetchText(modules.engine, {
         method: "GET",
         path: `/networks/${id}`,
         query: "",
         signal,
       });
-      const text = await collect({ kind: "stream", stream: body });
       if (status !== 200) return {};
       const network = JSON.parse(text) as Network;
       return { name: network.Name, swarmId: swarmIdOf(network) };

@@ -3,7 +3,7 @@
 
 import { SwarmError, within } from "../base/index.js";
 import type { Network } from "../docker/index.js";
-import { collect } from "./collect.js";
+import { fetchText } from "./ask-engine.js";
 import type { ApiModules } from "./modules.js";
 import { overlayIdOf, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
 
@@ -77,8 +77,7 @@ export class NetworkAliases {
   #list(): Promise<readonly Network[]> {
     const { clock, engine } = this.#modules;
     return within(clock, engineMs, async (signal) => {
-      const { status, body } = await engine.fetch({ method: "GET", path: "/networks", query: "", signal });
-      const text = await collect({ kind: "stream", stream: body });
+      const { status, text } = await fetchText(engine, { method: "GET", path: "/networks", query: "", signal });
       if (status !== 200) throw new SwarmError("Unavailable", `the engine answered ${status} to /networks`);
       return JSON.parse(text) as readonly Network[];
     });

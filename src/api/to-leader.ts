@@ -43,7 +43,7 @@ export async function callLeader(call: Call, route: LeaderRoute): Promise<Answer
   const endMs = startedAtMs + callMs;
   // Usually there is a leader, and it answers.
   let known = reach(node);
-  let deadlineMs = startedAtMs + (known === undefined ? patienceMs(call) : leaderWaitMs);
+  let deadlineMs = startedAtMs + (known === undefined ? searchLimitMs(call) : leaderWaitMs);
   let failure: Failure | undefined;
   for (;;) {
     const reached = known ?? (await nextLeader(call, failure, deadlineMs));
@@ -63,8 +63,9 @@ export async function callLeader(call: Call, route: LeaderRoute): Promise<Answer
 /** Answers a forwarded request if this node leads; it is not forwarded again. */
 export async function answerAsLeader(call: Call, route: LeaderRoute): Promise<Answer | NotLeading> {
   const { node, clock } = call.shared.modules;
-  const look = (): Reached | undefined => reach(node);
-  const reached = look() ?? (await call.shared.search.until(look, clock.monotonic() + beginMs, call.request.closed()));
+  const check = (): Reached | undefined => reach(node);
+  const reached =
+    check() ?? (await call.shared.search.until(check, clock.monotonic() + beginMs, call.request.closed()));
   if (reached?.at !== "here") return { notLeading: true };
   try {
     return await answerHere(call, route, reached);
@@ -78,7 +79,7 @@ export async function answerAsLeader(call: Call, route: LeaderRoute): Promise<An
  * How long a call waits without a leader. A read that this manager can answer does not wait if there has been no leader
  * for that long.
  */
-function patienceMs({ request, shared }: Call): number {
+function searchLimitMs({ request, shared }: Call): number {
   const { node } = shared.modules;
   if (!readsOnly(request) || isLinearizable(request)) return leaderWaitMs;
   if (node.localControl() === undefined) return leaderWaitMs;
@@ -88,20 +89,20 @@ function patienceMs({ request, shared }: Call): number {
 /** The current leader, unless it has just been silent. Undefined if there is none until the deadline. */
 async function nextLeader(call: Call, failure: Failure | undefined, deadlineMs: number): Promise<Reached | undefined> {
   const { node, clock } = call.shared.modules;
-  const look = (): Reached | undefined => {
+  const check = (): Reached | undefined => {
     const reached = reach(node);
-    if (reached === undefined && !isComingUp(node)) refuseNonManager(node, failure?.error);
+    if (reached === undefined && !isStarting(node)) refuseNonManager(node, failure?.error);
     const isSilent = reached && failure && isSame(reached, failure.reached) && clock.monotonic() < failure.againAtMs;
     return isSilent ? undefined : reached;
   };
   const isLate = clock.monotonic() >= deadlineMs;
   // Leaders that come and go must not make the call continue forever.
   if (isLate && failure !== undefined) return undefined;
-  return look() ?? (isLate ? undefined : await call.shared.search.until(look, deadlineMs, call.request.closed()));
+  return check() ?? (isLate ? undefined : await call.shared.search.until(check, deadlineMs, call.request.closed()));
 }
 
 /** The node was started or joined a moment ago. A call waits for it as for an election. */
-function isComingUp(node: SwarmNode): boolean {
+function isStarting(node: SwarmNode): boolean {
   const state = node.state();
   return state.local === "pending" || (state.local === "active" && state.manager === "starting" && !("error" in state));
 }
@@ -154,7 +155,7 @@ async function forward(
   const { clock, node } = shared.modules;
   const cancel = childController(request.closed());
   const superseded = watchLeadership(shared.modules, target);
-  const stopWatching = shared.forwarded.keepLooking(() => {
+  const stopWatching = shared.forwarded.subscribe(() => {
     const reason = superseded() ?? (clock.monotonic() >= endMs ? tooLate() : undefined);
     if (reason !== undefined) cancel.abort(reason);
   });

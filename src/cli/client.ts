@@ -25,6 +25,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** The answer may be silent for any time, such as logs that are followed. */
   readonly isEndless?: boolean;
+  /** Sends the path without the negotiated version: the default for Skep's own paths, and for those with a version. */
+  readonly isExact?: boolean;
 }
 
 /** The client gives up on a daemon that sends and reads nothing for this long. Leaving a swarm can take 75 s. */
@@ -57,49 +59,18 @@ export class Client {
     return this.call<T>("POST", path, options);
   }
 
-  async delete(path: string, options: CallOptions = {}): Promise<void> {
-    await this.call("DELETE", path, options);
-  }
-
-  /** Returns an answer to be read as it comes. */
-  async stream(path: string, options: CallOptions = {}): Promise<HttpResponse> {
-    const response = await this.send("GET", `${await this.prefix()}${path}`, options);
-    await this.refuseFailure(response);
-    return response;
-  }
-
-  /** Calls one of Skep's own paths, which contain no version of Docker's API. */
-  async getOwn<T>(path: string, options: CallOptions = {}): Promise<T> {
-    const response = await this.send("GET", path, options);
-    await this.refuseFailure(response);
-    return JSON.parse(await textOf(response)) as T;
-  }
-
-  async deleteOwn<T>(path: string, options: CallOptions = {}): Promise<T> {
-    const response = await this.send("DELETE", path, options);
-    await this.refuseFailure(response);
-    return parseAnswer(await textOf(response)) as T;
-  }
-
-  async postOwn<T>(path: string, options: CallOptions = {}): Promise<T> {
-    const response = await this.send("POST", path, options);
-    await this.refuseFailure(response);
-    const text = await textOf(response);
-    return (text === "" ? undefined : parseAnswer(text)) as T;
+  async delete<T = void>(path: string, options: CallOptions = {}): Promise<T> {
+    return this.call<T>("DELETE", path, options);
   }
 
   /** Returns an answer of any length, to be read as it comes. */
-  async streamOwn(path: string, options: CallOptions = {}, method = "GET"): Promise<HttpResponse> {
-    const response = await this.send(method, path, options);
-    await this.refuseFailure(response);
+  async stream(path: string, options: CallOptions = {}, method = "GET"): Promise<HttpResponse> {
+    const isExact = options.isExact ?? /^\/(skep\/|v\d)/.test(path);
+    const version = isExact ? "" : `/v${(await this.hello()).apiVersion}`;
+    const response = await this.send(method, `${version}${path}`, options);
+    const { status, headers } = response;
+    if (status >= 400) throw new DaemonError(status, messageIn(await textOf(response), status), headers["skep-error"]);
     return response;
-  }
-
-  /** Sends a body of any length, as it comes. */
-  async uploadOwn<T>(path: string, upload: AsyncIterable<Uint8Array>, options: CallOptions): Promise<T> {
-    const response = await this.send("POST", path, { ...options, upload });
-    await this.refuseFailure(response);
-    return parseAnswer(await textOf(response)) as T;
   }
 
   /** HEAD /_ping, called once: finds the newest version that both sides support. */
@@ -109,14 +80,8 @@ export class Client {
   }
 
   private async call<T>(method: string, path: string, options: CallOptions): Promise<T> {
-    const response = await this.send(method, `${await this.prefix()}${path}`, options);
-    await this.refuseFailure(response);
-    const text = await textOf(response);
+    const text = await textOf(await this.stream(path, options, method));
     return (text.trim() === "" ? undefined : parseAnswer(text)) as T;
-  }
-
-  private async prefix(): Promise<string> {
-    return `/v${(await this.hello()).apiVersion}`;
   }
 
   private async ping(): Promise<Handshake> {
@@ -152,12 +117,6 @@ export class Client {
       if (options.signal?.aborted === true) throw options.signal.reason;
       throw cannotConnect(this.options.host, error);
     }
-  }
-
-  private async refuseFailure(response: HttpResponse): Promise<void> {
-    if (response.status < 400) return;
-    const { status, headers } = response;
-    throw new DaemonError(status, messageIn(await textOf(response), status), headers["skep-error"]);
   }
 }
 

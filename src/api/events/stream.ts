@@ -2,7 +2,7 @@
 
 import { type Clock, errorMessageIn, messageOf, within } from "../../base/index.js";
 import { isBelow, toJson } from "../../docker/index.js";
-import { askEngine } from "../ask-engine.js";
+import { openEngine } from "../ask-engine.js";
 import type { Answer, Call } from "../call.js";
 import { printable } from "../decode/body.js";
 import { Filters } from "../filters.js";
@@ -102,7 +102,7 @@ async function engineEvents(call: Call, filters: Filters, signal: AbortSignal): 
   if (!filters.some("scope", (scope) => scope === "local")) return undefined;
   try {
     return await within(modules.clock, engineLimitMs, () =>
-      askEngine(call, {
+      openEngine(call, {
         method: "GET",
         path: "/events",
         query: withoutNetworkFilter(call.request.query, filters),

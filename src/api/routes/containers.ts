@@ -1,8 +1,8 @@
 // Filters the engine's containers by whether they are tasks, and by the swarm's networks. The engine cannot, because it
 // is in no swarm.
 
+import { fetchText } from "../ask-engine.js";
 import { type Answer, type Call, passOn } from "../call.js";
-import { collect } from "../collect.js";
 import { engineNetworkFilter, withSwarmNetworks } from "../container-networks.js";
 import { taskLabel } from "../engine-networks.js";
 import { enginePath } from "../engine-path.js";
@@ -41,8 +41,7 @@ async function withoutTasks(call: Call, filters: Filters): Promise<Answer> {
   // `limit` counts the remaining containers, and includes stopped ones.
   const all = limit > 0 ? { all: "1", limit: undefined } : {};
   const asked = { method: "GET", path, query: queryWith(call, filters, all), signal: request.closed() };
-  const { status, body } = await shared.modules.engine.fetch(asked);
-  const text = await collect({ kind: "stream", stream: body });
+  const { status, text } = await fetchText(shared.modules.engine, asked);
   if (status !== 200) return errorResponse(status, (JSON.parse(text) as { readonly message: string }).message);
   const rows = JSON.parse(await withSwarmNetworks(text, shared.aliases)) as readonly {
     readonly Labels: Readonly<Record<string, string>> | null;

@@ -7,7 +7,6 @@ import type { Control } from "../../manager/control/index.js";
 import type { Quorum } from "../../model/index.js";
 import { askEngine } from "../ask-engine.js";
 import { type Call, type LeaderCall, type Shared } from "../call.js";
-import { collect } from "../collect.js";
 import { swarmEventStream } from "../events/stream.js";
 import { type ApiResponse, emptyBody, jsonText, textBody } from "../http.js";
 import type { SwarmNodeState } from "../modules.js";
@@ -168,8 +167,7 @@ function clusterPart({ view }: Control): ClusterPart {
 async function engineJson(call: Call, path: string): Promise<Readonly<Record<string, unknown>> | undefined> {
   try {
     return await within(call.shared.modules.clock, partLimitMs, async (signal) => {
-      const { status, body } = await askEngine(call, { method: "GET", path, query: "", signal });
-      const text = await collect({ kind: "stream", stream: body });
+      const { status, text } = await askEngine(call, { method: "GET", path, query: "", signal });
       if (status !== 200) throw new SwarmError("Unavailable", `the engine answered ${status} to ${path}`);
       return JSON.parse(text) as Readonly<Record<string, unknown>>;
     });

@@ -48,7 +48,7 @@ async function prepareService(change: Change, { client, world }: Modules): Promi
   const spec = { ...request.spec, Mode: kind === "scale" ? scaledMode(Mode, replicasOf(value.trim())) : Mode };
   const { ID, Version } = request.service;
   const body = { Service: ID, Version: Version.Index, Rollback: kind === "rollback", Spec: spec };
-  const plan = await client.postOwn<Plan>("/skep/v1/services/plan", { body });
+  const plan = await client.post<Plan>("/skep/v1/services/plan", { body });
   const warning = warnings && `WARNING: ${warnings.replace(/\s+/g, " ")}`;
   return {
     plan: `${planText(plan, plain, [])}${warning}`.trimEnd().split("\n"),
@@ -68,7 +68,7 @@ async function prepareNode({ kind, id }: Change, client: Client): Promise<Prepar
   const Availability = kind === "drain" ? "drain" : "active";
   const effects =
     kind === "drain"
-      ? drainLines(await client.getOwn<DrainPlan>(`/skep/v1/nodes/${ID}/drain-plan`))
+      ? drainLines(await client.get<DrainPlan>(`/skep/v1/nodes/${ID}/drain-plan`))
       : ["The node would take new tasks, waiting tasks and tasks of global services. Running tasks would not move."];
   return {
     plan: [`  availability   ${Spec.Availability} → ${Availability}`, ...effects],

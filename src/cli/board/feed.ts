@@ -81,7 +81,7 @@ export class BoardFeed {
     let deadlineMs = world.monotonic() + connectMs;
     this.#until(() => deadlineMs, signal).then(close, () => undefined);
     try {
-      const { headers, body } = await client.streamOwn("/skep/v1/overview", { signal });
+      const { headers, body } = await client.stream("/skep/v1/overview", { signal });
       const stale = headers["skep-stale"] === undefined ? "" : noLeader;
       let changes: OverviewChange[] = [];
       let isFirst = true;
@@ -116,7 +116,7 @@ export class BoardFeed {
     const { client, world } = this.#modules;
     const signal = this.#signal;
     for (;;) {
-      const usage = await client.getOwn<Usage>("/skep/v1/usage", { signal }).catch(() => emptyBoard.usage);
+      const usage = await client.get<Usage>("/skep/v1/usage", { signal }).catch(() => emptyBoard.usage);
       signal.throwIfAborted();
       this.#publish({ usage });
       await world.sleep(usageEveryMs, signal);

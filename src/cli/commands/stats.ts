@@ -41,7 +41,7 @@ export function renderStats(rows: readonly StatsRow[], detail: "Node" | "Tasks",
 }
 
 export function readUsage(client: Client, query: Query = {}): Promise<Usage> {
-  return client.getOwn<Usage>("/skep/v1/usage", { query }).catch(needsNewerManagers("stats"));
+  return client.get<Usage>("/skep/v1/usage", { query }).catch(needsNewerManagers("stats"));
 }
 
 /** The running tasks of these services or nodes. */

@@ -17,7 +17,7 @@ export async function namesOf(
   world: World,
 ): Promise<readonly Candidate[]> {
   const stop = new AbortController();
-  const get: Get = (path) => client.getOwn(path, { signal: stop.signal });
+  const get: Get = (path) => client.get(path, { signal: stop.signal, isExact: true });
   const late = world.sleep(namesWaitMaxMs, stop.signal).then(() => []);
   const found = Promise.all(kinds.map((kind) => sources[kind](get)));
   try {

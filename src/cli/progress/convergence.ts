@@ -33,7 +33,7 @@ export class ConvergencePoller {
   /** The verdicts by service id. `IdleMs` counts at most from the first poll, so each command gets the whole limit. */
   async poll(signal = new AbortController().signal): Promise<ReadonlyMap<string, Convergence>> {
     const verdicts = await this.#client
-      .getOwn<readonly Convergence[]>("/skep/v1/convergence", { query: this.#selection, signal })
+      .get<readonly Convergence[]>("/skep/v1/convergence", { query: this.#selection, signal })
       .catch((error: unknown) => {
         if (!isNotFound(error)) throw error;
         return this.#judgeLists(signal);

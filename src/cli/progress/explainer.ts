@@ -39,7 +39,7 @@ export class Explainer {
     this.nextMs *= 2;
     const { client, world, view } = this.parts;
     const explanation = await client
-      .getOwn<Explanation>(`/skep/v1/services/${this.id}/explain`, { signal })
+      .get<Explanation>(`/skep/v1/services/${this.id}/explain`, { signal })
       .catch(ignoreUnavailable);
     if (explanation === undefined || causesOf(explanation) === this.reported) return;
     this.reported = causesOf(explanation);

@@ -3,6 +3,7 @@
 import { type Convergence, stallLimitMs } from "../../docker/index.js";
 import type { Client } from "../client.js";
 import { CliError, ConnectionError, DaemonError } from "../errors.js";
+import { untilInterrupted } from "../interrupt.js";
 import { humanDuration } from "../words.js";
 import type { World } from "../world.js";
 import { ConvergencePoller } from "./convergence.js";
@@ -16,6 +17,7 @@ interface WaitOptions {
   readonly quiet: boolean;
 }
 
+const continuing = "Operation continuing in background.";
 export const pollMs = 200;
 /** While managers elect a leader, no poll succeeds. After this time the wait has failed. */
 const outageMaxMs = 30_000;
@@ -25,31 +27,24 @@ export async function waitOnService(
   { id, name, quiet }: WaitOptions,
   { client, world }: { readonly client: Client; readonly world: World },
 ): Promise<number> {
-  const stop = new AbortController();
-  const { signal } = stop;
-  const forget = world.onInterrupt(() => stop.abort());
   const view = new ProgressView(quiet ? { ...world.stdout, write: () => undefined } : world.stdout);
   const explainer = new Explainer(id, { client, world, view });
   const poller = new ConvergencePoller({ service: id }, { client, world });
   const onOutage = (error: Error): void => view.note(`waiting: ${error.message}`);
-  const background = (command: string): string => `Operation continuing in background.\nUse \`skep service ${command}`;
-  try {
+  const isOver = await untilInterrupted(world, async (signal) => {
     for (let before: Convergence | undefined; ; await world.sleep(pollMs, signal)) {
       const [now] = (await despiteOutage(() => poller.poll(signal), world, signal, onOutage)).values();
-      if (now === undefined || report(view, name, now, before)) return 0;
+      if (now === undefined) throw new CliError(`no such service: ${name}`);
+      if (report(view, name, now, before)) return true;
       before = now;
       if (now.MonitorLeftMs === undefined) await explainer.explain(now.IdleMs, signal);
       if (now.State !== "stalled" || now.IdleMs < stallLimitMs) continue;
       const stalled = `service ${name} has not converged, and has made no progress for ${humanDuration(now.IdleMs)}.`;
-      throw new CliError(`${stalled}\n${background(`explain ${name}`)}\` to see why.`);
+      throw new CliError(`${stalled}\n${continuing}\nUse \`skep service explain ${name}\` to see why.`);
     }
-  } catch (error) {
-    if (!signal.aborted) throw error;
-    view.note(`${background(`ps ${name}`)}\` to check progress.`);
-    return 0;
-  } finally {
-    forget();
-  }
+  });
+  if (!isOver) view.note(`${continuing}\nUse \`skep service ps ${name}\` to check progress.`);
+  return 0;
 }
 
 /** Prints a verdict, and returns whether the wait is over. As in Docker, the end of an update ends the wait, too. */

@@ -55,7 +55,7 @@ async function* pollHistory(
   signal: AbortSignal,
 ): AsyncGenerator<Loaded, never> {
   for (;;) {
-    yield { history: await client.getOwn<UsageHistory>(path, { signal }).catch(() => undefined) };
+    yield { history: await client.get<UsageHistory>(path, { signal }).catch(() => undefined) };
     await world.sleep(historyEveryMs, signal);
   }
 }

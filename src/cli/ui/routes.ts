@@ -67,11 +67,11 @@ export class Routes {
         return sendJson(response, await this.#details(id));
       case "GET services/{id}/usage":
       case "GET nodes/{id}/usage":
-        return sendJson(response, await this.#modules.client.getOwn<UsageHistory>(`/skep/v1/${noun}/${id}/usage`));
+        return sendJson(response, await this.#modules.client.get<UsageHistory>(`/skep/v1/${noun}/${id}/usage`));
       case "GET owners/{id}/usage":
         return sendJson(response, taskUsageOf(this.#modules.feed.board, id));
       case "GET volumes":
-        return sendJson(response, await this.#modules.client.getOwn("/skep/v1/volumes", { query: { size: true } }));
+        return sendJson(response, await this.#modules.client.get("/skep/v1/volumes", { query: { size: true } }));
       case "POST plans":
         return sendJson(response, await this.#plan(changeOf(await readJson(request))));
       case "POST plans/{id}/apply":
@@ -94,7 +94,7 @@ export class Routes {
   }
 
   async #details(id: string): Promise<ServiceDetails> {
-    const { Revisions } = await this.#modules.client.getOwn<ServiceHistory>(`/skep/v1/services/${id}/history`);
+    const { Revisions } = await this.#modules.client.get<ServiceHistory>(`/skep/v1/services/${id}/history`);
     return {
       spec: Revisions.find(({ Current }) => Current)?.Spec,
       revisions: Revisions.map(({ Spec, ...revision }, at) => ({

@@ -6,7 +6,7 @@ import { DaemonError } from "../../errors.js";
 import { stepLines } from "../service/data-text.js";
 
 export function planOf(client: Client, { ID }: Node, spec: NodeSpec): Promise<DrainPlan> {
-  return client.postOwn<DrainPlan>(`/skep/v1/nodes/${ID}/plan`, { body: spec });
+  return client.post<DrainPlan>(`/skep/v1/nodes/${ID}/plan`, { body: spec });
 }
 
 /** Empty: no task and no data is concerned. */
@@ -46,7 +46,7 @@ export async function removalNotes(client: Client, name: string): Promise<readon
 /** Empty for a manager that does not know the route. */
 export async function recordsOf(client: Client): Promise<readonly VolumeRecord[]> {
   if (!(await client.hello()).isSkep) return [];
-  return (await client.getOwn<readonly VolumeRecord[]>("/skep/v1/volume-records").catch(unlessRefused)) ?? [];
+  return (await client.get<readonly VolumeRecord[]>("/skep/v1/volume-records").catch(unlessRefused)) ?? [];
 }
 
 /** A note never blocks the change. An older manager does not know the route, and the change reports its own refusal. */

@@ -22,7 +22,7 @@ export function history(kind: PayloadKind): Verb {
 }
 
 export function fetchVersions(kind: PayloadKind, name: string, client: Client): Promise<readonly PayloadVersion[]> {
-  return client.getOwn(`/skep/v1/${kind}s/${segment(name)}/history`);
+  return client.get(`/skep/v1/${kind}s/${segment(name)}/history`);
 }
 
 function listingOf(kind: PayloadKind, versions: readonly PayloadVersion[], nowMs: number): Listing<PayloadVersion> {

@@ -35,7 +35,7 @@ export function prune(kind: PayloadKind): Verb {
       await forEach(args, async (name) => {
         const old = (await fetchVersions(kind, name, client)).slice(1);
         const path = `/skep/v1/${kind}s/${segment(name)}/prune`;
-        const { VersionsDeleted } = await client.postOwn<{ readonly VersionsDeleted: readonly string[] }>(path);
+        const { VersionsDeleted } = await client.post<{ readonly VersionsDeleted: readonly string[] }>(path);
         for (const id of VersionsDeleted) world.stdout.write(`${id}\n`);
         for (const kept of old.filter(({ ID }) => !VersionsDeleted.includes(ID))) {
           const users = kept.Services.join(", ") || "an update that has not ended";

@@ -30,7 +30,7 @@ export function rotate(kind: PayloadKind): Verb {
         world,
       } = invocation;
       const body = { Data: await readContent(file, world) };
-      const rotation = await client.postOwn<Rotation>(`/skep/v1/${kind}s/${segment(name)}/rotate`, { body });
+      const rotation = await client.post<Rotation>(`/skep/v1/${kind}s/${segment(name)}/rotate`, { body });
       const failures = await follow(kind, rotation, invocation);
       if (failures.length === 0) return;
       throw new CliError(`${failures.join("\n")}\nUse \`skep ${kind} rollback ${name}\` to go back.`);
@@ -48,7 +48,7 @@ export function rollback(kind: PayloadKind): Verb {
     flags,
     async run(invocation) {
       const path = `/skep/v1/${kind}s/${segment(invocation.args[0] ?? "")}/rollback`;
-      const failures = await follow(kind, await invocation.client.postOwn<Rotation>(path), invocation);
+      const failures = await follow(kind, await invocation.client.post<Rotation>(path), invocation);
       if (failures.length > 0) throw new CliError(failures.join("\n"));
     },
   });

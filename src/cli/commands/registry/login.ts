@@ -26,7 +26,7 @@ export const login = verb({
     if (Refresh !== undefined && !Helper) throw new CliError("--refresh needs --helper");
     const Password = Username && (await readPassword(world.stdin, isPiped));
     const body = { Registry, Username, Password, Helper, Refresh, NoVerify: flags["no-verify"] };
-    await client.postOwn("/skep/v1/registries/login", { body }).catch(needsNewerManagers("registry login"));
+    await client.post("/skep/v1/registries/login", { body }).catch(needsNewerManagers("registry login"));
     world.stdout.write(body.NoVerify ? "Login Stored\n" : "Login Succeeded\n");
   },
 });
@@ -39,7 +39,7 @@ export const logout = verb({
   flags: {},
   async run({ args: [Registry], client, world }) {
     await client
-      .postOwn("/skep/v1/registries/logout", { body: { Registry } })
+      .post("/skep/v1/registries/logout", { body: { Registry } })
       .catch(needsNewerManagers("registry logout"));
     world.stdout.write(`Removing login credentials for ${Registry}\n`);
   },

@@ -17,7 +17,7 @@ export const ls = verb({
   flags: { format: listFormat, quiet: toggle("Only display registries", { short: "q" }) },
   async run({ flags: { format, quiet = false }, client, world }) {
     const all = await client
-      .getOwn<readonly RegistryLogin[]>("/skep/v1/registries")
+      .get<readonly RegistryLogin[]>("/skep/v1/registries")
       .catch(needsNewerManagers("registry ls"));
     const sorted = all.toSorted((a, b) => compareNatural(a.Registry, b.Registry));
     world.stdout.write(renderListing(listing(world.now()), sorted, { format, quiet }));

@@ -27,7 +27,7 @@ export async function runExec({ path, hasInput, hasTty }: CreatedExec, parts: Pa
   const { signal } = over;
   // An unknown exec has ended, and its output says how.
   const fail = (error: unknown): void => (isNotFound(error) ? undefined : over.abort(error));
-  const { body } = await client.streamOwn(`${path}/start`, { isEndless: true, signal }, "POST");
+  const { body } = await client.stream(`${path}/start`, { isEndless: true, signal }, "POST");
   const restore = hasTty && hasInput ? await world.terminal.makeRaw() : undefined;
   // The terminal must be restored before the same signal closes the input.
   signal.addEventListener("abort", () => restore?.(), { once: true });
@@ -63,11 +63,11 @@ async function sendInput(path: string, { client, world }: Parts, signal: AbortSi
     for (const first = offset; offset < first + chunk.length; ) {
       const rest = only(chunk.subarray(offset - first));
       offset = (
-        await client.uploadOwn<{ readonly Offset: number }>(`${path}/input`, rest, { query: { offset }, signal })
+        await client.post<{ readonly Offset: number }>(`${path}/input`, { upload: rest, query: { offset }, signal })
       ).Offset;
     }
   }
-  await client.postOwn(`${path}/close`, { signal });
+  await client.post(`${path}/close`, { signal });
 }
 
 async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
@@ -79,7 +79,7 @@ function sendSizes(path: string, { client, world: { terminal } }: Parts, signal:
   let sending: Promise<unknown> = Promise.resolve();
   const send = (): Promise<unknown> => {
     const { rows: h, columns: w } = terminal.size();
-    return client.postOwn(`${path}/resize`, { query: { h, w }, signal }).catch(() => undefined);
+    return client.post(`${path}/resize`, { query: { h, w }, signal }).catch(() => undefined);
   };
   terminal.onResize(() => {
     sending = sending.then(send);

@@ -40,7 +40,7 @@ export const exec = verb({
     const query = { h, w, by: env["SUDO_USER"] ?? env["USER"] };
     if (target === "") throw new CliError("the name of the service is empty");
     const { ID } = await client
-      .postOwn<{ readonly ID: string }>(`/skep/v1/services/${segment(target)}/exec`, { body, query })
+      .post<{ readonly ID: string }>(`/skep/v1/services/${segment(target)}/exec`, { body, query })
       .catch(needsNewerManagers("service exec"));
     return runExec({ path: `/skep/v1/exec/${ID}`, hasInput, hasTty }, { client, world });
   },

@@ -19,7 +19,7 @@ export const explain = verb({
   flags: { format: inspectFormat },
   async run({ flags, args: [name = ""], client, world }) {
     const path = `/skep/v1/services/${segment(name)}/explain`;
-    const answer = await noneSuch(name, client.getOwn<Explanation>(path, { query: { output: true } }));
+    const answer = await noneSuch(name, client.get<Explanation>(path, { query: { output: true } }));
     world.stdout.write(
       flags.format === undefined
         ? explanationText(answer, paintFor(world))

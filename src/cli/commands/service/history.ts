@@ -14,7 +14,7 @@ export const history = verb({
   offers: { names: ["service"] },
   flags: { format: listFormat },
   async run({ flags, args: [name = ""], client, world }) {
-    const { Revisions } = await client.getOwn<ServiceHistory>(`/skep/v1/services/${segment(name)}/history`);
+    const { Revisions } = await client.get<ServiceHistory>(`/skep/v1/services/${segment(name)}/history`);
     world.stdout.write(renderListing(listing(world.now()), Revisions, { format: flags.format, quiet: false }));
   },
 });

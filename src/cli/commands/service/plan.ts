@@ -34,7 +34,7 @@ export async function showPlan(
   wish: PlanRequest,
   { client, world, format }: { readonly client: Client; readonly world: World; readonly format?: string | undefined },
 ): Promise<undefined> {
-  const answer = await client.postOwn<Plan>("/skep/v1/services/plan", { body: wish });
+  const answer = await client.post<Plan>("/skep/v1/services/plan", { body: wish });
   world.stdout.write(
     format === undefined ? planText(answer, paintFor(world)) : renderOne(format, answer, () => goJson(answer)),
   );

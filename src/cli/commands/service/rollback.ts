@@ -31,5 +31,5 @@ function toPrevious(client: Client, { ID, Version, Spec }: Service): Promise<Ser
 }
 
 function toRevision(client: Client, { ID, Version }: Service, revision: number): Promise<ServiceUpdateResponse> {
-  return client.postOwn(`/skep/v1/services/${ID}/rollback`, { query: { to: revision, version: Version.Index } });
+  return client.post(`/skep/v1/services/${ID}/rollback`, { query: { to: revision, version: Version.Index } });
 }

@@ -139,7 +139,7 @@ async function changeOf(candidate: Candidate, survey: Survey): Promise<ServiceCh
   const { trial, pending } = trialOf(spec, survey);
   const after = (spec.EndpointSpec?.Ports ?? []).flatMap((port) => survey.freed.get(portKey(port)) ?? []);
   const ask = (body: object): Promise<Plan> =>
-    blaming(candidate, survey.client.postOwn(`${wholeSpecPrefix}/skep/v1/services/plan`, { body }));
+    blaming(candidate, survey.client.post(`${wholeSpecPrefix}/skep/v1/services/plan`, { body }));
   const change = { ...candidate, spec, after, causes: [] };
   if (present === undefined) return { ...change, action: "create", plan: await ask({ Spec: trial }) };
   if (isJob(present.Spec) !== isJob(spec)) {

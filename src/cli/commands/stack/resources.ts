@@ -123,7 +123,7 @@ function rotate(payload: StackPayload, stack: Stack, client: Client, query: Quer
   const path = `/skep/v1/${payload.kind}s/${segment(payload.name)}/rotate`;
   return blaming(
     payload,
-    client.postOwn(path, { query: { ...query, except }, body: { Templating: {}, ...payload.spec } }),
+    client.post(path, { query: { ...query, except }, body: { Templating: {}, ...payload.spec } }),
   );
 }
 

@@ -54,7 +54,7 @@ async function removeStack(stack: string, detaches: boolean, parts: Parts): Prom
 
 /** Returns the number of removed volumes. */
 async function removeVolumes(stack: string, { client, world }: Parts): Promise<number> {
-  const request = client.postOwn<NodeVolumesReport[]>(`/skep/v1/stacks/${segment(stack)}/volumes/prune`);
+  const request = client.post<NodeVolumesReport[]>(`/skep/v1/stacks/${segment(stack)}/volumes/prune`);
   const nodes = await patiently(`the nodes to remove the volumes of ${stack}`, request, world);
   nodes.sort((a, b) => compareNatural(a.Hostname, b.Hostname));
   const removed = nodes.flatMap(({ Hostname, VolumesDeleted }) =>

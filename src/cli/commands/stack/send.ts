@@ -39,7 +39,7 @@ async function update(id: string, request: object, client: Client): Promise<Serv
   for (let attempt = 1; ; attempt++) {
     const { Version } = await client.get<Service>(`/services/${id}`);
     try {
-      return await client.postOwn(`${wholeSpecPrefix}/services/${id}/update`, {
+      return await client.post(`${wholeSpecPrefix}/services/${id}/update`, {
         ...request,
         query: { version: Version.Index },
       });

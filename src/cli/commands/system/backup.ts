@@ -26,7 +26,7 @@ export const backup = verb({
     if (keyFile !== undefined && resolve(keyFile) === resolve(file))
       throw new CliError("the backup would replace its --key-file: name two files");
     const sent = keyFile === undefined ? {} : { [keyHeader]: await readOrMakeKeyFile(keyFile, world) };
-    const { body, headers } = await client.streamOwn("/skep/v1/backup", { headers: sent });
+    const { body, headers } = await client.stream("/skep/v1/backup", { headers: sent });
     if (keyFile !== undefined && headers["skep-key-used"] === undefined) {
       for await (const _ of body) break;
       throw new CliError("--key-file needs a newer Skep on this manager: nothing was written");
@@ -102,6 +102,6 @@ async function upload({ file, client, world, query, headers }: Upload): Promise<
   const chunks = await world.openFile(file).catch((error: unknown) => {
     throw new CliError(fileFault(file, error));
   });
-  const restored = client.uploadOwn<string>("/skep/v1/restore", chunks, { query, headers });
+  const restored = client.post<string>("/skep/v1/restore", { upload: chunks, query, headers });
   return patiently("the swarm to come up", restored, world);
 }

@@ -22,7 +22,7 @@ export const status = verb({
   args: noArguments,
   flags: { format: inspectFormat },
   async run({ flags, client, world }) {
-    const answer = await client.getOwn<SystemStatus>("/skep/v1/status");
+    const answer = await client.get<SystemStatus>("/skep/v1/status");
     const text =
       flags.format === undefined
         ? statusText(answer, world.now())

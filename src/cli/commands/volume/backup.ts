@@ -36,7 +36,7 @@ export const backup = verb({
     // The request is sent at the first read, so no task stops for a file that cannot be written.
     async function* archive(): AsyncGenerator<Uint8Array, void, void> {
       const { body } = await client
-        .streamOwn(
+        .stream(
           `/skep/v1/volumes/${segment(name)}/backup`,
           { query: { mode, node }, signal: stop.signal, isEndless: true },
           "POST",

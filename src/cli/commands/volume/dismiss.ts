@@ -12,7 +12,7 @@ export const dismiss = verb({
   flags: {},
   async run({ args, client, world }) {
     await forEach(args, async (name) => {
-      await client.postOwn(`/skep/v1/volumes/${segment(name)}/dismiss`).catch(needsNewerManagers("volume dismiss"));
+      await client.post(`/skep/v1/volumes/${segment(name)}/dismiss`).catch(needsNewerManagers("volume dismiss"));
       world.stdout.write(`${name}\n`);
     });
   },

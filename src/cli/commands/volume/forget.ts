@@ -20,7 +20,7 @@ export const forget = verb({
     await forEach(args, async (name) => {
       const path = `/skep/v1/volumes/${segment(name)}/forget`;
       const { Home, Services } = await client
-        .postOwn<VolumeRecord>(path, { query: { force, dryRun: true } })
+        .post<VolumeRecord>(path, { query: { force, dryRun: true } })
         .catch(needsNewerManagers("volume forget"));
       if (Home !== undefined) {
         const who = Services.length === 0 ? "The next task that names it" : `The next task of ${Services.join(", ")}`;
@@ -32,7 +32,7 @@ export const forget = verb({
           "Are you sure you want to continue?",
         ].join("\n");
         if (!yes && !(await confirm(question, world))) throw new CliError(`${name} keeps its home`);
-        await client.postOwn(path, { query: { force, home: Home.ID } });
+        await client.post(path, { query: { force, home: Home.ID } });
       }
       world.stdout.write(`${name}\n`);
     });

@@ -17,7 +17,7 @@ export const inspect = verb({
   flags: { format: inspectFormat },
   async run({ flags, args, client, world }) {
     const fetch = (name: string): Promise<SwarmVolume> => {
-      const request = client.getOwn<SwarmVolume>(`/skep/v1/volumes/${segment(name)}`);
+      const request = client.get<SwarmVolume>(`/skep/v1/volumes/${segment(name)}`);
       return patiently(`the nodes to measure ${name}`, request.catch(needsNewerManagers("volume inspect")), world);
     };
     // A template may ask for a part that is absent.

@@ -33,7 +33,7 @@ export const ls = verb({
     const filters = filtersParam(withNode(filter, node));
     const showsSize = format === undefined || format === "table" ? !quiet : /Size|LastWrite|json|^raw$/.test(format);
     const request = client
-      .getOwn<SwarmVolumeList>("/skep/v1/volumes", { query: { filters, size: showsSize } })
+      .get<SwarmVolumeList>("/skep/v1/volumes", { query: { filters, size: showsSize } })
       .catch(needsNewerManagers("volume ls"));
     const { Volumes, Warnings } = await patiently("the nodes to list their volumes", request, world);
     const lines = Volumes.toSorted((a, b) => compareNatural(a.Name, b.Name)).flatMap(linesOf);

@@ -31,12 +31,12 @@ export const move = verb({
     const [name = "", node] = args;
     const path = `/skep/v1/volumes/${segment(name)}/move`;
     if (invocation.flags.cancel) {
-      await client.postOwn(`${path}/cancel`);
+      await client.post(`${path}/cancel`);
       world.stdout.write(`${name}\n`);
       return;
     }
     if (node === undefined) throw new CliError(`name the node that gets the volume: skep volume move ${name} NODE`);
-    const begun = await client.postOwn<MoveBegun>(path, { query: { node } }).catch(needsNewerManagers("volume move"));
+    const begun = await client.post<MoveBegun>(path, { query: { node } }).catch(needsNewerManagers("volume move"));
     world.stdout.write(`${begun.Volumes.join("\n")}\n`);
     if (begun.ID === "") world.stderr.write(`volume ${name} is on ${begun.Hostname} already\n`);
     else if (!invocation.flags.detach) await follow(path, begun, invocation);
@@ -66,7 +66,7 @@ async function untilEnded(path: string, begun: MoveBegun, parts: Parts, signal: 
   const { client, world } = parts;
   const bar = parts.flags.quiet ? undefined : new ByteProgress(world.stdout);
   for (;;) {
-    const status = await despiteOutage(() => client.getOwn<MoveStatus>(path, { signal }), world, signal);
+    const status = await despiteOutage(() => client.get<MoveStatus>(path, { signal }), world, signal);
     const { Move } = status;
     if (Move?.ID !== begun.ID) return status;
     const step = Move.Phase === "copying" ? `copying to ${begun.Hostname}` : "stopping the tasks and copying the rest";

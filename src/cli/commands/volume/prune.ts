@@ -26,8 +26,8 @@ export const prune = verb({
   },
   async run({ flags, client, world }) {
     const query = { all: flags.all, filters: filtersParam(withNode(flags.filter, flags.node)) };
-    const ask = (what: string, options: Parameters<typeof client.postOwn>[1]): Promise<VolumeRemoval> => {
-      const request = client.postOwn<VolumeRemoval>("/skep/v1/volumes/prune", options);
+    const ask = (what: string, options: Parameters<typeof client.post>[1]): Promise<VolumeRemoval> => {
+      const request = client.post<VolumeRemoval>("/skep/v1/volumes/prune", options);
       return patiently(`the nodes to ${what}`, request.catch(needsNewerManagers("volume prune")), world);
     };
     const planned = await ask("list their volumes", { query: { ...query, dryRun: true } });

@@ -33,7 +33,7 @@ export const restore = verb({
     const file =
       input === "-" ? undefined : await world.openFile(input).catch((error: unknown) => Promise.reject(fault(error)));
     const { body } = await client
-      .streamOwn(`/skep/v1/volumes/${segment(name)}/restore`, { query: { node, size: file?.size }, signal }, "POST")
+      .stream(`/skep/v1/volumes/${segment(name)}/restore`, { query: { node, size: file?.size }, signal }, "POST")
       .catch(needsNewerManagers("volume restore"));
     let sending: Promise<void> | undefined;
     let isSent = false;
@@ -74,11 +74,11 @@ async function send(
   for await (const piece of piecesOf(archive)) {
     for (const first = offset; offset < first + piece.length; ) {
       const rest = only(piece.subarray(offset - first));
-      offset = (await client.uploadOwn<{ Offset: number }>(`${path}/input`, rest, { query: { offset }, signal }))
+      offset = (await client.post<{ Offset: number }>(`${path}/input`, { upload: rest, query: { offset }, signal }))
         .Offset;
     }
   }
-  await client.postOwn(`${path}/close`, { query: { offset }, signal });
+  await client.post(`${path}/close`, { query: { offset }, signal });
 }
 
 async function* piecesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {

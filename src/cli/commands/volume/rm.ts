@@ -22,7 +22,7 @@ export const rm = verb({
   async run({ flags: { force, node }, args, client, world }) {
     await forEach(args, async (name) => {
       const request = client
-        .deleteOwn<VolumeRemoval>(`/skep/v1/volumes/${segment(name)}`, { query: { force, node } })
+        .delete<VolumeRemoval>(`/skep/v1/volumes/${segment(name)}`, { query: { force, node } })
         .catch(needsNewerManagers("volume rm"));
       const { Warnings, Errors } = await patiently(`the nodes to remove ${name}`, request, world);
       warn(Warnings, world);
