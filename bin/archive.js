@@ -3,7 +3,7 @@
 // The first line is JSON: a digest of the content, and the place of each chunk after that line.
 const fs = require("node:fs");
 const { createHash } = require("node:crypto");
-const { dirname } = require("node:path");
+const paths = require("node:path");
 const { compileFunction } = require("node:vm");
 
 const headBytesMax = 16 * 1024;
@@ -38,7 +38,7 @@ function loadArchive(path) {
     });
     loaded.set(name, {});
     try {
-      run(loaded.get(name), load, dirname(path));
+      run(loaded.get(name), load, paths.dirname(path));
     } catch (error) {
       loaded.delete(name);
       throw error;
