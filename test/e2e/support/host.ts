@@ -198,5 +198,14 @@ function setUp(folder: string): string {
     `ln -s ${folder}/docker.sock /run/docker.sock`,
     "[ -e $resolv ] || : > $resolv",
     `mount --bind ${folder}/resolv.conf $resolv`,
+    ...bridgeFilterSetUp(),
   ].join("; ");
+}
+
+/** SKEP_BR_NETFILTER=0 or 1 decides whether bridged frames pass the host's firewall. Without it the kernel decides. */
+function bridgeFilterSetUp(): readonly string[] {
+  const value = process.env["SKEP_BR_NETFILTER"] ?? "";
+  if (value === "") return [];
+  if (value !== "0" && value !== "1") throw new Error(`SKEP_BR_NETFILTER must be 0 or 1, not ${value}`);
+  return ["iptables", "ip6tables"].map((name) => `echo ${value} > /proc/sys/net/bridge/bridge-nf-call-${name}`);
 }
