@@ -21,10 +21,22 @@
 export type { ApiSocket } from "./container/api-socket.js";
 export type { HostFiles } from "./copies.js";
 export type { DaemonFacts } from "./description.js";
-export type { Balancer, BalancerChange, BalancerRules, Leg } from "./network/balancer/tables.js";
-export type { Change, DataPath, Fence, Guard, Kernel, NetworkTable, Tables, VxlanPort } from "./network/kernel.js";
-export { bridgeName } from "./network/kernel.js";
-export type { HostNetwork } from "./network/names.js";
+export type {
+  Balancer,
+  BalancerChange,
+  BalancerInterface,
+  BalancerRules,
+  Change,
+  DataPath,
+  FirewallRules,
+  HostNetwork,
+  IngressIsolation,
+  Kernel,
+  NetworkTable,
+  Tables,
+  VxlanPort,
+} from "./network/index.js";
+export { bridgeName } from "./network/index.js";
 export type { Leftover } from "./other-containers.js";
 export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 export { type Connection, SessionRefused } from "./session.js";

@@ -3,7 +3,7 @@
 import { isKind, SwarmError } from "../base/index.js";
 import type { Container, ContainerSummary, CreateContainer } from "../engine/index.js";
 import { taskLabel } from "./container/names.js";
-import { macOf } from "./network/address.js";
+import { macOf } from "./network/index.js";
 import type { Observed } from "./step.js";
 import type { TaskModules } from "./task-modules.js";
 

@@ -7,7 +7,7 @@ import type { NodeFacts } from "./container/facts.js";
 import type { CountConnections } from "./drain/drain.js";
 import type { Images } from "./images.js";
 import type { LeaderContact } from "./leader-contact.js";
-import type { Joining } from "./network/networks.js";
+import type { Joining } from "./network/index.js";
 import type { Semaphore } from "./semaphore.js";
 import type { WriteGate } from "./write-gate.js";
 

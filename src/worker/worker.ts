@@ -14,15 +14,17 @@ import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
 import { LeaderContact } from "./leader-contact.js";
 import { LogReadings } from "./logs/index.js";
-import type { ContainerHost } from "./network/attach/adapt.js";
-import { Attachments } from "./network/attach/attachments.js";
-import type { DataPath, Kernel } from "./network/kernel.js";
-import type { NameHost } from "./network/names.js";
-import { Networks } from "./network/networks.js";
-import { NodeLocalNetworks } from "./network/node-local.js";
-import { probePaths, type SendProbes } from "./network/path-probe.js";
-import { type Listen, PortListeners } from "./network/port-listeners.js";
-import { Warnings } from "./network/warnings.js";
+import type { ContainerHost, DataPath, Kernel, NameHost } from "./network/index.js";
+import {
+  Attachments,
+  type Listen,
+  Networks,
+  NodeLocalNetworks,
+  PortListeners,
+  probePaths,
+  type SendProbes,
+  Warnings,
+} from "./network/index.js";
 import type { Leftover } from "./other-containers.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import { Reporter } from "./reporter.js";

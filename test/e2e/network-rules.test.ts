@@ -13,16 +13,18 @@ const addresses = ["4097/10.0.1.2", "4097/10.0.1.63", "4097/10.0.1.64", "4098/10
 const ports = ["tcp/1", "tcp/2", "udp/1", "sctp/65535"];
 
 onRealHosts("the balancer's rules", () => {
-  test("go from any fronts to any other fronts, and leave no map behind (seeded)", async () => {
+  test("go from any frontends to any other frontends, and leave no map behind (seeded)", async () => {
     const random = new SeededRandom(64);
-    const drawn = (front: string) =>
+    const drawn = (frontend: string) =>
       ["10.0.1.11", "10.0.1.12", "10.0.1.13", "10.0.1.14"]
         .filter(() => random.int(2) === 0)
-        .map((ip) => (ports.includes(front) ? `${ip}:80` : ip));
+        .map((ip) => (ports.includes(frontend) ? `${ip}:80` : ip));
     const steps = [rulesOf([])];
     for (let step = 0; step < 40; step += 1) {
-      const kept = (front: string) => steps[step]?.fronts.get(front) ?? [];
-      steps.push(rulesOf([...addresses, ...ports].map((front) => [front, (random.int(2) ? drawn : kept)(front)])));
+      const kept = (frontend: string) => steps[step]?.frontends.get(frontend) ?? [];
+      steps.push(
+        rulesOf([...addresses, ...ports].map((frontend) => [frontend, (random.int(2) ? drawn : kept)(frontend)])),
+      );
     }
     steps.push(rulesOf([]));
     const listings = await listedAfterEach(steps.map((to, at) => balanceText(steps[at - 1], to)));
@@ -45,8 +47,8 @@ onRealHosts("the balancer's rules", () => {
   });
 });
 
-function rulesOf(fronts: readonly (readonly [string, readonly string[]])[]): BalancerRules {
-  return { fronts: new Map(fronts.filter(([, backends]) => backends.length > 0)), lost: new Set() };
+function rulesOf(frontends: readonly (readonly [string, readonly string[]])[]): BalancerRules {
+  return { frontends: new Map(frontends.filter(([, backends]) => backends.length > 0)), lost: new Set() };
 }
 
 async function listedAfterEach(transactions: readonly string[]): Promise<readonly string[]> {

@@ -61,7 +61,7 @@ describe("R-207 a node that returns keeps each task whose replacement does not r
     const { cluster, host, untilDown } = await running({ ...pinned, replicas: 1, ports: [8080] });
     await cluster.do(cluster.user.create({ name: "other", ports: [8081], constraints: ["node.hostname==w2"] }));
     await cluster.advance(3_000);
-    const backends = () => cluster.host("w2").kernel.balancerRules?.fronts.get("tcp/8080") ?? [];
+    const backends = () => cluster.host("w2").kernel.balancerRules?.frontends.get("tcp/8080") ?? [];
     const before = backends();
     expect(before).toHaveLength(1);
     host.cutLine();

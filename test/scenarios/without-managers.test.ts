@@ -13,7 +13,8 @@ async function started(wish: Partial<ServiceWish>): Promise<SimCluster> {
 }
 
 const runs = (cluster: SimCluster) => cluster.running("web").length;
-const backends = (cluster: SimCluster) => cluster.host("w1").kernel.balancerRules?.fronts.get("tcp/8080")?.length ?? 0;
+const backends = (cluster: SimCluster) =>
+  cluster.host("w1").kernel.balancerRules?.frontends.get("tcp/8080")?.length ?? 0;
 const states = (cluster: SimCluster) => cluster.tasks("web").map(({ status }) => status?.state);
 
 /** Kills the container, and returns the whole seconds until it runs again. Undefined: it stays down for a minute. */

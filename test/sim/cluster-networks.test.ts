@@ -74,7 +74,7 @@ describe("a bug in overlay networks is found", () => {
       cluster
         .host(one?.host ?? "")
         .kernel.tables.networks.get(4097)
-        ?.far.has(two?.places[0]?.ip ?? ""),
+        ?.remote.has(two?.places[0]?.ip ?? ""),
     ).toBe(true);
     expect(problems(cluster)).toEqual([]);
     for (const host of cluster.hosts) expect(await unequalDigests(host, cluster.store)).toBeUndefined();
@@ -117,7 +117,7 @@ describe("a bug in overlay networks is found", () => {
     if (!bridge) expect.unreachable();
     const config = { ...bridge.config, Name: "x", Options: { "com.docker.network.bridge.name": "skn5000" } };
     await cluster.do(engine.createNetwork(config, never));
-    const port = { local: "10.0.0.2", udpPort: 4789, mtu: 1450, isPlugged: true };
+    const port = { local: "10.0.0.2", udpPort: 4789, mtu: 1450, isAttached: true };
     await expect(
       program(cluster, "w1", [{ kind: "add port", vni: 5000, port }]).then(() => cluster.advance(600)),
     ).rejects.toThrow("w1 holds network 5000, and never had a part in it");
@@ -161,7 +161,7 @@ describe("a bug in overlay networks is found", () => {
       .eventually("it is found", () => problems(cluster).length > 0, 20_000)
       .then(() => cluster.advance(1_000))
       .then(() => problems(cluster));
-    expect(await isFound).toContainEqual(expect.stringMatching(/^w\d should not have: far 4097 /));
+    expect(await isFound).toContainEqual(expect.stringMatching(/^w\d should not have: remote 4097 /));
   });
 
   test("a leader that does not wait for the balancers", async () => {
@@ -175,16 +175,16 @@ describe("a bug in overlay networks is found", () => {
 
   test("a balancer that is emptied before it is filled again", async () => {
     plantInKernels((change) =>
-      change.kind === "balance" ? [{ ...change, to: { ...change.to, fronts: new Map() } }, change] : change,
+      change.kind === "balance" ? [{ ...change, to: { ...change.to, frontends: new Map() } }, change] : change,
     );
     await expect(published()).rejects.toThrow(/balancers stay filled: w\d has no backend for ip\/4097\//);
   });
 
   test.each<readonly [Change["kind"], RegExp, RegExp]>([
-    ["set endpoint", /lacks: far/, /from web\S+ to 10\.200\S+ reach nobody, and not web/],
+    ["set endpoint", /lacks: remote/, /from web\S+ to 10\.200\S+ reach nobody, and not web/],
     ["add vip", /lacks: vip/, /from web\S+ to the address of web reach nobody, and not web/],
     ["publish", /lacks: open tcp\/8080/, /from outside to w1:8080 reach nobody, and not edge/],
-    ["fence", /lacks: fence/, /from edge\S+ to 10\.255\S+ reach edge\S+, and not nobody/],
+    ["isolation", /lacks: isolation/, /from edge\S+ to 10\.255\S+ reach edge\S+, and not nobody/],
   ])("a kernel that never gets the change '%s'", async (kind, tables, packets) => {
     plantInKernels(dropping(kind));
     const cluster = await published();

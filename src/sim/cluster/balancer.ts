@@ -1,17 +1,17 @@
 // The load balancer in a simulated kernel. It refuses the changes that the real kernel refuses.
 
-import type { Balancer, BalancerChange, BalancerRules, Leg } from "../../worker/index.js";
+import type { Balancer, BalancerChange, BalancerInterface, BalancerRules } from "../../worker/index.js";
 
-interface SimLeg extends Leg {
-  /** The engine's id for the bridge to which the leg was attached. */
+interface SimInterface extends BalancerInterface {
+  /** The engine's id for the bridge to which the interface was attached. */
   readonly bridge: string;
   readonly vips: Set<string>;
-  readonly standIns: Set<string>;
+  readonly proxyAddresses: Set<string>;
 }
 
 export class SimBalancer {
   readonly #bridgeOf: (vni: number) => string | undefined;
-  readonly #legs = new Map<number, SimLeg>();
+  readonly #interfaces = new Map<number, SimInterface>();
   #rules: BalancerRules | undefined;
 
   constructor(bridgeOf: (vni: number) => string | undefined) {
@@ -19,11 +19,13 @@ export class SimBalancer {
   }
 
   get tables(): Balancer {
-    const legs = [...this.#legs].map(([vni, { link, bridge, vips, standIns }]): readonly [number, Leg] => {
-      const isPlugged = this.#bridgeOf(vni) === bridge;
-      return [vni, { link: { ...link, isPlugged }, vips: new Set(vips), standIns: new Set(standIns) }];
-    });
-    return { legs: new Map(legs), rules: this.#rules };
+    const interfaces = [...this.#interfaces].map(
+      ([vni, { link, bridge, vips, proxyAddresses }]): readonly [number, BalancerInterface] => {
+        const isAttached = this.#bridgeOf(vni) === bridge;
+        return [vni, { link: { ...link, isAttached }, vips: new Set(vips), proxyAddresses: new Set(proxyAddresses) }];
+      },
+    );
+    return { interfaces: new Map(interfaces), rules: this.#rules };
   }
 
   get rules(): BalancerRules | undefined {
@@ -32,7 +34,7 @@ export class SimBalancer {
 
   /** The namespace ends. */
   forget(): void {
-    this.#legs.clear();
+    this.#interfaces.clear();
     this.flush();
   }
 
@@ -46,23 +48,26 @@ export class SimBalancer {
     if (change.kind === "balance") {
       if (change.from && !this.#rules) return "No such file or directory";
       this.#rules = change.to;
-    } else if (change.kind === "remove leg") this.#legs.delete(change.vni);
-    else return change.kind === "add leg" ? this.#addLeg(change.vni, change.link) : this.#changeAddress(change);
+    } else if (change.kind === "remove interface") this.#interfaces.delete(change.vni);
+    else
+      return change.kind === "add interface"
+        ? this.#addInterface(change.vni, change.link)
+        : this.#changeAddress(change);
     return undefined;
   }
 
-  #addLeg(vni: number, link: Leg["link"]): string | undefined {
+  #addInterface(vni: number, link: BalancerInterface["link"]): string | undefined {
     const bridge = this.#bridgeOf(vni);
-    if (this.#legs.has(vni)) return "File exists";
+    if (this.#interfaces.has(vni)) return "File exists";
     if (bridge === undefined) return "Cannot find device";
-    this.#legs.set(vni, { link, bridge, vips: new Set(), standIns: new Set() });
+    this.#interfaces.set(vni, { link, bridge, vips: new Set(), proxyAddresses: new Set() });
     return undefined;
   }
 
   #changeAddress({ kind, vni, ip }: Extract<BalancerChange, { readonly ip: string }>): string | undefined {
-    const leg = this.#legs.get(vni);
-    if (!leg) return "Cannot find device";
-    const addresses = kind.endsWith("vip") ? leg.vips : leg.standIns;
+    const iface = this.#interfaces.get(vni);
+    if (!iface) return "Cannot find device";
+    const addresses = kind.endsWith("vip") ? iface.vips : iface.proxyAddresses;
     if (kind.startsWith("add")) addresses.add(ip);
     else if (!addresses.delete(ip)) return "Cannot assign requested address";
     return undefined;

@@ -6,8 +6,8 @@ import type { EmbeddedEngine } from "../../engine/embedded/index.js";
 import {
   bridgeName,
   type Change,
-  type Fence,
-  type Guard,
+  type FirewallRules,
+  type IngressIsolation,
   type Kernel,
   type NetworkTable,
   type Tables,
@@ -25,7 +25,7 @@ interface Port {
   readonly port: NetworkTable["port"];
   /** The engine's id for the bridge to which the port was attached. */
   readonly bridge: string;
-  readonly far: Map<string, string>;
+  readonly remote: Map<string, string>;
 }
 
 export class SimKernel {
@@ -34,8 +34,8 @@ export class SimKernel {
   readonly #address: string;
   readonly #engine: EmbeddedEngine;
   readonly #ports = new Map<number, Port>();
-  #guard: Guard | undefined;
-  #fence: Fence | undefined;
+  #firewall: FirewallRules | undefined;
+  #isolation: IngressIsolation | undefined;
   readonly #balancer = new SimBalancer((vni) => this.#bridgeOf(vni));
   #hasUplink = false;
   #slownessMs = 0;
@@ -57,21 +57,21 @@ export class SimKernel {
   }
 
   get tables(): Tables {
-    const networks = [...this.#ports].map(([vni, { port, bridge, far }]): readonly [number, NetworkTable] => {
-      const isPlugged = this.#bridgeOf(vni) === bridge;
-      return [vni, { port: { ...port, isPlugged }, far: new Map(far) }];
+    const networks = [...this.#ports].map(([vni, { port, bridge, remote }]): readonly [number, NetworkTable] => {
+      const isAttached = this.#bridgeOf(vni) === bridge;
+      return [vni, { port: { ...port, isAttached }, remote: new Map(remote) }];
     });
     return {
       networks: new Map(networks),
-      guard: this.#guard,
+      firewall: this.#firewall,
       hasUplink: this.#hasUplink,
       balancer: this.#balancer.tables,
-      fence: this.#fence,
+      isolation: this.#isolation,
     };
   }
 
   /** As in `tables`, without the cost of a copy. */
-  get networks(): ReadonlyMap<number, Pick<NetworkTable, "far">> {
+  get networks(): ReadonlyMap<number, Pick<NetworkTable, "remote">> {
     return this.#ports;
   }
 
@@ -98,8 +98,8 @@ export class SimKernel {
   /** The plug was pulled. */
   forget(): void {
     this.#ports.clear();
-    this.#guard = undefined;
-    this.#fence = undefined;
+    this.#firewall = undefined;
+    this.#isolation = undefined;
     this.#balancer.forget();
     this.#hasUplink = false;
     this.#isAltered = true;
@@ -110,14 +110,14 @@ export class SimKernel {
    * Alters the tables like another program: flushes the firewall or the balancer, or deletes a link or some entries.
    * False: there is nothing to alter.
    */
-  alter(what: "rules" | "port" | "entries" | "balancer" | "leg"): boolean {
+  alter(what: "rules" | "port" | "entries" | "balancer" | "interface"): boolean {
     const [vni, table] = [...this.#ports].at(-1) ?? [];
-    if (what === "rules" ? !this.#guard : vni === undefined) return false;
-    if (what === "rules") [this.#guard, this.#fence] = [undefined, undefined];
+    if (what === "rules" ? !this.#firewall : vni === undefined) return false;
+    if (what === "rules") [this.#firewall, this.#isolation] = [undefined, undefined];
     else if (what === "balancer") this.#balancer.flush();
-    else if (what === "leg") this.#balancer.make({ kind: "remove leg", vni: vni ?? 0 });
+    else if (what === "interface") this.#balancer.make({ kind: "remove interface", vni: vni ?? 0 });
     else if (what === "port") this.#ports.delete(vni ?? 0);
-    else for (const ip of [...(table?.far.keys() ?? [])].filter((_, at) => at % 2 === 0)) table?.far.delete(ip);
+    else for (const ip of [...(table?.remote.keys() ?? [])].filter((_, at) => at % 2 === 0)) table?.remote.delete(ip);
     this.#isAltered = true;
     this.changes += 1;
     return true;
@@ -169,33 +169,33 @@ export class SimKernel {
         const bridge = this.#bridgeOf(change.vni);
         if (this.#ports.has(change.vni)) return "File exists";
         if (bridge === undefined) return `Cannot find device ${bridgeName(change.vni)}`;
-        this.#ports.set(change.vni, { port: change.port, bridge, far: new Map() });
+        this.#ports.set(change.vni, { port: change.port, bridge, remote: new Map() });
         return undefined;
       }
       case "remove port":
         return this.#ports.delete(change.vni) ? undefined : "Cannot find device";
       case "set endpoint": {
         const table = this.#ports.get(change.vni);
-        table?.far.set(change.ip, change.host);
+        table?.remote.set(change.ip, change.host);
         return table ? undefined : "Cannot find device";
       }
       case "remove endpoint":
-        return this.#ports.get(change.vni)?.far.delete(change.ip) ? undefined : "No such file or directory";
-      case "guard":
-        this.#guard = { udpPort: change.udpPort, peers: new Set(change.peers), ports: change.ports, isWhole: true };
+        return this.#ports.get(change.vni)?.remote.delete(change.ip) ? undefined : "No such file or directory";
+      case "set firewall":
+        this.#firewall = { udpPort: change.udpPort, peers: new Set(change.peers), ports: change.ports, isIntact: true };
         return undefined;
       case "publish":
-        this.#guard &&= { ...this.#guard, ports: change.to };
-        return this.#guard ? undefined : "No such file or directory";
+        this.#firewall &&= { ...this.#firewall, ports: change.to };
+        return this.#firewall ? undefined : "No such file or directory";
       case "tunnel":
       case "neighbour":
-        // This kernel has neither WireGuard nor IPv6.
+        // This kernel has neither WireFirewall nor IPv6.
         return "Operation not supported";
-      case "fence":
-        this.#fence = change.fence;
+      case "isolation":
+        this.#isolation = change.isolation;
         return undefined;
-      case "remove guard":
-        this.#guard = undefined;
+      case "remove firewall":
+        this.#firewall = undefined;
         return undefined;
       case "add uplink":
       case "remove uplink":
@@ -206,18 +206,20 @@ export class SimKernel {
       case "remove peers":
         return this.#changePeers(change);
       default:
-        return this.#hasUplink || change.kind === "remove leg" ? this.#balancer.make(change) : "No such namespace";
+        return this.#hasUplink || change.kind === "remove interface"
+          ? this.#balancer.make(change)
+          : "No such namespace";
     }
   }
 
   #changePeers({ kind, hosts }: Extract<Change, { readonly hosts: readonly string[] }>): string | undefined {
-    if (!this.#guard) return "No such file or directory";
-    const peers = new Set(this.#guard.peers);
+    if (!this.#firewall) return "No such file or directory";
+    const peers = new Set(this.#firewall.peers);
     for (const host of hosts) {
       if (kind === "add peers") peers.add(host);
       else if (!peers.delete(host)) return "element does not exist";
     }
-    this.#guard = { ...this.#guard, peers };
+    this.#firewall = { ...this.#firewall, peers };
     return undefined;
   }
 
@@ -236,7 +238,7 @@ function textOf(change: Change): string {
 
 /** Rules and uplink first, then ports, then endpoints, then the balancer. */
 function stageOf({ kind }: Change): number {
-  if (/(balance|leg|vip|stand-in)$/.test(kind)) return 3;
+  if (/(balance|interface|vip|proxy address)$/.test(kind)) return 3;
   if (kind.endsWith("port")) return 1;
   return kind.endsWith("endpoint") ? 2 : 0;
 }

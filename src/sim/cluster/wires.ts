@@ -1,7 +1,8 @@
-// Follows packets through the tables of the simulated kernels: bridges, VXLAN ports, guards, fences and balancers.
+// Follows packets through the tables of the simulated kernels: bridges, VXLAN ports, firewalls, ingress isolation and
+// balancers.
 
 import { isInSubnet, parseIpv4, parseSubnet } from "../../model/index.js";
-import type { Leg, Tables } from "../../worker/index.js";
+import type { BalancerInterface, Tables } from "../../worker/index.js";
 import type { SimContainer } from "./containers.js";
 import type { SimHost } from "./host.js";
 import { addressOf } from "./network.js";
@@ -48,16 +49,16 @@ export class Wires {
 
   toPort(host: string, port: number): Arrivals {
     const station = this.#stations.get(addressOf(host));
-    const isOpen = station?.tables.hasUplink && station.tables.guard?.ports.has(`tcp/${port}`);
+    const isOpen = station?.tables.hasUplink && station.tables.firewall?.ports.has(`tcp/${port}`);
     return isOpen ? this.#balance(station, `tcp/${port}`, 0) : lost;
   }
 
   #send(from: Station, packet: Packet): Arrivals {
     const { vni, source, target, passed } = packet;
     const to = this.#carry(from, vni, target);
-    if (!to || this.#carry(to, vni, source) !== from || isFenced(from, packet) || isFenced(to, packet)) return lost;
-    const leg = to.tables.balancer.legs.get(vni);
-    const isForBalancer = leg?.link.isPlugged && (leg.vips.has(target) || leg.standIns.has(target));
+    if (!to || this.#carry(to, vni, source) !== from || isIsolated(from, packet) || isIsolated(to, packet)) return lost;
+    const iface = to.tables.balancer.interfaces.get(vni);
+    const isForBalancer = iface?.link.isAttached && (iface.vips.has(target) || iface.proxyAddresses.has(target));
     if (isForBalancer) return this.#balance(to, `ip/${vni}/${target}`, passed);
     return [to.containers.find(({ places }) => places.some((place) => place.vni === vni && place.ip === target))];
   }
@@ -65,33 +66,35 @@ export class Wires {
   /** The host on whose bridge a frame for the address comes out. */
   #carry(from: Station, vni: number, ip: string): Station | undefined {
     const table = from.tables.networks.get(vni);
-    const host = table?.far.get(ip);
-    if (!table?.port.isPlugged || host === undefined) return from;
+    const host = table?.remote.get(ip);
+    if (!table?.port.isAttached || host === undefined) return from;
     const to = this.#stations.get(host);
-    return to?.tables.guard?.peers.has(from.address) && to.tables.networks.get(vni)?.port.isPlugged ? to : undefined;
+    return to?.tables.firewall?.peers.has(from.address) && to.tables.networks.get(vni)?.port.isAttached
+      ? to
+      : undefined;
   }
 
-  #balance(at: Station, front: string, passed: number): Arrivals {
-    const { legs, rules } = at.tables.balancer;
-    const backends = rules?.fronts.get(front);
+  #balance(at: Station, frontend: string, passed: number): Arrivals {
+    const { interfaces, rules } = at.tables.balancer;
+    const backends = rules?.frontends.get(frontend);
     if (!backends || passed >= balancersMax) return lost;
     return backends.flatMap((backend) => {
       const [target = ""] = backend.split(":");
-      const [vni = 0, leg] = [...legs].find(([, each]) => leadsTo(each, target)) ?? [];
-      const source = leg?.link.address.split("/")[0];
+      const [vni = 0, iface] = [...interfaces].find(([, each]) => leadsTo(each, target)) ?? [];
+      const source = iface?.link.address.split("/")[0];
       return source && !rules?.lost.has(target) ? this.#send(at, { vni, source, target, passed: passed + 1 }) : lost;
     });
   }
 }
 
-function leadsTo({ link }: Leg, target: string): boolean {
+function leadsTo({ link }: BalancerInterface, target: string): boolean {
   const [own = "", prefix] = link.address.split("/");
   const networkOf = (ip: string): number => (parseIpv4(ip) ?? 0) >>> (32 - Number(prefix));
-  return link.isPlugged && networkOf(own) === networkOf(target);
+  return link.isAttached && networkOf(own) === networkOf(target);
 }
 
-function isFenced({ tables: { fence } }: Station, { source, target }: Packet): boolean {
-  const subnet = fence && parseSubnet(fence.subnet);
+function isIsolated({ tables: { isolation } }: Station, { source, target }: Packet): boolean {
+  const subnet = isolation && parseSubnet(isolation.subnet);
   if (!subnet || !isInSubnet(parseIpv4(source) ?? 0, subnet)) return false;
-  return !fence.balancers.has(source) && !fence.balancers.has(target);
+  return !isolation.balancers.has(source) && !isolation.balancers.has(target);
 }

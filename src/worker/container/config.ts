@@ -5,9 +5,8 @@ import type { CreateContainer, EndpointConfig, HostConfig } from "../../engine/i
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type ContainerSpec, type HealthConfig, type LogDriver } from "../../gen/skep/v1/specs.js";
 import { crashesEngine, expandContainer } from "../../model/index.js";
-import { macOf } from "../network/address.js";
 import { dnsOf } from "../network/dns/settings.js";
-import { type Joining, notJoining, type Place } from "../network/networks.js";
+import { type Joining, macOf, notJoining, type Place } from "../network/index.js";
 import type { NodeFacts } from "./facts.js";
 import { hostAccessConfig, ownSecurityOptions } from "./host-access.js";
 import { containerMounts } from "./mounts.js";

@@ -43,8 +43,8 @@ export class Bridges {
   /** Overlay network → the engine's id for its bridge. */
   #known = new Map<string, string>();
   readonly #seen = new Map<string, string>();
-  #isSure = false;
-  readonly #refusals = new Map<string, string>();
+  #isCurrent = false;
+  readonly #errors = new Map<string, string>();
 
   constructor(modules: { readonly engine: Engine; readonly log: Log }) {
     this.#engine = modules.engine;
@@ -62,8 +62,8 @@ export class Bridges {
   }
 
   /** The engine's reason for not making the bridge. */
-  refusalOf(networkId: string): string | undefined {
-    return this.#refusals.get(networkId);
+  errorOf(networkId: string): string | undefined {
+    return this.#errors.get(networkId);
   }
 
   /** Whether the engine's id belongs to one of Skep's bridges. */
@@ -81,31 +81,35 @@ export class Bridges {
   }
 
   /** The known bridges may be out of date. */
-  doubt(): void {
-    this.#isSure = false;
+  invalidate(): void {
+    this.#isCurrent = false;
   }
 
   /**
    * Makes missing bridges and, if `mayRemove`, removes surplus bridges. True when a bridge came or went. Rejects only
    * when the engine does not answer.
    */
-  async bring(wanted: ReadonlyMap<string, WantedBridge>, mayRemove: boolean, signal: AbortSignal): Promise<boolean> {
-    if (!this.#isSure) await this.#look(signal);
-    const left = mayRemove ? [...this.#known].filter(([id]) => !wanted.has(id)) : [];
+  async reconcile(
+    wanted: ReadonlyMap<string, WantedBridge>,
+    mayRemove: boolean,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    if (!this.#isCurrent) await this.#list(signal);
+    const surplus = mayRemove ? [...this.#known].filter(([id]) => !wanted.has(id)) : [];
     const missing = [...wanted.values()].filter(({ id }) => !this.#known.has(id));
     let isChanged = false;
     // Surplus bridges go first: a new network may have the subnet or the VXLAN id of an old network.
-    for (const [id, bridge] of left) isChanged = (await this.#remove(id, bridge, signal)) || isChanged;
+    for (const [id, bridge] of surplus) isChanged = (await this.#remove(id, bridge, signal)) || isChanged;
     for (const each of missing) isChanged = (await this.#make(each, signal)) || isChanged;
     return isChanged;
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #list(signal: AbortSignal): Promise<void> {
     const networks = await this.#engine.networks({ [networkLabel]: "" }, signal);
     this.#known = new Map(networks.map(({ id, labels }) => [labels[networkLabel] ?? "", id]));
     for (const [id, bridge] of this.#known) this.#see(bridge, id);
-    this.#refusals.clear();
-    this.#isSure = true;
+    this.#errors.clear();
+    this.#isCurrent = true;
   }
 
   #see(bridge: string, id: string): void {
@@ -119,18 +123,18 @@ export class Bridges {
       const bridge = await this.#create(wanted, signal);
       this.#known.set(wanted.id, bridge);
       this.#see(bridge, wanted.id);
-      this.#refusals.delete(wanted.id);
+      this.#errors.delete(wanted.id);
       return true;
     } catch (error) {
-      this.#rethrowSilence(error, signal);
+      this.#rethrowIfUnavailable(error, signal);
       const reason = messageOf(error);
-      if (this.#refusals.get(wanted.id) !== reason) {
-        this.#log.warn("the engine makes no bridge for an overlay network", {
+      if (this.#errors.get(wanted.id) !== reason) {
+        this.#log.warn("cannot create the bridge of an overlay network", {
           network: wanted.head.name,
           error: reason,
         });
       }
-      this.#refusals.set(wanted.id, reason);
+      this.#errors.set(wanted.id, reason);
       return false;
     }
   }
@@ -152,16 +156,16 @@ export class Bridges {
       this.#known.delete(id);
       return true;
     } catch (error) {
-      this.#rethrowSilence(error, signal);
-      this.#log.debug("the bridge of an overlay network stays for now", { network: id, error: messageOf(error) });
+      this.#rethrowIfUnavailable(error, signal);
+      this.#log.debug("cannot remove the bridge of an overlay network yet", { network: id, error: messageOf(error) });
       return false;
     }
   }
 
-  #rethrowSilence(error: unknown, signal: AbortSignal): void {
+  #rethrowIfUnavailable(error: unknown, signal: AbortSignal): void {
     signal.throwIfAborted();
     if (!(error instanceof SwarmError) || error.kind !== "Unavailable") return;
-    this.#isSure = false;
+    this.#isCurrent = false;
     throw error;
   }
 }

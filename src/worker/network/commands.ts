@@ -5,7 +5,7 @@ import { macOf } from "./address.js";
 import { balancerPlans } from "./balancer/commands.js";
 import { type Batch, lines, nft, type Plan, parallel } from "./batch.js";
 import { without } from "./collections.js";
-import { acceptBatches, fenceText, guardText, peersText, portsText, removeGuard } from "./firewall.js";
+import { acceptBatches, firewallText, isolationText, peersText, portsText, removeFirewall } from "./firewall.js";
 import { bridgeName, type Change, portName } from "./kernel.js";
 import { tunnelName } from "./tunnel/tables.js";
 
@@ -45,9 +45,11 @@ export function planOf(changes: readonly Change[]): Plan {
     }
   }
   const entries = parallel(lines("bridge", bridge), lines("ip", neighbours));
-  const accepts = changes.filter((each) => each.kind === "guard").flatMap(({ udpPort }) => acceptBatches(udpPort));
+  const accepts = changes
+    .filter((each) => each.kind === "set firewall")
+    .flatMap(({ udpPort }) => acceptBatches(udpPort));
   const { early, late } = balancerPlans(changes);
-  // The guard comes before a port takes frames.
+  // The firewall comes before a port takes frames.
   return [...parallel([...rules, ...lines("ip", ports), ...parallel(entries, accepts)], early), ...late];
 }
 
@@ -68,10 +70,10 @@ function neighbourLine({ vni, ip6, ip }: Of<"neighbour">): string {
 
 function ruleBatches(change: Change): readonly Batch[] {
   switch (change.kind) {
-    case "guard":
-      return [nft(guardText(change))];
-    case "remove guard":
-      return removeGuard;
+    case "set firewall":
+      return [nft(firewallText(change))];
+    case "remove firewall":
+      return removeFirewall;
     case "add peers":
       return [nft(peersText("add", change.hosts))];
     case "remove peers":
@@ -80,8 +82,8 @@ function ruleBatches(change: Change): readonly Batch[] {
       const { from, to } = change;
       return [nft(portsText("delete", without(from, to)) + portsText("add", without(to, from)))];
     }
-    case "fence":
-      return [nft(fenceText(change.fence))];
+    case "isolation":
+      return [nft(isolationText(change.isolation))];
     default:
       return [];
   }

@@ -3,7 +3,7 @@
 import { balancerChanges } from "./balancer/difference.js";
 import { noBalancer } from "./balancer/tables.js";
 import { isSameSet, without } from "./collections.js";
-import type { Change, Fence, Guard, NetworkTable, Tables, VxlanPort } from "./kernel.js";
+import type { Change, FirewallRules, IngressIsolation, NetworkTable, Tables, VxlanPort } from "./kernel.js";
 import { isSameTunnel } from "./tunnel/tables.js";
 
 export function changesBetween(have: Tables, want: Tables): readonly Change[] {
@@ -14,8 +14,10 @@ export function changesBetween(have: Tables, want: Tables): readonly Change[] {
   return [
     ...(want.hasUplink && !have.hasUplink ? [{ kind: "add uplink" } as const] : []),
     ...(isSameTunnel(have.tunnel, want.tunnel) ? [] : [{ kind: "tunnel", tunnel: want.tunnel } as const]),
-    ...guardChanges(have.guard, want.guard),
-    ...(isSameFence(have.fence, want.fence) ? [] : [{ kind: "fence", fence: want.fence } as const]),
+    ...firewallChanges(have.firewall, want.firewall),
+    ...(isSameIsolation(have.isolation, want.isolation)
+      ? []
+      : [{ kind: "isolation", isolation: want.isolation } as const]),
     ...(hasRemains && !want.hasUplink ? [{ kind: "remove uplink" } as const] : []),
     ...gone.map((vni): Change => ({ kind: "remove port", vni })),
     ...[...want.networks].flatMap(([vni, table]) => networkChanges(vni, have.networks.get(vni), table)),
@@ -24,14 +26,14 @@ export function changesBetween(have: Tables, want: Tables): readonly Change[] {
   ];
 }
 
-function isSameFence(a: Fence | undefined, b: Fence | undefined): boolean {
+function isSameIsolation(a: IngressIsolation | undefined, b: IngressIsolation | undefined): boolean {
   return a && b ? a.subnet === b.subnet && isSameSet(a.balancers, b.balancers) : a === b;
 }
 
-function guardChanges(have: Guard | undefined, want: Guard | undefined): readonly Change[] {
-  if (!want) return have ? [{ kind: "remove guard" }] : [];
-  if (!have?.isWhole || have.udpPort !== want.udpPort) {
-    return [{ kind: "guard", udpPort: want.udpPort, peers: want.peers, ports: want.ports }];
+function firewallChanges(have: FirewallRules | undefined, want: FirewallRules | undefined): readonly Change[] {
+  if (!want) return have ? [{ kind: "remove firewall" }] : [];
+  if (!have?.isIntact || have.udpPort !== want.udpPort) {
+    return [{ kind: "set firewall", udpPort: want.udpPort, peers: want.peers, ports: want.ports }];
   }
   const added = without(want.peers, have.peers);
   const removed = without(have.peers, want.peers);
@@ -44,25 +46,25 @@ function guardChanges(have: Guard | undefined, want: Guard | undefined): readonl
 
 function networkChanges(vni: number, have: NetworkTable | undefined, want: NetworkTable): readonly Change[] {
   if (have && isSamePort(have.port, want.port)) {
-    return [...endpointChanges(vni, have.far, want), ...neighbourChanges(vni, have.far6, want.far6)];
+    return [...endpointChanges(vni, have.remote, want), ...neighbourChanges(vni, have.remote6, want.remote6)];
   }
   return [
     ...(have ? [{ kind: "remove port", vni } as const] : []),
     { kind: "add port", vni, port: want.port },
     ...endpointChanges(vni, new Map(), want),
-    ...neighbourChanges(vni, undefined, want.far6),
+    ...neighbourChanges(vni, undefined, want.remote6),
   ];
 }
 
 function isSamePort(a: VxlanPort, b: VxlanPort): boolean {
   if (a.isEncrypted !== b.isEncrypted) return false;
-  return a.local === b.local && a.udpPort === b.udpPort && a.mtu === b.mtu && a.isPlugged === b.isPlugged;
+  return a.local === b.local && a.udpPort === b.udpPort && a.mtu === b.mtu && a.isAttached === b.isAttached;
 }
 
 function endpointChanges(
   vni: number,
   have: ReadonlyMap<string, string>,
-  { far: want, port: { isEncrypted } }: NetworkTable,
+  { remote: want, port: { isEncrypted } }: NetworkTable,
 ): readonly Change[] {
   if (have === want) return [];
   const set = (ip: string, host: string): Change => ({
@@ -83,7 +85,11 @@ function endpointChanges(
   return changes;
 }
 
-function neighbourChanges(vni: number, have: NetworkTable["far6"], want: NetworkTable["far6"]): readonly Change[] {
+function neighbourChanges(
+  vni: number,
+  have: NetworkTable["remote6"],
+  want: NetworkTable["remote6"],
+): readonly Change[] {
   return [...new Set([...(have?.keys() ?? []), ...(want?.keys() ?? [])])]
     .filter((ip6) => have?.get(ip6) !== want?.get(ip6))
     .map((ip6) => ({ kind: "neighbour", vni, ip6, ip: want?.get(ip6) }));

@@ -1,5 +1,5 @@
-// Finds the endpoints of one network without a walk over all of them. `serving` and `far` return the same object until
-// their answer changes, so a comparison of two tables can skip it.
+// Finds the endpoints of one network without a walk over all of them. `serving` and `remote` return the same object
+// until their answer changes, so a comparison of two tables can skip it.
 
 import { EndpointState, type NetworkEndpoint } from "../../gen/skep/v1/dispatcher.js";
 
@@ -8,11 +8,11 @@ export class EndpointIndex {
   readonly #byService = new Groups();
   readonly #lost = new Set<NetworkEndpoint>();
   readonly #serving = new Map<string, readonly string[]>();
-  #far: { readonly local: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
+  #remote: { readonly local: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
 
   /** Without `before` it adds an endpoint, and without `after` it removes an endpoint. */
   replace(before: NetworkEndpoint | undefined, after: NetworkEndpoint | undefined): void {
-    if (before?.ip !== after?.ip || before?.host !== after?.host) this.#far = undefined;
+    if (before?.ip !== after?.ip || before?.host !== after?.host) this.#remote = undefined;
     if (before) {
       this.#byHost.delete(before.host, before);
       this.#byService.delete(before.serviceId, before);
@@ -48,11 +48,11 @@ export class EndpointIndex {
   }
 
   /** The endpoints of those hosts: address → host. */
-  far(local: string): ReadonlyMap<string, string> {
-    if (this.#far?.local === local) return this.#far.hosts;
+  remote(local: string): ReadonlyMap<string, string> {
+    if (this.#remote?.local === local) return this.#remote.hosts;
     const hosts = new Map<string, string>();
     for (const host of this.peers(local)) for (const { ip } of this.on(host)) hosts.set(ip, host);
-    this.#far = { local, hosts };
+    this.#remote = { local, hosts };
     return hosts;
   }
 }

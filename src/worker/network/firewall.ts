@@ -2,7 +2,7 @@
 
 import { type Batch, nft, optional } from "./batch.js";
 import { grouped } from "./collections.js";
-import type { Fence, Guard } from "./kernel.js";
+import type { FirewallRules, IngressIsolation } from "./kernel.js";
 import { type BaseChain, elementsText, noTableText, tableText } from "./nft.js";
 import { balancerAddress, namePort, uplinkAddress, uplinkName, uplinkSubnet } from "./uplink.js";
 
@@ -11,7 +11,7 @@ const lockSeconds = "5";
 const inputChain = "SKEP-INPUT";
 const forwardChain = "SKEP-FORWARD";
 
-export function guardChains(udpPort: number): readonly BaseChain[] {
+export function firewallChains(udpPort: number): readonly BaseChain[] {
   const publish = ["@ports", ". ip daddr @bound"].map(
     (set) => `meta l4proto . th dport ${set} fib daddr type local dnat to ${balancerAddress}`,
   );
@@ -70,13 +70,13 @@ export function acceptRules(udpPort: number): readonly string[] {
 export const jumps = { input: `INPUT -j ${inputChain}`, forward: `FORWARD -j ${forwardChain}` } as const;
 
 /** Uses one transaction, so that no frame is wrongly accepted or dropped in between. */
-export function guardText({ udpPort, peers, ports }: Omit<Guard, "isWhole">): string {
+export function firewallText({ udpPort, peers, ports }: Omit<FirewallRules, "isIntact">): string {
   const sets = [
     "set peers { type ipv4_addr; }",
     "set ports { type inet_proto . inet_service; }",
     "set bound { type inet_proto . inet_service . ipv4_addr; }",
   ];
-  return tableText("ip skep", sets, guardChains(udpPort)) + peersText("add", peers) + portsText("add", ports);
+  return tableText("ip skep", sets, firewallChains(udpPort)) + peersText("add", peers) + portsText("add", ports);
 }
 
 export function peersText(verb: "add" | "delete", hosts: Iterable<string>): string {
@@ -102,21 +102,21 @@ export function acceptBatches(udpPort: number): readonly Batch[] {
   ];
 }
 
-export const removeGuard: readonly Batch[] = [
+export const removeFirewall: readonly Batch[] = [
   nft(noTableText("ip skep")),
   ...Object.values(jumps).map((jump) => optional(iptables(`-D ${jump}`))),
   ...[inputChain, forwardChain].flatMap((chain) => [iptables(`-F ${chain}`), iptables(`-X ${chain}`)]).map(optional),
 ];
 
-export function fenceChains(subnet: string): readonly BaseChain[] {
+export function isolationChains(subnet: string): readonly BaseChain[] {
   const rules = [`ip daddr ${subnet} ip saddr != @balancers ip daddr != @balancers drop`];
   return [{ name: "c_fence", hook: "filter hook forward priority -200", rules }];
 }
 
-export function fenceText(fence: Fence | undefined): string {
-  if (!fence) return noTableText("bridge skep");
-  const table = tableText("bridge skep", ["set balancers { type ipv4_addr; }"], fenceChains(fence.subnet));
-  return table + elementsText("add", "bridge skep balancers", fence.balancers);
+export function isolationText(isolation: IngressIsolation | undefined): string {
+  if (!isolation) return noTableText("bridge skep");
+  const table = tableText("bridge skep", ["set balancers { type ipv4_addr; }"], isolationChains(isolation.subnet));
+  return table + elementsText("add", "bridge skep balancers", isolation.balancers);
 }
 
 export function iptables(words: string): Batch {

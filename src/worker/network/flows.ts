@@ -1,8 +1,8 @@
 // Finds UDP flows that lead to the wrong place. The kernel translates only the first packet of a flow, and a UDP flow
 // lasts while its client sends. So such a flow must be deleted.
 
-import { changedFronts } from "./balancer/difference.js";
-import { type Fronts, parseFront } from "./balancer/tables.js";
+import { changedFrontends } from "./balancer/difference.js";
+import { type Frontends, parseFrontend } from "./balancer/tables.js";
 import { without } from "./collections.js";
 import { balancerAddress } from "./uplink.js";
 
@@ -24,20 +24,23 @@ export function parseFlows(listing: string): readonly Flow[] {
   return [...flows.values()];
 }
 
-/** The addresses of the fronts that can carry UDP and lose a backend. */
-export function losingAddresses(from: Fronts, to: Fronts): readonly string[] {
-  return changedFronts(from, to)
-    .filter((front) => !front.startsWith("tcp/") && without(from.get(front) ?? [], new Set(to.get(front))).length > 0)
-    .map(parseFront)
+/** The addresses of the frontends that can carry UDP and lose a backend. */
+export function losingAddresses(from: Frontends, to: Frontends): readonly string[] {
+  return changedFrontends(from, to)
+    .filter(
+      (frontend) =>
+        !frontend.startsWith("tcp/") && without(from.get(frontend) ?? [], new Set(to.get(frontend))).length > 0,
+    )
+    .map(parseFrontend)
     .map((at) => ("ip" in at ? at.ip : balancerAddress));
 }
 
-/** Filters for `conntrack -D` that match the balancer's flows to targets that are not backends of their front. */
-export function staleInBalancer(flows: readonly Flow[], fronts: Fronts): readonly string[] {
+/** Filters for `conntrack -D` that match the balancer's flows to targets that are not backends of their frontend. */
+export function staleInBalancer(flows: readonly Flow[], frontends: Frontends): readonly string[] {
   const backends = new Map<string, readonly string[]>();
-  for (const [front, all] of fronts) {
-    const at = parseFront(front);
-    backends.set("ip" in at ? at.ip : front, all);
+  for (const [frontend, all] of frontends) {
+    const at = parseFrontend(frontend);
+    backends.set("ip" in at ? at.ip : frontend, all);
   }
   const filters = flows.flatMap(({ ip, port, target, targetPort }) => {
     if (ip === target) return [];

@@ -1,4 +1,4 @@
-// Brings the kernel's tables in line with the wanted tables. It remembers the kernel's entries, so a change does not
+// Makes the kernel's tables match the wanted tables. It remembers the kernel's entries, so a change does not
 // have to read them.
 
 import { type Clock, type Counter, type Gauge, type Log, type Metrics, messageOf } from "../../base/index.js";
@@ -20,10 +20,10 @@ export class KernelTables {
   readonly #flows: Gauge;
   readonly #flowsMax: Gauge;
   /** The tables after the last round; undefined: the round failed, or there was none. */
-  #left: Tables | undefined;
-  #isSure = false;
+  #applied: Tables | undefined;
+  #isCurrent = false;
   #readAtMs = Number.NEGATIVE_INFINITY;
-  #refused: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
+  #failed: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
 
   constructor(modules: KernelTablesModules) {
     this.#modules = modules;
@@ -39,61 +39,64 @@ export class KernelTables {
   }
 
   get hasUplink(): boolean {
-    return this.#left?.hasUplink ?? false;
+    return this.#applied?.hasUplink ?? false;
   }
 
   /** The kernel's error, if it refuses the changes of this network. */
-  refusalOf(vni: number): string | undefined {
-    return this.#refused?.vnis.has(vni) ? this.#refused.reason : undefined;
+  errorOf(vni: number): string | undefined {
+    return this.#failed?.vnis.has(vni) ? this.#failed.reason : undefined;
   }
 
   /** Makes the next round read the kernel. */
-  doubt(): void {
-    this.#isSure = false;
+  invalidate(): void {
+    this.#isCurrent = false;
   }
 
   /** A bridge came or went with the links on it, so a difference is no sign of another program. */
   forget(): void {
-    this.#left = undefined;
+    this.#applied = undefined;
   }
 
   /** After a failure it reads the tables again, and makes the missing changes. Calls must not overlap. */
-  async bring(kernel: Kernel, wanted: (have: Tables) => Tables): Promise<void> {
+  async reconcile(kernel: Kernel, wanted: (have: Tables) => Tables): Promise<void> {
     let failure: unknown;
     for (let tries = 0; ; tries += 1) {
-      const have = (this.#isSure && this.#left) || (await this.#read(kernel));
+      const have = (this.#isCurrent && this.#applied) || (await this.#read(kernel));
       const want = wanted(have);
       const changes = changesBetween(have, want);
       if (changes.length > 0 && tries === triesMax) {
         const vnis = new Set(changes.flatMap((change) => ("vni" in change ? change.vni : [])));
-        this.#refused = { vnis, reason: messageOf(failure) };
+        this.#failed = { vnis, reason: messageOf(failure) };
         throw failure;
       }
       try {
         if (changes.length > 0) await kernel.run(changes);
-        this.#left = want;
-        this.#refused = undefined;
+        this.#applied = want;
+        this.#failed = undefined;
         return;
       } catch (error) {
         failure = error;
-        this.#left = undefined;
+        this.#applied = undefined;
       }
     }
   }
 
   async #read(kernel: Kernel): Promise<Tables> {
-    const left = this.#left;
-    this.#left = undefined;
-    this.#isSure = true;
+    const applied = this.#applied;
+    this.#applied = undefined;
+    this.#isCurrent = true;
     this.#readAtMs = this.#modules.clock.monotonic();
     const [have, flows] = await Promise.all([kernel.read(), kernel.countFlows?.()]);
     this.#flows.set(flows?.count ?? 0);
     this.#flowsMax.set(flows?.max ?? 0);
-    const repairs = left ? changesBetween(have, left) : [];
+    const repairs = applied ? changesBetween(have, applied) : [];
     if (repairs.length > 0) {
       this.#repairs.add();
       const kinds = [...new Set(repairs.map(({ kind }) => kind))].join(", ");
-      this.#modules.log.info("overlay networks were altered and are put right", { changes: repairs.length, kinds });
+      this.#modules.log.info("repairing overlay networks that another program changed", {
+        changes: repairs.length,
+        kinds,
+      });
     }
     return have;
   }

@@ -12,12 +12,12 @@ export interface Tables {
   /** By VXLAN network id. */
   readonly networks: ReadonlyMap<number, NetworkTable>;
   /** Undefined: none of Skep's rules exist. */
-  readonly guard: Guard | undefined;
+  readonly firewall: FirewallRules | undefined;
   /** Whether the balancer's namespace exists, with the link to it. The name server listens on that link. */
   readonly hasUplink: boolean;
   readonly balancer: Balancer;
   /** Undefined: the node takes no part in the ingress network. */
-  readonly fence: Fence | undefined;
+  readonly isolation: IngressIsolation | undefined;
   /** Absent: no network is encrypted. */
   readonly tunnel?: Tunnel | undefined;
 }
@@ -28,9 +28,9 @@ export interface NetworkTable {
   /**
    * Endpoints on other hosts: address → host. "" means that the kernel has only a part of the entries for that address.
    */
-  readonly far: ReadonlyMap<string, string>;
+  readonly remote: ReadonlyMap<string, string>;
   /** IPv6 addresses on other hosts → the IPv4 address of the same endpoint. Absent: none. */
-  readonly far6?: ReadonlyMap<string, string>;
+  readonly remote6?: ReadonlyMap<string, string>;
 }
 
 export interface VxlanPort {
@@ -39,24 +39,24 @@ export interface VxlanPort {
   readonly udpPort: number;
   readonly mtu: number;
   /** Whether the port is up and attached to its bridge. It is detached when somebody removes the bridge. */
-  readonly isPlugged: boolean;
+  readonly isAttached: boolean;
   /** Set when the port is bound to the tunnel. */
   readonly isEncrypted?: true;
 }
 
 /** The firewall's rules: which VXLAN frames are accepted, and where DNS queries and published ports lead. */
-export interface Guard {
+export interface FirewallRules {
   readonly udpPort: number;
   /** The hosts whose frames are accepted. */
   readonly peers: ReadonlySet<string>;
   /** The ports that lead to the balancer: `tcp/8080`, or `tcp/8080/127.0.0.1` for only one address of the host. */
   readonly ports: ReadonlySet<string>;
   /** Whether no rule is missing or altered. */
-  readonly isWhole: boolean;
+  readonly isIntact: boolean;
 }
 
 /** Keeps the tasks in the ingress network apart. They exchange packets only with balancers. */
-export interface Fence {
+export interface IngressIsolation {
   /** "": the rule is missing or altered. */
   readonly subnet: string;
   readonly balancers: ReadonlySet<string>;
@@ -81,11 +81,11 @@ export type Change =
   | { readonly kind: "tunnel"; readonly tunnel: Tunnel | undefined }
   | { readonly kind: "remove endpoint"; readonly vni: number; readonly ip: string }
   /** Replaces all rules, with these peers and ports. */
-  | ({ readonly kind: "guard" } & Omit<Guard, "isWhole">)
-  /** Changes the guard's ports. Then it ends the UDP flows to the ports that changed. */
+  | ({ readonly kind: "set firewall" } & Omit<FirewallRules, "isIntact">)
+  /** Changes the firewall's ports. Then it ends the UDP flows to the ports that changed. */
   | { readonly kind: "publish"; readonly from: ReadonlySet<string>; readonly to: ReadonlySet<string> }
-  | { readonly kind: "fence"; readonly fence: Fence | undefined }
-  | { readonly kind: "remove guard" }
+  | { readonly kind: "isolation"; readonly isolation: IngressIsolation | undefined }
+  | { readonly kind: "remove firewall" }
   /** Makes an empty balancer, and replaces the remains of an earlier balancer. */
   | { readonly kind: "add uplink" }
   | { readonly kind: "remove uplink" }

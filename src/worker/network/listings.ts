@@ -4,12 +4,12 @@ import { ipOf, macOf } from "./address.js";
 import { balancerOf } from "./balancer/listings.js";
 import { type Batch, inBalancer, optional } from "./batch.js";
 import { grouped, isSameSet } from "./collections.js";
-import { acceptRules, fenceChains, guardChains, iptables, jumps } from "./firewall.js";
+import { acceptRules, firewallChains, iptables, isolationChains, jumps } from "./firewall.js";
 import { type Device, type Forwarding, isUp, type Neighbour, parseList, type Route } from "./iproute.js";
 import {
   bridgeName,
-  type Fence,
-  type Guard,
+  type FirewallRules,
+  type IngressIsolation,
   type NetworkTable,
   portName,
   type Tables,
@@ -24,8 +24,8 @@ export const listCommands = {
   links: { command: ["ip", "-d", "-j", "addr", "show"] },
   forwarding: { command: ["bridge", "-j", "fdb", "show"] },
   neighbours: { command: ["ip", "-j", "neigh", "show", "nud", "permanent"] },
-  guard: optional({ command: ["nft", "-j", "list", "table", "ip", "skep"] }),
-  fence: optional({ command: ["nft", "-j", "list", "table", "bridge", "skep"] }),
+  firewall: optional({ command: ["nft", "-j", "list", "table", "ip", "skep"] }),
+  isolation: optional({ command: ["nft", "-j", "list", "table", "bridge", "skep"] }),
   filter: iptables("-S"),
   balancerDevices: optional(inBalancer({ command: ["ip", "-j", "addr", "show"] })),
   balancerRoutes: optional(inBalancer({ command: ["ip", "-j", "-4", "route", "show", "table", "all"] })),
@@ -47,13 +47,13 @@ export function tablesOf(listings: Listings): Tables {
   const routes = parseList<Route>(listings.balancerRoutes);
   return {
     networks: new Map(networks),
-    guard: guardOf(listings),
+    firewall: firewallOf(listings),
     hasUplink:
       hasAddress(links, uplinkName, uplinkAddress) &&
       hasAddress(devices, balancerUplink, balancerAddress) &&
       routes.some(({ dst }) => dst === "default"),
     balancer: balancerOf({ links, forwarding, devices, routes, ruleset: parseListed(listings.balancerRules) }),
-    fence: fenceOf(listings.fence),
+    isolation: isolationOf(listings.isolation),
   };
 }
 
@@ -66,51 +66,51 @@ function portOf({ ifname, mtu, flags, master, linkinfo }: Device): readonly (rea
   const vni = Number(/^skx(\d+)$/.exec(ifname)?.[1] ?? Number.NaN);
   if (Number.isNaN(vni)) return [];
   const { id, local = "", port = 0, link } = linkinfo?.info_data ?? {};
-  const isPlugged = id === vni && master === bridgeName(vni) && flags.includes("UP");
-  return [[vni, { local, udpPort: port, mtu, isPlugged, ...(link === tunnelName && { isEncrypted: true }) }]];
+  const isAttached = id === vni && master === bridgeName(vni) && flags.includes("UP");
+  return [[vni, { local, udpPort: port, mtu, isAttached, ...(link === tunnelName && { isEncrypted: true }) }]];
 }
 
 function networkOf(port: VxlanPort, forwarding: readonly Forwarding[], neighbours: readonly Neighbour[]): NetworkTable {
   // An entry that leads past the tunnel counts as missing, so it is replaced.
   const entries = forwarding.filter(({ dst, viaIf }) => !port.isEncrypted || dst === undefined || viaIf === tunnelName);
   const families = grouped(neighbours, ({ dst }) => (dst.includes(":") ? "ipv6" : "ipv4"));
-  const far6 = families.get("ipv6")?.map(({ dst, lladdr = "" }) => [dst, ipOf(lladdr) ?? ""] as const);
-  return { port, far: farOf(entries, families.get("ipv4") ?? []), ...(far6 && { far6: new Map(far6) }) };
+  const remote6 = families.get("ipv6")?.map(({ dst, lladdr = "" }) => [dst, ipOf(lladdr) ?? ""] as const);
+  return { port, remote: remoteOf(entries, families.get("ipv4") ?? []), ...(remote6 && { remote6: new Map(remote6) }) };
 }
 
 /** An endpoint needs three entries: the host for its frames, the bridge port towards it, and the answer to ARP. */
-function farOf(forwarding: readonly Forwarding[], neighbours: readonly Neighbour[]): ReadonlyMap<string, string> {
+function remoteOf(forwarding: readonly Forwarding[], neighbours: readonly Neighbour[]): ReadonlyMap<string, string> {
   const hosts = new Map<string, string>();
   const bridged = new Set<string>();
   for (const { mac, dst, master, state } of forwarding) {
     if (dst !== undefined) hosts.set(mac, dst);
     else if (master !== undefined && state === "static") bridged.add(mac);
   }
-  const far = new Map<string, string>();
+  const remote = new Map<string, string>();
   for (const { dst: ip, lladdr = "" } of neighbours) {
     const mac = macOf(ip);
-    far.set(ip, lladdr === mac && bridged.has(mac) ? (hosts.get(mac) ?? "") : "");
+    remote.set(ip, lladdr === mac && bridged.has(mac) ? (hosts.get(mac) ?? "") : "");
   }
   for (const mac of [...hosts.keys(), ...bridged]) {
     const ip = ipOf(mac);
-    if (ip !== undefined && !far.has(ip)) far.set(ip, "");
+    if (ip !== undefined && !remote.has(ip)) remote.set(ip, "");
   }
-  return far;
+  return remote;
 }
 
-function guardOf({ guard, filter }: Listings): Guard | undefined {
-  const listed = parseListed(guard);
+function firewallOf({ firewall, filter }: Listings): FirewallRules | undefined {
+  const listed = parseListed(firewall);
   const lines = filter.split("\n").filter((line) => /SKEP-(INPUT|FORWARD)/.test(line));
   if (listed.length === 0 && lines.length === 0) return undefined;
   const rules = rulesIn(listed);
   const udpPort = Number(rules[0]?.expr?.find(({ match }) => typeof match?.right === "number")?.match?.right ?? 0);
   const accepts = new Set(lines.filter((line) => line.startsWith("-A SKEP-")));
-  const isWhole =
-    areRulesOf(guardChains(udpPort), rules) &&
+  const isIntact =
+    areRulesOf(firewallChains(udpPort), rules) &&
     isSameSet(accepts, new Set(acceptRules(udpPort))) &&
     Object.values(jumps).every((jump) => lines.includes(`-A ${jump}`));
   const ports = ["ports", "bound"].flatMap((set) => elementsIn<ListedPort>(listed, set)).map(publishedOf);
-  return { udpPort, peers: new Set(elementsIn<string>(listed, "peers")), ports: new Set(ports), isWhole };
+  return { udpPort, peers: new Set(elementsIn<string>(listed, "peers")), ports: new Set(ports), isIntact };
 }
 
 interface ListedPort {
@@ -124,11 +124,11 @@ function publishedOf({ concat: [protocol, ...rest] }: ListedPort): string {
   return [protocols[protocol] ?? protocol, ...rest].join("/");
 }
 
-function fenceOf(listing: string): Fence | undefined {
+function isolationOf(listing: string): IngressIsolation | undefined {
   const listed = parseListed(listing);
   if (listed.length === 0) return undefined;
   const rules = rulesIn(listed);
   const { prefix } = (rules[0]?.expr?.[0]?.match?.right ?? {}) as { readonly prefix?: { addr: string; len: number } };
-  const subnet = prefix && areRulesOf(fenceChains(""), rules) ? `${prefix.addr}/${prefix.len}` : "";
+  const subnet = prefix && areRulesOf(isolationChains(""), rules) ? `${prefix.addr}/${prefix.len}` : "";
   return { subnet, balancers: new Set(elementsIn<string>(listed, "balancers")) };
 }

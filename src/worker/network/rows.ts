@@ -39,7 +39,7 @@ export class NetworkRows {
   #head: NetworkHead;
   #digest = 0;
   /** False once the digest differed from the manager's: then all rows are needed again. */
-  #isSure = true;
+  #matchesManager = true;
   readonly #rows = new Map<string, HeldRow>();
   readonly #services = new Map<string, NetworkService>();
   /** The number of each task's addresses in this network. */
@@ -60,7 +60,7 @@ export class NetworkRows {
 
   /** The digest that managers compare; 0 = unsure. */
   get digest(): number {
-    return this.#isSure ? this.#digest : 0;
+    return this.#matchesManager ? this.#digest : 0;
   }
 
   /** Grows with each change. */
@@ -88,8 +88,8 @@ export class NetworkRows {
     const kept = new Set(part.whole ? put.map(([key]) => key) : []);
     const removed = part.whole ? [...this.#rows.keys()].filter((key) => !kept.has(key)) : part.removed;
     for (const key of removed) this.#replace(key, undefined);
-    this.#isSure = this.#digest === part.digest;
-    return { put, removed, isEqual: this.#isSure };
+    this.#matchesManager = this.#digest === part.digest;
+    return { put, removed, isEqual: this.#matchesManager };
   }
 
   /** Returns the row's key. */

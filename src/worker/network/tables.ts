@@ -1,9 +1,9 @@
 // Derives the tables that the kernel should have from the rows of this node.
 
 import { ipv6Of, isEncrypted } from "../../model/index.js";
-import { type Balancer, noBalancer, parseFront } from "./balancer/tables.js";
-import { isBalancer, portFront, wantedBalancer } from "./balancer/wanted.js";
-import type { Fence, NetworkTable, Tables } from "./kernel.js";
+import { type Balancer, noBalancer, parseFrontend } from "./balancer/tables.js";
+import { isBalancer, portFrontend, wantedBalancer } from "./balancer/wanted.js";
+import type { IngressIsolation, NetworkTable, Tables } from "./kernel.js";
 import type { KnownNetwork } from "./rows.js";
 import { wantedTunnel } from "./tunnel/tables.js";
 
@@ -12,10 +12,10 @@ export const defaultUdpPort = 4789;
 
 export const noTables: Tables = {
   networks: new Map(),
-  guard: undefined,
+  firewall: undefined,
   hasUplink: false,
   balancer: noBalancer,
-  fence: undefined,
+  isolation: undefined,
 };
 
 /** `local`: this host's data-path address. */
@@ -27,39 +27,41 @@ export function wantedTables(networks: readonly KnownNetwork[], local: string): 
   for (const network of networks) {
     const { vni, mtu } = network.head;
     udpPort = network.head.udpPort || defaultUdpPort;
-    const far = network.index.far(local);
+    const remote = network.index.remote(local);
     for (const host of network.index.peers(local)) peers.add(host);
     const port = {
       local,
       udpPort,
       mtu,
-      isPlugged: true,
+      isAttached: true,
       ...(isEncrypted(network.head) && { isEncrypted: true as const }),
     };
-    tables.set(vni, { port, far, ...far6Of(network, far) });
+    tables.set(vni, { port, remote, ...remote6Of(network, remote) });
   }
   const ingress = networks.filter(({ head }) => head.ingress);
   return {
     networks: tables,
-    guard: { udpPort, peers, ports: new Set(ingress.flatMap(portsOf)), isWhole: true },
+    firewall: { udpPort, peers, ports: new Set(ingress.flatMap(portsOf)), isIntact: true },
     hasUplink: true,
     balancer: wantedBalancer(networks, local),
-    fence: ingress.map(fenceOf).at(-1),
+    isolation: ingress.map(isolationOf).at(-1),
     tunnel: wantedTunnel(networks, local, udpPort),
   };
 }
 
-function far6Of({ head }: KnownNetwork, far: NetworkTable["far"]): Pick<NetworkTable, "far6"> {
-  return head.subnet6 ? { far6: new Map([...far.keys()].map((ip) => [ipv6Of(head, ip) ?? "", ip])) } : {};
+function remote6Of({ head }: KnownNetwork, remote: NetworkTable["remote"]): Pick<NetworkTable, "remote6"> {
+  return head.subnet6 ? { remote6: new Map([...remote.keys()].map((ip) => [ipv6Of(head, ip) ?? "", ip])) } : {};
 }
 
 function portsOf(ingress: KnownNetwork): readonly string[] {
   return [...ingress.services()]
     .flatMap(({ ports }) => ports)
-    .map((port) => (port.hostIp && port.hostIp !== "0.0.0.0" ? `${portFront(port)}/${port.hostIp}` : portFront(port)));
+    .map((port) =>
+      port.hostIp && port.hostIp !== "0.0.0.0" ? `${portFrontend(port)}/${port.hostIp}` : portFrontend(port),
+    );
 }
 
-function fenceOf(ingress: KnownNetwork): Fence {
+function isolationOf(ingress: KnownNetwork): IngressIsolation {
   const balancers = [...ingress.endpoints()].filter(isBalancer).map(({ ip }) => ip);
   return { subnet: ingress.head.subnet, balancers: new Set(balancers) };
 }
@@ -69,29 +71,29 @@ function fenceOf(ingress: KnownNetwork): Fence {
  * them.
  */
 export function withUnknown(known: Tables, have: Tables): Tables {
-  if (!have.guard) return known;
-  const udpPort = known.guard?.udpPort ?? have.guard.udpPort;
-  const peers = new Set([...have.guard.peers, ...(known.guard?.peers ?? [])]);
+  if (!have.firewall) return known;
+  const udpPort = known.firewall?.udpPort ?? have.firewall.udpPort;
+  const peers = new Set([...have.firewall.peers, ...(known.firewall?.peers ?? [])]);
   const networks = new Map([...have.networks, ...known.networks]);
-  const ports = (known.fence && known.guard?.ports) || have.guard.ports;
+  const ports = (known.isolation && known.firewall?.ports) || have.firewall.ports;
   return {
     networks,
-    guard: { udpPort, peers, ports, isWhole: true },
+    firewall: { udpPort, peers, ports, isIntact: true },
     hasUplink: have.hasUplink || known.hasUplink,
-    balancer: have.hasUplink ? withUnknownFronts(known, have.balancer) : known.balancer,
-    fence: known.fence ?? have.fence,
+    balancer: have.hasUplink ? withUnknownFrontends(known, have.balancer) : known.balancer,
+    isolation: known.isolation ?? have.isolation,
     tunnel: known.tunnel ?? have.tunnel,
   };
 }
 
-function withUnknownFronts({ networks, balancer, fence }: Tables, have: Balancer): Balancer {
+function withUnknownFrontends({ networks, balancer, isolation }: Tables, have: Balancer): Balancer {
   if (!balancer.rules) return have;
-  const unknown = [...(have.rules?.fronts ?? [])].filter(([front]) => {
-    const at = parseFront(front);
-    return "vni" in at ? !networks.has(at.vni) : !fence;
+  const unknown = [...(have.rules?.frontends ?? [])].filter(([frontend]) => {
+    const at = parseFrontend(frontend);
+    return "vni" in at ? !networks.has(at.vni) : !isolation;
   });
   return {
-    legs: new Map([...have.legs, ...balancer.legs]),
-    rules: { ...balancer.rules, fronts: new Map([...unknown, ...balancer.rules.fronts]) },
+    interfaces: new Map([...have.interfaces, ...balancer.interfaces]),
+    rules: { ...balancer.rules, frontends: new Map([...unknown, ...balancer.rules.frontends]) },
   };
 }

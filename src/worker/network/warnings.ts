@@ -38,7 +38,7 @@ export class Warnings {
     this.#count.set(texts.length, { kind });
     if (deepEqual(before, after)) return;
     for (const warning of after) if (!before.includes(warning)) log.warn("network warning", { warning });
-    for (const warning of before) if (!texts.includes(warning)) log.info("network warning is over", { warning });
+    for (const warning of before) if (!texts.includes(warning)) log.info("network warning cleared", { warning });
     this.#shown[kind] = after;
     changed();
   }

@@ -83,8 +83,8 @@ class Node {
     return isDone;
   }
 
-  get far(): Record<string, string> {
-    return Object.fromEntries(this.kernel.networks.get(4097)?.far ?? []);
+  get remote(): Record<string, string> {
+    return Object.fromEntries(this.kernel.networks.get(4097)?.remote ?? []);
   }
 
   get bridges(): readonly string[] {
@@ -105,12 +105,12 @@ describe("a network that a leader tells of", () => {
       Options: { "com.docker.network.bridge.name": "skn4097", "com.docker.network.driver.mtu": "1450" },
       IPAM: { Config: [{ Subnet: "10.0.1.0/24", Gateway: "10.0.1.1", IPRange: "10.0.1.1/32" }] },
     });
-    expect(node.far).toEqual({ "10.0.1.12": "10.30.0.2" });
-    expect(node.kernel.guard).toEqual({
+    expect(node.remote).toEqual({ "10.0.1.12": "10.30.0.2" });
+    expect(node.kernel.firewall).toEqual({
       udpPort: 4789,
       peers: new Set(["10.30.0.2"]),
       ports: new Set(),
-      isWhole: true,
+      isIntact: true,
     });
     expect((await node.networks.joining(place, signal)).places).toEqual([
       { bridge: node.engine.localNetworks[0]?.id, ip: "10.0.1.11" },
@@ -125,10 +125,10 @@ describe("a network that a leader tells of", () => {
     const { digest } = aWhole("n1", aHead(), [aRow("10.0.1.11", own), aRow("10.0.1.13", "10.30.0.3")]);
     const part = { ...whole, head: undefined, whole: false };
     await node.tell({ ...part, rows: [aRow("10.0.1.13", "10.30.0.3")], removed: ["10.0.1.12"], digest });
-    expect(node.far).toEqual({ "10.0.1.13": "10.30.0.3" });
+    expect(node.remote).toEqual({ "10.0.1.13": "10.30.0.3" });
     expect(node.networks.held).toEqual([{ id: "n1", digest }]);
     await node.tell({ ...part, rows: [], gone: true, digest: 0 });
-    expect([node.kernel.networks.size, node.kernel.guard, node.bridges]).toEqual([0, undefined, []]);
+    expect([node.kernel.networks.size, node.kernel.firewall, node.bridges]).toEqual([0, undefined, []]);
     expect((await node.state.load()).networks).toEqual([]);
   });
 
@@ -171,9 +171,9 @@ describe("a daemon that begins again without a leader", () => {
     const node = await Node.start();
     await node.tell(aWhole("n1", aHead(), rows));
     node.kernel.networks.clear();
-    node.kernel.guard = undefined;
+    node.kernel.firewall = undefined;
     await node.restart();
-    expect(node.far).toEqual({ "10.0.1.12": "10.30.0.2" });
+    expect(node.remote).toEqual({ "10.0.1.12": "10.30.0.2" });
   });
 
   test("removes what nobody remembers only after a leader has told everything", async () => {
@@ -183,10 +183,10 @@ describe("a daemon that begins again without a leader", () => {
       { kind: "network", id: "n1", head: undefined, put: [], removed: ["10.0.1.11", "10.0.1.12"] },
     ]);
     await node.restart();
-    expect([node.far, node.bridges]).toEqual([{ "10.0.1.12": "10.30.0.2" }, ["web"]]);
+    expect([node.remote, node.bridges]).toEqual([{ "10.0.1.12": "10.30.0.2" }, ["web"]]);
     node.networks.confirm();
     await node.clock.advance(1_000);
-    expect([node.kernel.networks.size, node.kernel.guard, node.bridges]).toEqual([0, undefined, []]);
+    expect([node.kernel.networks.size, node.kernel.firewall, node.bridges]).toEqual([0, undefined, []]);
   });
 });
 
@@ -195,21 +195,21 @@ describe("what somebody alters", () => {
     const node = await Node.start();
     await node.tell(aWhole("n1", aHead(), rows));
     node.kernel.networks.clear();
-    node.kernel.guard = undefined;
+    node.kernel.firewall = undefined;
     await node.clock.advance(31_000);
-    expect(node.far).toEqual({ "10.0.1.12": "10.30.0.2" });
-    expect(node.kernel.guard).toMatchObject({ isWhole: true });
+    expect(node.remote).toEqual({ "10.0.1.12": "10.30.0.2" });
+    expect(node.kernel.firewall).toMatchObject({ isIntact: true });
   });
 
   test("is told; what was left undone is no alteration", async () => {
-    const altered = "overlay networks were altered and are put right";
+    const altered = "repairing overlay networks that another program changed";
     const node = await Node.start();
     node.engine.freeze();
     await node.tell(aWhole("n1", aHead(), rows));
     node.engine.recover();
     node.networks.engineBack();
     await node.clock.advance(60_000);
-    expect(node.far).toEqual({ "10.0.1.12": "10.30.0.2" });
+    expect(node.remote).toEqual({ "10.0.1.12": "10.30.0.2" });
     // The leader no longer names the network. The node kept it until that was certain.
     await node.state.write([{ kind: "network", id: "n1", head: undefined, put: [], removed: [] }]);
     await node.restart();
@@ -218,7 +218,7 @@ describe("what somebody alters", () => {
     expect(node.kernel.networks.size).toBe(0);
     expect(node.said).not.toContain(altered);
     await node.tell(aWhole("n1", aHead(), rows));
-    node.kernel.guard = undefined;
+    node.kernel.firewall = undefined;
     await node.clock.advance(60_000);
     expect(node.said).toContain(altered);
   });
@@ -230,10 +230,10 @@ describe("what somebody alters", () => {
     const table = node.kernel.networks.get(4097);
     if (!bridge || !table) throw new Error("no bridge");
     await node.engine.removeNetwork(bridge.id, signal);
-    node.kernel.networks.set(4097, { port: { ...table.port, isPlugged: false }, far: new Map() });
+    node.kernel.networks.set(4097, { port: { ...table.port, isAttached: false }, remote: new Map() });
     await node.clock.advance(1_000);
-    expect([node.bridges, node.far]).toEqual([["web"], { "10.0.1.12": "10.30.0.2" }]);
-    expect(node.kernel.networks.get(4097)?.port.isPlugged).toBe(true);
+    expect([node.bridges, node.remote]).toEqual([["web"], { "10.0.1.12": "10.30.0.2" }]);
+    expect(node.kernel.networks.get(4097)?.port.isAttached).toBe(true);
   });
 });
 
@@ -245,7 +245,7 @@ describe("what fails", () => {
     node.engine.crash();
     node.networks.engineBack();
     expect(await node.tell(aWhole("n1", aHead(), [...rows, aRow("10.0.1.13", "10.30.0.3")]))).toBe(true);
-    expect(Object.keys(node.far)).toEqual(["10.0.1.12", "10.0.1.13"]);
+    expect(Object.keys(node.remote)).toEqual(["10.0.1.12", "10.0.1.13"]);
     const waiting = node.networks.joining(place, signal);
     node.engine.recover();
     node.networks.engineBack();
@@ -284,6 +284,6 @@ test("a node that leaves takes everything along", async () => {
   const node = await Node.start();
   await node.tell(aWhole("n1", aHead(), rows));
   await node.networks.removeAll(signal);
-  expect([node.kernel.networks.size, node.kernel.guard, node.bridges]).toEqual([0, undefined, []]);
+  expect([node.kernel.networks.size, node.kernel.firewall, node.bridges]).toEqual([0, undefined, []]);
   expect((await node.state.load()).networks).toEqual([]);
 });

@@ -3,7 +3,14 @@
 import { EndpointState, type NetworkHead, type NetworkPart, NetworkRow } from "../../../src/gen/skep/v1/dispatcher.js";
 import { networkDigest, networkRowHash } from "../../../src/model/index.js";
 import { SimBalancer } from "../../../src/sim/cluster/balancer.js";
-import type { Change, Fence, Guard, Kernel, NetworkTable, Tables } from "../../../src/worker/index.js";
+import type {
+  Change,
+  FirewallRules,
+  IngressIsolation,
+  Kernel,
+  NetworkTable,
+  Tables,
+} from "../../../src/worker/index.js";
 
 export const own = "10.30.0.1";
 
@@ -35,9 +42,9 @@ export function aWhole(networkId: string, head: NetworkHead, rows: readonly Buff
 
 export class FakeKernel implements Kernel {
   networks = new Map<number, NetworkTable>();
-  guard: Guard | undefined;
+  firewall: FirewallRules | undefined;
   hasUplink = false;
-  fence: Fence | undefined;
+  isolation: IngressIsolation | undefined;
   readonly balancer = new SimBalancer(() => "bridge");
   missing = "";
   /** The host refuses every change of this network. */
@@ -53,10 +60,10 @@ export class FakeKernel implements Kernel {
     this.reads += 1;
     return Promise.resolve({
       networks: new Map(this.networks),
-      guard: this.guard,
+      firewall: this.firewall,
       hasUplink: this.hasUplink,
       balancer: this.balancer.tables,
-      fence: this.fence,
+      isolation: this.isolation,
     });
   }
 
@@ -71,19 +78,19 @@ export class FakeKernel implements Kernel {
     switch (change.kind) {
       case "add port":
         if (this.networks.has(change.vni)) return false;
-        this.networks.set(change.vni, { port: change.port, far: new Map() });
+        this.networks.set(change.vni, { port: change.port, remote: new Map() });
         return true;
       case "remove port":
         return this.networks.delete(change.vni);
       case "set endpoint":
-        return this.#endpoints(change.vni, (far) => far.set(change.ip, change.host));
+        return this.#endpoints(change.vni, (remote) => remote.set(change.ip, change.host));
       case "remove endpoint":
-        return this.#endpoints(change.vni, (far) => far.delete(change.ip));
-      case "guard":
-        this.guard = { udpPort: change.udpPort, peers: new Set(change.peers), ports: change.ports, isWhole: true };
+        return this.#endpoints(change.vni, (remote) => remote.delete(change.ip));
+      case "set firewall":
+        this.firewall = { udpPort: change.udpPort, peers: new Set(change.peers), ports: change.ports, isIntact: true };
         return true;
-      case "remove guard":
-        this.guard = undefined;
+      case "remove firewall":
+        this.firewall = undefined;
         return true;
       case "add uplink":
       case "remove uplink":
@@ -91,35 +98,35 @@ export class FakeKernel implements Kernel {
         this.balancer.forget();
         return true;
       case "publish":
-        this.guard &&= { ...this.guard, ports: change.to };
-        return this.guard !== undefined;
-      case "fence":
-        this.fence = change.fence;
+        this.firewall &&= { ...this.firewall, ports: change.to };
+        return this.firewall !== undefined;
+      case "isolation":
+        this.isolation = change.isolation;
         return true;
       case "add peers":
       case "remove peers": {
-        const peers = new Set(this.guard?.peers);
+        const peers = new Set(this.firewall?.peers);
         for (const host of change.hosts) {
           if (change.kind === "add peers") peers.add(host);
           else peers.delete(host);
         }
-        this.guard = this.guard && { ...this.guard, peers };
-        return this.guard !== undefined;
+        this.firewall = this.firewall && { ...this.firewall, peers };
+        return this.firewall !== undefined;
       }
       case "tunnel":
       case "neighbour":
-        throw new Error("this kernel has neither WireGuard nor IPv6");
+        throw new Error("this kernel has neither WireFirewall nor IPv6");
       default:
         return this.balancer.make(change) === undefined;
     }
   }
 
-  #endpoints(vni: number, change: (far: Map<string, string>) => unknown): boolean {
+  #endpoints(vni: number, change: (remote: Map<string, string>) => unknown): boolean {
     const table = this.networks.get(vni);
     if (!table) return false;
-    const far = new Map(table.far);
-    change(far);
-    this.networks.set(vni, { ...table, far });
+    const remote = new Map(table.remote);
+    change(remote);
+    this.networks.set(vni, { ...table, remote });
     return true;
   }
 }

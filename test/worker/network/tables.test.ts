@@ -2,29 +2,29 @@
 
 import { describe, expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
-import type { Guard, NetworkTable, Tables } from "../../../src/worker/index.js";
+import type { FirewallRules, NetworkTable, Tables } from "../../../src/worker/index.js";
 import { macOf } from "../../../src/worker/network/address.js";
 import type { Plan } from "../../../src/worker/network/batch.js";
 import { planOf } from "../../../src/worker/network/commands.js";
 import { changesBetween } from "../../../src/worker/network/difference.js";
-import { acceptRules, guardChains } from "../../../src/worker/network/firewall.js";
+import { acceptRules, firewallChains } from "../../../src/worker/network/firewall.js";
 import { tablesOf } from "../../../src/worker/network/listings.js";
 import { ruleMark } from "../../../src/worker/network/nft.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
 import { noTables as nothing, wantedTables, withUnknown } from "../../../src/worker/network/tables.js";
 import { aHead, aRow, aWhole, FakeKernel, own } from "./support.js";
 
-const port = { local: own, udpPort: 4789, mtu: 1450, isPlugged: true };
+const port = { local: own, udpPort: 4789, mtu: 1450, isAttached: true };
 
-function tables(far: Record<string, string>, guard?: Partial<Guard>): Tables {
-  const table: NetworkTable = { port, far: new Map(Object.entries(far)) };
-  const peers = new Set(Object.values(far));
+function tables(remote: Record<string, string>, firewall?: Partial<FirewallRules>): Tables {
+  const table: NetworkTable = { port, remote: new Map(Object.entries(remote)) };
+  const peers = new Set(Object.values(remote));
   return {
     networks: new Map([[4097, table]]),
-    guard: { udpPort: 4789, peers, ports: new Set(), isWhole: true, ...guard },
+    firewall: { udpPort: 4789, peers, ports: new Set(), isIntact: true, ...firewall },
     hasUplink: true,
-    balancer: { legs: new Map(), rules: { fronts: new Map(), lost: new Set() } },
-    fence: undefined,
+    balancer: { interfaces: new Map(), rules: { frontends: new Map(), lost: new Set() } },
+    isolation: undefined,
   };
 }
 
@@ -45,7 +45,7 @@ test("what nobody remembers stays until a leader has told everything", () => {
   expect(withUnknown(nothing, have)).toEqual(have);
   const known = { ...tables({ "10.0.1.13": "10.30.0.3" }) };
   expect(withUnknown(known, have).networks).toEqual(known.networks);
-  expect([...(withUnknown(known, have).guard?.peers ?? [])].sort()).toEqual(["10.30.0.2", "10.30.0.3"]);
+  expect([...(withUnknown(known, have).firewall?.peers ?? [])].sort()).toEqual(["10.30.0.2", "10.30.0.3"]);
 });
 
 describe("changes", () => {
@@ -72,15 +72,15 @@ describe("changes", () => {
     ],
     [
       "somebody altered the rules",
-      tables({ "10.0.1.12": "h2" }, { isWhole: false }),
+      tables({ "10.0.1.12": "h2" }, { isIntact: false }),
       tables({ "10.0.1.12": "h2" }),
-      [{ kind: "guard", udpPort: 4789, peers: new Set(["h2"]), ports: new Set() }],
+      [{ kind: "set firewall", udpPort: 4789, peers: new Set(["h2"]), ports: new Set() }],
     ],
     [
       "the last network goes",
       tables({}),
       nothing,
-      [{ kind: "remove guard" }, { kind: "remove uplink" }, { kind: "remove port", vni: 4097 }],
+      [{ kind: "remove firewall" }, { kind: "remove uplink" }, { kind: "remove port", vni: 4097 }],
     ],
   ] as const) {
     test(title, () => expect(changesBetween(have, want)).toEqual(expected));
@@ -88,7 +88,7 @@ describe("changes", () => {
 
   test("a port without its bridge is made anew, with its endpoints", () => {
     const want = tables({ "10.0.1.12": "h2" });
-    const have = { ...want, networks: new Map([[4097, { port: { ...port, isPlugged: false }, far: new Map() }]]) };
+    const have = { ...want, networks: new Map([[4097, { port: { ...port, isAttached: false }, remote: new Map() }]]) };
     expect(changesBetween(have, want)).toEqual([
       { kind: "remove port", vni: 4097 },
       { kind: "add port", vni: 4097, port },
@@ -104,38 +104,38 @@ describe("changes", () => {
       const peers = new Set<string>();
       for (let vni = 4097; vni < 4100; vni += 1) {
         if (draw(3) === 0) continue;
-        const far = new Map<string, string>();
+        const remote = new Map<string, string>();
         for (let last = 2; last < 8; last += 1)
-          if (draw(2) === 0) far.set(`10.0.1.${last}`, draw(4) ? `h${draw(3)}` : "");
-        for (const host of far.values()) if (host !== "") peers.add(host);
-        networks.set(vni, { port: { ...port, mtu: 1400 + draw(2), isPlugged: draw(4) > 0 }, far });
+          if (draw(2) === 0) remote.set(`10.0.1.${last}`, draw(4) ? `h${draw(3)}` : "");
+        for (const host of remote.values()) if (host !== "") peers.add(host);
+        networks.set(vni, { port: { ...port, mtu: 1400 + draw(2), isAttached: draw(4) > 0 }, remote });
       }
       return {
         ...nothing,
         networks,
-        guard: networks.size > 0 ? { udpPort: 4789, peers, ports: new Set(), isWhole: draw(4) > 0 } : undefined,
+        firewall: networks.size > 0 ? { udpPort: 4789, peers, ports: new Set(), isIntact: draw(4) > 0 } : undefined,
         hasUplink: networks.size > 0 && draw(4) > 0,
       };
     };
-    const whole = ({ networks, guard }: Tables): Tables => ({
+    const whole = ({ networks, firewall }: Tables): Tables => ({
       ...nothing,
       networks: new Map(
         [...networks].map(([vni, table]) => [
           vni,
           {
-            port: { ...table.port, isPlugged: true },
-            far: new Map([...table.far].filter(([, host]) => host !== "")),
+            port: { ...table.port, isAttached: true },
+            remote: new Map([...table.remote].filter(([, host]) => host !== "")),
           },
         ]),
       ),
-      guard: guard && { ...guard, isWhole: true },
-      hasUplink: guard !== undefined,
+      firewall: firewall && { ...firewall, isIntact: true },
+      hasUplink: firewall !== undefined,
     });
     for (let round = 0; round < 300; round += 1) {
       const kernel = new FakeKernel();
       const [have, want] = [drawn(), whole(drawn())];
       kernel.networks = new Map(have.networks);
-      kernel.guard = have.guard;
+      kernel.firewall = have.firewall;
       kernel.hasUplink = have.hasUplink;
       await kernel.run(changesBetween(have, want));
       expect(await kernel.read()).toEqual(want);
@@ -155,14 +155,14 @@ describe("command lines", () => {
   const inputs = (plan: Plan): readonly string[] =>
     plan.flatMap((step) => ("branches" in step ? step.branches.flatMap(inputs) : (step.input ?? [])));
 
-  test("a new network gets its guard, then its port, then its endpoints; a new balancer does not wait", () => {
+  test("a new network gets its firewall, then its port, then its endpoints; a new balancer does not wait", () => {
     const plan = planOf(changesBetween(nothing, tables({ "10.0.1.12": "10.30.0.2" })));
     expect(programs(plan)).toBe(
       "(nft ip ((bridge | ip) | iptables-restore iptables iptables) | ip ip (nft | ip sh sh ip))",
     );
-    const [guard, ...rest] = inputs(plan);
-    expect(guard).toContain("udp dport 4789 ip saddr != @peers drop");
-    expect(guard).toContain("peers { 10.30.0.2 }");
+    const [firewall, ...rest] = inputs(plan);
+    expect(firewall).toContain("udp dport 4789 ip saddr != @peers drop");
+    expect(firewall).toContain("peers { 10.30.0.2 }");
     expect(rest.slice(0, 3)).toEqual([
       [
         "link add skx4097 mtu 1450 type vxlan id 4097 dstport 4789 local 10.30.0.1 nolearning proxy",
@@ -176,9 +176,9 @@ describe("command lines", () => {
   });
 
   test("a working balancer waits for the way to its backends", () => {
-    const to = { fronts: new Map([["tcp/80", ["10.0.1.12:80"]]]), lost: new Set<string>() };
+    const to = { frontends: new Map([["tcp/80", ["10.0.1.12:80"]]]), lost: new Set<string>() };
     const endpoint = { kind: "set endpoint", vni: 4097, ip: "10.0.1.12", host: "10.30.0.2" } as const;
-    const from = { ...to, fronts: new Map() };
+    const from = { ...to, frontends: new Map() };
     expect(programs(planOf([endpoint, { kind: "balance", from, to }]))).toBe("(bridge | ip) nft");
   });
 
@@ -211,16 +211,16 @@ describe("what the kernel lists", () => {
       { dst: "10.0.1.14", dev: "skx4097", lladdr: "02:42:0a:00:01:0e", state: ["PERMANENT"] },
       { dst: "10.9.9.9", dev: "eth0", lladdr: "02:42:0a:00:01:0c", state: ["PERMANENT"] },
     ]),
-    guard: JSON.stringify({
+    firewall: JSON.stringify({
       nftables: [
         { metainfo: { version: "1.0.6" } },
         { set: { family: "ip", name: "peers", table: "skep", elem: ["10.30.0.2"] } },
-        ...guardChains(4789)
+        ...firewallChains(4789)
           .flatMap(({ rules }) => rules)
           .map(() => ({ rule: { comment: ruleMark, expr: [{ match: { right: 4789 } }] } })),
       ],
     }),
-    fence: "",
+    isolation: "",
     filter: ["-P INPUT DROP", "-A INPUT -j SKEP-INPUT", "-A FORWARD -j SKEP-FORWARD", ...acceptRules(4789)].join("\n"),
     balancerRules: "",
     balancerRoutes: JSON.stringify([{ dst: "default", dev: "host0" }]),
@@ -231,23 +231,23 @@ describe("what the kernel lists", () => {
   };
 
   test("is read as tables; an entry that is there in part leads nowhere", () => {
-    const far = { "10.0.1.12": "10.30.0.2", "10.0.1.13": "", "10.0.1.14": "" };
+    const remote = { "10.0.1.12": "10.30.0.2", "10.0.1.13": "", "10.0.1.14": "" };
     expect(tablesOf(listings)).toEqual({
-      ...tables(far, { peers: new Set(["10.30.0.2"]) }),
+      ...tables(remote, { peers: new Set(["10.30.0.2"]) }),
       balancer: nothing.balancer,
     });
   });
 
   for (const [title, change] of [
-    ["another text of a rule", { guard: listings.guard.replace(ruleMark, "skep 1") }],
-    ["a rule that is gone", { guard: JSON.stringify({ nftables: [{ table: { name: "skep" } }] }) }],
+    ["another text of a rule", { firewall: listings.firewall.replace(ruleMark, "skep 1") }],
+    ["a rule that is gone", { firewall: JSON.stringify({ nftables: [{ table: { name: "skep" } }] }) }],
     ["INPUT that does not ask our chain", { filter: listings.filter.replace("-A INPUT -j SKEP-INPUT", "") }],
     ["FORWARD that does not ask our chain", { filter: listings.filter.replace("-A FORWARD -j SKEP-FORWARD", "") }],
     ["a chain that is empty", { filter: listings.filter.replace(/-A SKEP-INPUT.*/g, "") }],
-    ["a table that is gone", { guard: "" }],
+    ["a table that is gone", { firewall: "" }],
   ] as const) {
     test(`${title}: the rules are not whole`, () => {
-      expect(tablesOf({ ...listings, ...change }).guard?.isWhole).toBe(false);
+      expect(tablesOf({ ...listings, ...change }).firewall?.isIntact).toBe(false);
     });
   }
 
@@ -256,8 +256,8 @@ describe("what the kernel lists", () => {
       links: "[]",
       forwarding: "[]",
       neighbours: "",
-      guard: "",
-      fence: "",
+      firewall: "",
+      isolation: "",
       filter: "-P INPUT ACCEPT\n",
       balancerDevices: "",
       balancerRoutes: "",

@@ -10,15 +10,15 @@ import type { SimHost } from "../host.js";
 import { ipOf, serves } from "./network-tables.js";
 
 export class BalancersCheck {
-  /** The fronts that should have backends now, each with the store's version since which that is so. */
+  /** The frontends that should have backends now, each with the store's version since which that is so. */
   #servedSince = new Map<string, number>();
-  /** The version at which an address first served for a front, by "front address". */
+  /** The version at which an address first served for a frontend, by "frontend address". */
   readonly #firstServed = new Map<string, number>();
   /** The version at which a node last left a network. */
   readonly #left = new Map<string, number>();
-  /** The addresses that serve now, by front. */
+  /** The addresses that serve now, by frontend. */
   #serving = new Map<string, string[]>();
-  /** The version at which the store last gave up a backend that had crashed, by "host front". */
+  /** The version at which the store last gave up a backend that had crashed, by "host frontend". */
   readonly #crashed = new Map<string, number>();
   readonly #seen = new WeakMap<SimHost, BalancerRules | undefined>();
 
@@ -32,15 +32,15 @@ export class BalancersCheck {
     this.#servedSince = new Map();
     this.#serving = new Map();
     for (const service of view.table("service").all()) {
-      for (const [front, ip] of backendsOf(view, service)) {
-        this.#servedSince.set(front, before.get(front) ?? view.version);
-        this.#serving.set(front, [...(this.#serving.get(front) ?? []), ip]);
-        if (!this.#firstServed.has(`${front} ${ip}`)) this.#firstServed.set(`${front} ${ip}`, view.version);
+      for (const [frontend, ip] of backendsOf(view, service)) {
+        this.#servedSince.set(frontend, before.get(frontend) ?? view.version);
+        this.#serving.set(frontend, [...(this.#serving.get(frontend) ?? []), ip]);
+        if (!this.#firstServed.has(`${frontend} ${ip}`)) this.#firstServed.set(`${frontend} ${ip}`, view.version);
       }
     }
-    for (const [front, ips] of served) {
-      for (const ip of ips.filter((each) => !this.#serving.get(front)?.includes(each))) {
-        for (const host of hosts) if (wasDown(host, ip)) this.#crashed.set(`${host.name} ${front}`, view.version);
+    for (const [frontend, ips] of served) {
+      for (const ip of ips.filter((each) => !this.#serving.get(frontend)?.includes(each))) {
+        for (const host of hosts) if (wasDown(host, ip)) this.#crashed.set(`${host.name} ${frontend}`, view.version);
       }
     }
   }
@@ -50,32 +50,32 @@ export class BalancersCheck {
     const [before, now] = [this.#seen.get(host), host.kernel.balancerRules];
     this.#seen.set(host, now);
     if (!before || !now || before === now || host.isLeaving || !view.table("node").get(host.nodeId)) return [];
-    return [...before.fronts]
-      .filter(([front, backends]) => !now.fronts.has(front) && this.#isUnbroken(host, front, backends))
-      .map(([front]) => `${host.name} has no backend for ${front}, whose tasks served all the time`);
+    return [...before.frontends]
+      .filter(([frontend, backends]) => !now.frontends.has(frontend) && this.#isUnbroken(host, frontend, backends))
+      .map(([frontend]) => `${host.name} has no backend for ${frontend}, whose tasks served all the time`);
   }
 
-  #isUnbroken(host: SimHost, front: string, backends: readonly string[]): boolean {
-    if (this.#serving.get(front)?.some((ip) => wasDown(host, ip))) return false;
-    const known = Math.max(...backends.map((each) => this.#firstServed.get(`${front} ${each.split(":")[0]}`) ?? 0));
-    const since = this.#servedSince.get(front);
-    const brokenAt = Math.max(this.#left.get(host.nodeId) ?? 0, this.#crashed.get(`${host.name} ${front}`) ?? 0);
+  #isUnbroken(host: SimHost, frontend: string, backends: readonly string[]): boolean {
+    if (this.#serving.get(frontend)?.some((ip) => wasDown(host, ip))) return false;
+    const known = Math.max(...backends.map((each) => this.#firstServed.get(`${frontend} ${each.split(":")[0]}`) ?? 0));
+    const since = this.#servedSince.get(frontend);
+    const brokenAt = Math.max(this.#left.get(host.nodeId) ?? 0, this.#crashed.get(`${host.name} ${frontend}`) ?? 0);
     return since !== undefined && since <= known && brokenAt < known;
   }
 }
 
 /** Each front of the service, with each address of its serving tasks. */
-function* backendsOf(view: View, { id, endpoint }: Service): Iterable<readonly [front: string, ip: string]> {
+function* backendsOf(view: View, { id, endpoint }: Service): Iterable<readonly [frontend: string, ip: string]> {
   const addresses = view.table("address");
   for (const address of addresses.by("owner", id)) {
     if (address.endedAt) continue;
     const { spec, allocation } = view.table("network").get(address.networkId) ?? {};
     const ports = endpoint?.ports.map(({ publishedPort }) => `tcp/${publishedPort}`) ?? [];
-    const fronts = spec?.ingress ? ports : [`ip/${allocation?.vni}/${ipOf(address)}`];
+    const frontends = spec?.ingress ? ports : [`ip/${allocation?.vni}/${ipOf(address)}`];
     const tasks = [...view.table("task").by("service", id)].filter(
       (task) => task.networkIds.includes(address.networkId) && serves(view, task),
     );
     const ips = tasks.flatMap((task) => Array.from(addresses.by("owner", task.id), ipOf));
-    for (const front of fronts) yield* ips.map((ip) => [front, ip] as const);
+    for (const frontend of frontends) yield* ips.map((ip) => [frontend, ip] as const);
   }
 }

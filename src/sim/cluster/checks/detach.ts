@@ -60,10 +60,10 @@ function isUp(view: View, nodeId: string): boolean {
   return (view.table("node").get(nodeId)?.status?.state ?? NodeState.DOWN) !== NodeState.DOWN;
 }
 
-/** A front for one of the task's `own` addresses only relays, and stays until the task has ended. */
+/** A frontend for one of the task's `own` addresses only relays, and stays until the task has ended. */
 function balancesTo({ kernel }: SimHost, ip: string, own: readonly string[]): boolean {
-  return [...(kernel.balancerRules?.fronts ?? [])].some(
-    ([front, backends]) =>
-      !own.includes(front.split("/")[2] ?? "") && backends.some((each) => each.split(":")[0] === ip),
+  return [...(kernel.balancerRules?.frontends ?? [])].some(
+    ([frontend, backends]) =>
+      !own.includes(frontend.split("/")[2] ?? "") && backends.some((each) => each.split(":")[0] === ip),
   );
 }

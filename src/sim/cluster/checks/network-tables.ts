@@ -41,28 +41,28 @@ export function serves(view: View, { status, desiredState, nodeId }: Task): bool
   return node !== undefined && node.status?.state !== NodeState.DOWN;
 }
 
-function* kernelLines({ networks, guard, hasUplink, balancer, fence }: Tables): Iterable<string> {
-  for (const [vni, { port, far }] of networks) {
-    yield `port ${vni} ${port.local}:${port.udpPort} mtu ${port.mtu}${port.isPlugged ? "" : " unplugged"}`;
-    for (const [ip, host] of far) yield `far ${vni} ${ip} on ${host}`;
+function* kernelLines({ networks, firewall, hasUplink, balancer, isolation }: Tables): Iterable<string> {
+  for (const [vni, { port, remote }] of networks) {
+    yield `port ${vni} ${port.local}:${port.udpPort} mtu ${port.mtu}${port.isAttached ? "" : " detached"}`;
+    for (const [ip, host] of remote) yield `remote ${vni} ${ip} on ${host}`;
   }
   if (hasUplink) yield "uplink";
-  if (guard) yield `guard ${guard.udpPort}${guard.isWhole ? "" : " broken"}`;
-  yield* each("peer", guard?.peers);
-  yield* each("open", guard?.ports);
-  if (fence) yield `fence ${fence.subnet}`;
-  yield* each("gate", fence?.balancers);
+  if (firewall) yield `firewall ${firewall.udpPort}${firewall.isIntact ? "" : " broken"}`;
+  yield* each("peer", firewall?.peers);
+  yield* each("open", firewall?.ports);
+  if (isolation) yield `isolation ${isolation.subnet}`;
+  yield* each("gate", isolation?.balancers);
   yield* balancerLines(balancer);
 }
 
-function* balancerLines({ legs, rules }: Balancer): Iterable<string> {
-  for (const [vni, { link, vips, standIns }] of legs) {
-    yield `leg ${vni} ${link.address} mtu ${link.mtu}${link.isPlugged ? "" : " unplugged"}`;
+function* balancerLines({ interfaces, rules }: Balancer): Iterable<string> {
+  for (const [vni, { link, vips, proxyAddresses }] of interfaces) {
+    yield `interface ${vni} ${link.address} mtu ${link.mtu}${link.isAttached ? "" : " detached"}`;
     yield* each(`vip ${vni}`, vips);
-    yield* each(`stand-in ${vni}`, standIns);
+    yield* each(`proxy address ${vni}`, proxyAddresses);
   }
   if (rules) yield "rules";
-  for (const [front, backends] of rules?.fronts ?? []) yield* each(`${front} to`, backends);
+  for (const [frontend, backends] of rules?.frontends ?? []) yield* each(`${frontend} to`, backends);
   yield* each("lost", rules?.lost);
 }
 
@@ -83,11 +83,11 @@ function* wantedLines(view: View, { id, spec, allocation }: Network, nodeId: str
   const { vni = 0, mtu = 0, subnet = "" } = allocation ?? {};
   const addresses = [...view.table("address").by("network", id)];
   const site = { view, nodeId, vni, isIngress: spec?.ingress ?? false, addresses };
-  yield* ["uplink", "rules", "guard 4789", `port ${vni} ${hostOf(view.table("node").get(nodeId))}:4789 mtu ${mtu}`];
-  if (site.isIngress) yield `fence ${subnet}`;
+  yield* ["uplink", "rules", "firewall 4789", `port ${vni} ${hostOf(view.table("node").get(nodeId))}:4789 mtu ${mtu}`];
+  if (site.isIngress) yield `isolation ${subnet}`;
   for (const address of addresses) {
     const { owner, endedAt } = address;
-    if (owner?.value === nodeId) yield `leg ${vni} ${ipOf(address)}/${subnet.split("/")[1]} mtu ${mtu}`;
+    if (owner?.value === nodeId) yield `interface ${vni} ${ipOf(address)}/${subnet.split("/")[1]} mtu ${mtu}`;
     if (owner?.$case !== "serviceId") yield* endpointLines(site, address);
     else if (!endedAt) yield* serviceLines(site, owner.value, ipOf(address));
   }
@@ -99,12 +99,12 @@ function* endpointLines(site: Site, address: Address): Iterable<string> {
   if (node === undefined) return;
   if (site.isIngress && !isTask) yield `gate ${ip}`;
   if (node.id !== site.nodeId) {
-    yield* [`far ${vni} ${ip} on ${hostOf(node)}`, `peer ${hostOf(node)}`];
+    yield* [`remote ${vni} ${ip} on ${hostOf(node)}`, `peer ${hostOf(node)}`];
     if (isTask && !address.endedAt && node.status?.state === NodeState.DOWN) yield `lost ${ip}`;
     return;
   }
   const relay = relayOf(site, address);
-  if (relay || (isTask && address.endedAt)) yield `stand-in ${vni} ${ip}`;
+  if (relay || (isTask && address.endedAt)) yield `proxy address ${vni} ${ip}`;
   if (relay) yield `ip/${vni}/${ip} to ${relay}`;
 }
 

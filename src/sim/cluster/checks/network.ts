@@ -72,7 +72,7 @@ export class NetworkCheck {
     }
     for (const { name: container, places } of own) {
       for (const { vni, ip } of places) {
-        const there = networks.get(vni)?.far.get(ip);
+        const there = networks.get(vni)?.remote.get(ip);
         if (there !== undefined) wrong.push(`${name} sends what is for its own ${container} (${ip}) to ${there}`);
       }
     }

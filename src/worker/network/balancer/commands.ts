@@ -12,8 +12,8 @@ import {
   uplinkName,
   uplinkPrefix,
 } from "../uplink.js";
-import { balanceText, legText } from "./rules.js";
-import { legName, legPortName } from "./tables.js";
+import { balanceText, interfaceText } from "./rules.js";
+import { interfaceName, interfacePortName } from "./tables.js";
 
 /** The uplink is never the narrowest link of a path, even with jumbo frames. */
 const uplinkMtu = 65_520;
@@ -37,7 +37,7 @@ const addUplink: Plan = [
       "ipv4/conf/default/send_redirects": 0,
       "ipv4/conf/all/rp_filter": 0,
       "ipv4/conf/default/rp_filter": 0,
-      // A leg uses only its own addresses in ARP.
+      // An interface uses only its own addresses in ARP.
       "ipv4/conf/default/arp_ignore": 1,
       "ipv4/conf/default/arp_announce": 2,
       // All clients share the source ports of one address, so closed connections must free their ports soon.
@@ -61,76 +61,80 @@ interface Steps {
   readonly oldEntries?: string;
   readonly inside?: string | readonly string[];
   readonly rules?: string;
-  readonly plugs?: string;
+  readonly attach?: string;
   readonly newEntries?: string;
 }
 
 /**
- * Skips the changes that are not the balancer's. `early` may run beside the changes of the endpoints, and `late` follows
- * them. So a working balancer gets a backend only after the route to the backend exists. A new balancer need not wait.
+ * Skips the changes that are not the balancer's. `early` may run beside the changes of the endpoints, and `late`
+ * follows them. So a working balancer gets a backend only after the route to the backend exists. A new balancer need
+ * not wait.
  */
 export function balancerPlans(changes: readonly Change[]): { readonly early: Plan; readonly late: Plan } {
   const steps = changes.map(stepsOf).filter((each) => each !== undefined);
   const all = (step: keyof Steps): readonly string[] => steps.flatMap((each) => each[step] ?? []);
   const has = (kind: Change["kind"]): boolean => changes.some((change) => change.kind === kind);
-  const fronts = changes
+  const frontends = changes
     .filter((change) => change.kind === "balance")
     .map(({ from, to }) => inBalancer(nft(balanceText(from, to))));
-  // The rules of the legs get a transaction of their own. A leg that fails must not hold up the fronts.
-  const legRules = all("rules").join("");
-  const legs = [
-    // A leg may have gone with its namespace. A bridge entry may have moved to the VXLAN port.
+  // The rules of the interfaces get a transaction of their own. An interface that fails must not hold up the frontends.
+  const interfaceRules = all("rules").join("");
+  const interfaces = [
+    // An interface may have gone with its namespace. A bridge entry may have moved to the VXLAN port.
     ...lines("ip", all("oldLinks")).map(optional),
     ...lines("ip", all("newLinks")),
     ...lines("bridge", all("oldEntries")).map(optional),
     ...lines("ip", all("inside")).map(inBalancer),
   ];
-  // A leg joins its bridge last, because a balancer without rules would route between networks.
-  const plugs = [
-    ...(legRules === "" || has("remove uplink") ? [] : [inBalancer(nft(legRules))]),
-    ...lines("ip", all("plugs")),
+  // An interface joins its bridge last, because a balancer without rules would route between networks.
+  const attach = [
+    ...(interfaceRules === "" || has("remove uplink") ? [] : [inBalancer(nft(interfaceRules))]),
+    ...lines("ip", all("attach")),
   ];
   const entries = lines("bridge", all("newEntries"));
   if (has("add uplink")) {
     return {
-      early: [...removeUplink, addNamespace, ...parallel(fronts, [...addUplink, ...legs]), ...plugs],
+      early: [...removeUplink, addNamespace, ...parallel(frontends, [...addUplink, ...interfaces]), ...attach],
       late: entries,
     };
   }
-  return { early: has("remove uplink") ? removeUplink : [], late: [...fronts, ...legs, ...plugs, ...entries] };
+  return {
+    early: has("remove uplink") ? removeUplink : [],
+    late: [...frontends, ...interfaces, ...attach, ...entries],
+  };
 }
 
 function stepsOf(change: Change): Steps | undefined {
   if (!("vni" in change)) return undefined;
-  const [leg, port] = [legName(change.vni), legPortName(change.vni)];
+  const [iface, port] = [interfaceName(change.vni), interfacePortName(change.vni)];
   switch (change.kind) {
-    case "add leg": {
+    case "add interface": {
       const { address, mtu } = change.link;
       const mac = macOf(address.replace(/\/.*/, ""));
       return {
-        newLinks: `link add ${port} mtu ${mtu} type veth peer name ${leg} address ${mac} netns ${balancerNamespace}`,
-        plugs: `link set ${port} master ${bridgeName(change.vni)} up`,
-        rules: legText(leg),
-        inside: [`link set dev ${leg} mtu ${mtu} up`, `addr add ${address} dev ${leg}`],
+        newLinks: `link add ${port} mtu ${mtu} type veth peer name ${iface} address ${mac} netns ${balancerNamespace}`,
+        attach: `link set ${port} master ${bridgeName(change.vni)} up`,
+        rules: interfaceText(iface),
+        inside: [`link set dev ${iface} mtu ${mtu} up`, `addr add ${address} dev ${iface}`],
       };
     }
-    case "remove leg":
-      return { oldLinks: `link del ${port}`, rules: noTableText(`netdev ${leg}`) };
+    case "remove interface":
+      return { oldLinks: `link del ${port}`, rules: noTableText(`netdev ${iface}`) };
     case "add vip":
-      return { inside: `addr replace ${change.ip}/32 dev ${leg}` };
+      return { inside: `addr replace ${change.ip}/32 dev ${iface}` };
     case "remove vip":
-      return { inside: `addr del ${change.ip}/32 dev ${leg}` };
-    // A stand-in is a route and not an address, so ARP never ties a task's address to the leg's MAC address.
-    case "add stand-in":
+      return { inside: `addr del ${change.ip}/32 dev ${iface}` };
+    // A proxy address is a route and not an address, so ARP never ties a task's address to the interface's MAC address.
+    case "add proxy address":
       return {
-        inside: `route replace local ${change.ip} dev ${leg} proto static`,
+        inside: `route replace local ${change.ip} dev ${iface} proto static`,
         newEntries: `fdb replace ${macOf(change.ip)} dev ${port} master static`,
       };
-    case "remove stand-in":
+    case "remove proxy address":
       return {
         oldEntries: `fdb del ${macOf(change.ip)} dev ${port} master`,
         // The route may be missing, and its deletion would then fail.
-        inside: ["replace", "del"].map((verb) => `route ${verb} local ${change.ip} dev ${leg} proto static`),
+        inside: ["replace", "del"].map((verb) => `route ${verb} local ${change.ip} dev ${iface} proto static`),
       };
     default:
       return undefined;

@@ -5,9 +5,9 @@ import { grouped, without } from "../collections.js";
 import { type Device, type Forwarding, isUp, type Route } from "../iproute.js";
 import { bridgeName } from "../kernel.js";
 import { areRulesOf, elementsIn, type Listed, type ListedRule, rulesIn } from "../nft.js";
-import { turnsOf } from "./fronts.js";
+import { backendKeysOf } from "./frontends.js";
 import { balancerChains, balancerTable } from "./rules.js";
-import { type Balancer, type BalancerRules, type Leg, legName } from "./tables.js";
+import { type Balancer, type BalancerInterface, type BalancerRules, interfaceName } from "./tables.js";
 
 export interface BalancerLists {
   /** The host's devices, and their bridge entries by device. */
@@ -20,16 +20,20 @@ export interface BalancerLists {
 }
 
 export function balancerOf(lists: BalancerLists): Balancer {
-  const legs = new Map<number, Leg>();
+  const interfaces = new Map<number, BalancerInterface>();
   for (const port of lists.links) {
     const vni = /^skl(\d+)$/.exec(port.ifname)?.[1];
-    if (vni !== undefined) legs.set(Number(vni), legOf(Number(vni), port, lists));
+    if (vni !== undefined) interfaces.set(Number(vni), interfaceOf(Number(vni), port, lists));
   }
-  return { legs, rules: rulesOf(lists.ruleset) };
+  return { interfaces, rules: rulesOf(lists.ruleset) };
 }
 
-function legOf(vni: number, port: Device, { devices, routes, forwarding, ruleset }: BalancerLists): Leg {
-  const name = legName(vni);
+function interfaceOf(
+  vni: number,
+  port: Device,
+  { devices, routes, forwarding, ruleset }: BalancerLists,
+): BalancerInterface {
+  const name = interfaceName(vni);
   const device = devices.find(({ ifname }) => ifname === name);
   const addresses = device?.addr_info?.filter(({ family }) => family === "inet") ?? [];
   const own = addresses.find(({ prefixlen }) => prefixlen !== 32);
@@ -37,14 +41,14 @@ function legOf(vni: number, port: Device, { devices, routes, forwarding, ruleset
   const bridged = (forwarding.get(port.ifname) ?? [])
     .filter(({ state }) => state === "static")
     .flatMap(({ mac }) => ipOf(mac) ?? []);
-  const isPlugged =
+  const isAttached =
     port.master === bridgeName(vni) && isUp(port) && isUp(device) && ruleset.some(({ rule }) => rule?.table === name);
-  const remains = [...without(routed, new Set(bridged)), ...without(bridged, new Set(routed))];
+  const partialProxyAddresses = [...without(routed, new Set(bridged)), ...without(bridged, new Set(routed))];
   return {
-    link: { address: own ? `${own.local}/${own.prefixlen}` : "", mtu: port.mtu, isPlugged },
+    link: { address: own ? `${own.local}/${own.prefixlen}` : "", mtu: port.mtu, isAttached },
     vips: new Set(addresses.filter(({ prefixlen }) => prefixlen === 32).flatMap(({ local }) => local ?? [])),
-    standIns: new Set(without(routed, new Set(remains))),
-    ...(remains.length > 0 && { remains }),
+    proxyAddresses: new Set(without(routed, new Set(partialProxyAddresses))),
+    ...(partialProxyAddresses.length > 0 && { partialProxyAddresses }),
   };
 }
 
@@ -56,33 +60,35 @@ function rulesOf(ruleset: readonly Listed[]): BalancerRules | undefined {
   const byChain = grouped(rules, ({ chain }) => chain);
   const names = jumps.map(([, verdict]) => verdict.goto?.target ?? "");
   const maps = backendMapsOf(ruleset);
-  const fronts = new Map(names.map((front) => [front, backendsOf(front, byChain.get(front) ?? [], maps)]));
-  const fixed = rules.filter(({ chain }) => !fronts.has(chain));
-  const backends = [...fronts.values()].flat();
-  const turns = [...maps.values()].reduce((sum, { size }) => sum + size, 0);
-  const isWhole = !backends.includes("") && backends.length === turns + fronts.size;
-  if (!isWhole || !areRulesOf(balancerChains, fixed)) return undefined;
-  return { fronts, lost: new Set(elementsIn<string>(ruleset, "lost")) };
+  const frontends = new Map(
+    names.map((frontend) => [frontend, backendsOf(frontend, byChain.get(frontend) ?? [], maps)]),
+  );
+  const fixed = rules.filter(({ chain }) => !frontends.has(chain));
+  const backends = [...frontends.values()].flat();
+  const entries = [...maps.values()].reduce((sum, { size }) => sum + size, 0);
+  const isIntact = !backends.includes("") && backends.length === entries + frontends.size;
+  if (!isIntact || !areRulesOf(balancerChains, fixed)) return undefined;
+  return { frontends, lost: new Set(elementsIn<string>(ruleset, "lost")) };
 }
 
-type Turn = readonly [key: number, to: string | { readonly concat: readonly unknown[] }];
-type BackendMaps = ReadonlyMap<string, ReadonlyMap<number, Turn[1]>>;
+type BackendEntry = readonly [key: number, to: string | { readonly concat: readonly unknown[] }];
+type BackendMaps = ReadonlyMap<string, ReadonlyMap<number, BackendEntry[1]>>;
 
 function backendMapsOf(ruleset: readonly Listed[]): BackendMaps {
   const maps = ruleset.flatMap(({ map }) => (map?.name.startsWith("backends/") ? map : []));
-  return new Map(maps.map(({ name, elem = [] }) => [name, new Map(elem as readonly Turn[])]));
+  return new Map(maps.map(({ name, elem = [] }) => [name, new Map(elem as readonly BackendEntry[])]));
 }
 
 /** "" stands for a part that is missing or altered. */
-function backendsOf(front: string, rules: readonly ListedRule[], maps: BackendMaps): readonly string[] {
+function backendsOf(frontend: string, rules: readonly ListedRule[], maps: BackendMaps): readonly string[] {
   const { addr, port } = rules.at(-1)?.expr?.at(-1)?.dnat ?? {};
   if (typeof addr !== "string") return [""];
   const last = port === undefined ? addr : `${addr}:${port}`;
   if (rules.length === 1) return [last];
-  const { map, offset } = turnsOf(front);
-  const turns = maps.get(map);
+  const { map, offset } = backendKeysOf(frontend);
+  const entries = maps.get(map);
   const count = rules[0]?.expr?.at(-2)?.mangle?.value?.numgen;
-  if (rules.length > 2 || !turns || count?.offset !== offset || count.mod > turns.size + 1) return [""];
-  const others = Array.from({ length: count.mod - 1 }, (_, turn) => turns.get(offset + turn) ?? "");
+  if (rules.length > 2 || !entries || count?.offset !== offset || count.mod > entries.size + 1) return [""];
+  const others = Array.from({ length: count.mod - 1 }, (_, position) => entries.get(offset + position) ?? "");
   return [...others.map((to) => (typeof to === "string" ? to : to.concat.join(":"))), last];
 }

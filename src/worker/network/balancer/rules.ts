@@ -1,15 +1,15 @@
-// The nft rules in the balancer's namespace. fronts.ts has the rules that change with the services.
+// The nft rules in the balancer's namespace. frontends.ts has the rules that change with the services.
 
 import { without } from "../collections.js";
 import { type BaseChain, elementsText, tableText } from "../nft.js";
 import { balancerUplink } from "../uplink.js";
-import { frontsText } from "./fronts.js";
+import { frontendsText } from "./frontends.js";
 import type { BalancerRules } from "./tables.js";
 
 export const balancerTable = "balancer";
 const table = `ip ${balancerTable}`;
 
-/** The kernel notes in this set each address of a front that has carried a UDP flow. */
+/** The kernel notes in this set each address of a frontend that has carried a UDP flow. */
 export const udpSeen = { name: "udp_seen", size: 4_096 } as const;
 
 const sets = [
@@ -47,20 +47,20 @@ export const balancerChains: readonly BaseChain[] = [
   },
 ];
 
-const noRules: BalancerRules = { fronts: new Map(), lost: new Set() };
+const noRules: BalancerRules = { frontends: new Map(), lost: new Set() };
 
 /** Without `from` it replaces all rules. */
 export function balanceText(from: BalancerRules | undefined, to: BalancerRules): string {
   if (!from) return tableText(table, sets, balancerChains) + balanceText(noRules, to);
   return [
-    frontsText(table, from.fronts, to.fronts),
+    frontendsText(table, from.frontends, to.frontends),
     elementsText("delete", `${table} lost`, without(from.lost, to.lost)),
     elementsText("add", `${table} lost`, without(to.lost, from.lost)),
   ].join("");
 }
 
-/** Makes a leg accept the frames for its stand-ins, which carry the MAC addresses of the tasks. */
-export function legText(device: string): string {
+/** Makes an interface accept the frames for its proxy addresses, which carry the MAC addresses of the tasks. */
+export function interfaceText(device: string): string {
   const hook = `filter hook ingress device "${device}" priority 0`;
   const rules = ["meta pkttype other fib daddr type local meta pkttype set host"];
   return tableText(`netdev ${device}`, [], [{ name: "c_take", hook, rules }]);

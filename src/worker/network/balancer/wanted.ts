@@ -7,31 +7,31 @@
 import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
 import { PortProtocol } from "../../../gen/skep/v1/specs.js";
 import type { KnownNetwork } from "../rows.js";
-import { addressFront, type Balancer, type Leg } from "./tables.js";
+import { addressFrontend, type Balancer, type BalancerInterface } from "./tables.js";
 
 const protocolNames = { [PortProtocol.TCP]: "tcp", [PortProtocol.UDP]: "udp", [PortProtocol.SCTP]: "sctp" } as const;
 
-type Front = readonly [front: string, backends: readonly string[]];
+type Frontend = readonly [frontend: string, backends: readonly string[]];
 
 /** `local`: this host's data-path address. */
 export function wantedBalancer(networks: readonly KnownNetwork[], local: string): Balancer {
-  const legs = new Map<number, Leg>();
-  const fronts = new Map<string, readonly string[]>();
+  const interfaces = new Map<number, BalancerInterface>();
+  const frontends = new Map<string, readonly string[]>();
   const lost = new Set<string>();
   for (const network of networks) {
     const own = [...network.index.on(local)];
     const relays = network.head.ingress ? relaysOf(own, networks, local) : new Map<string, string>();
-    const leg = legOf(network, own, relays);
-    if (!leg) continue;
-    legs.set(network.head.vni, leg);
-    for (const [front, backends] of frontsOf(network, relays)) fronts.set(front, backends);
+    const iface = interfaceOf(network, own, relays);
+    if (!iface) continue;
+    interfaces.set(network.head.vni, iface);
+    for (const [frontend, backends] of frontendsOf(network, relays)) frontends.set(frontend, backends);
     for (const each of network.index.lost) if (each.host !== local && !isBalancer(each)) lost.add(each.ip);
   }
-  return { legs, rules: { fronts, lost } };
+  return { interfaces, rules: { frontends, lost } };
 }
 
-/** The front for a published port, such as `tcp/8080`. */
-export function portFront({ protocol, published }: MeshPort): string {
+/** The frontend for a published port, such as `tcp/8080`. */
+export function portFrontend({ protocol, published }: MeshPort): string {
   return `${protocolNames[protocol]}/${published}`;
 }
 
@@ -60,33 +60,36 @@ function relaysOf(
   return relays;
 }
 
-function legOf(
+function interfaceOf(
   network: KnownNetwork,
   own: readonly NetworkEndpoint[],
   relays: ReadonlyMap<string, string>,
-): Leg | undefined {
+): BalancerInterface | undefined {
   const { subnet, mtu, ingress } = network.head;
   // A host that joined again has the address of its former node, too. That address is lost or ended, and sorts last.
   const [node] = own.filter(isBalancer).sort((a, b) => a.state - b.state || (a.ip < b.ip ? -1 : 1));
   if (!node) return undefined;
   const ended = own.filter((each) => !isBalancer(each) && each.state === EndpointState.ENDED);
   return {
-    link: { address: `${node.ip}/${subnet.split("/")[1]}`, mtu, isPlugged: true },
+    link: { address: `${node.ip}/${subnet.split("/")[1]}`, mtu, isAttached: true },
     vips: new Set(ingress ? [] : [...network.services()].map(({ vip }) => vip).filter((vip) => vip !== "")),
-    standIns: new Set([...ended.map(({ ip }) => ip), ...relays.keys()]),
+    proxyAddresses: new Set([...ended.map(({ ip }) => ip), ...relays.keys()]),
   };
 }
 
-/** A virtual address in the ingress network gets no front, because a front would open all ports of its service. */
-function* frontsOf(network: KnownNetwork, relays: ReadonlyMap<string, string>): Generator<Front, void, undefined> {
+/** A virtual address in the ingress network gets no frontend, because that would open all ports of its service. */
+function* frontendsOf(
+  network: KnownNetwork,
+  relays: ReadonlyMap<string, string>,
+): Generator<Frontend, void, undefined> {
   const { vni, ingress } = network.head;
   for (const { id, vip, ports } of network.services()) {
     const ips = network.index.serving(id);
     if (!ips) continue;
     if (ingress) {
       for (const port of ports)
-        yield [portFront(port), ips.map((ip) => `${relays.get(ip) ?? ip}:${port.target}`).sort()];
-    } else if (vip !== "") yield [addressFront(vni, vip), ips];
+        yield [portFrontend(port), ips.map((ip) => `${relays.get(ip) ?? ip}:${port.target}`).sort()];
+    } else if (vip !== "") yield [addressFrontend(vni, vip), ips];
   }
-  for (const [ip, target] of relays) yield [addressFront(vni, ip), [target]];
+  for (const [ip, target] of relays) yield [addressFrontend(vni, ip), [target]];
 }

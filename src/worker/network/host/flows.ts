@@ -2,7 +2,7 @@
 
 import { networkInterfaces } from "node:os";
 import { balancerTable, udpSeen } from "../balancer/rules.js";
-import type { Fronts } from "../balancer/tables.js";
+import type { Frontends } from "../balancer/tables.js";
 import { type Batch, inBalancer, nft } from "../batch.js";
 import { without } from "../collections.js";
 import { type Flow, losingAddresses, parseFlows, staleInBalancer, staleOnHost } from "../flows.js";
@@ -17,22 +17,22 @@ export async function endStaleFlows(changes: readonly Change[], made: Promise<un
   // A new uplink comes with a new balancer, which has no flows.
   const isNew = changes.some(({ kind }) => kind === "add uplink");
   const balance = isNew ? undefined : changes.find((change) => change.kind === "balance");
-  if (balance) await endInBalancer(balance.from?.fronts, balance.to.fronts, made);
+  if (balance) await endInBalancer(balance.from?.frontends, balance.to.frontends, made);
   await made;
   for (const change of changes) {
-    if (change.kind === "guard") await endOnHost(new Set(), change.ports);
+    if (change.kind === "set firewall") await endOnHost(new Set(), change.ports);
     if (change.kind === "publish") await endOnHost(change.from, change.to);
   }
 }
 
 /** Compares all flows with the kernel's tables, because an earlier daemon may have died in the middle of a change. */
-export async function endLeftoverFlows({ balancer: { rules }, guard }: Tables): Promise<void> {
-  if (rules) await endInBalancer(undefined, rules.fronts, Promise.resolve());
-  if (guard) await endOnHost(new Set(), guard.ports);
+export async function endLeftoverFlows({ balancer: { rules }, firewall }: Tables): Promise<void> {
+  if (rules) await endInBalancer(undefined, rules.frontends, Promise.resolve());
+  if (firewall) await endOnHost(new Set(), firewall.ports);
 }
 
 /** Lists the flows only when it must, because the kernel then walks all connections of the host. */
-async function endInBalancer(from: Fronts | undefined, to: Fronts, made: Promise<unknown>): Promise<void> {
+async function endInBalancer(from: Frontends | undefined, to: Frontends, made: Promise<unknown>): Promise<void> {
   if (from && !(await mayHaveFlows(losingAddresses(from, to), made))) return;
   await made;
   const flows = await endFlows((all) => staleInBalancer(all, to), inBalancer);

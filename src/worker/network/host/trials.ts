@@ -1,8 +1,8 @@
 // Tries the programs and the parts of the kernel that overlay networks need.
 
-import { balanceText, legText } from "../balancer/rules.js";
+import { balanceText, interfaceText } from "../balancer/rules.js";
 import type { Batch } from "../batch.js";
-import { fenceText, guardText } from "../firewall.js";
+import { firewallText, isolationText } from "../firewall.js";
 import { defaultUdpPort } from "../tables.js";
 import { execute, firstLine } from "./programs.js";
 
@@ -32,10 +32,10 @@ const trials: readonly (() => Promise<void>)[] = [
     const tried = await execute({
       command: ["nft", "-c", "-f", "-"],
       input: [
-        guardText({ udpPort: defaultUdpPort, peers: new Set(), ports: new Set() }),
-        fenceText({ subnet: "10.0.0.0/24", balancers: new Set() }),
-        balanceText(undefined, { fronts: new Map([["tcp/80", ["10.0.0.2:80", "10.0.0.3:80"]]]), lost: new Set() }),
-        legText("lo"),
+        firewallText({ udpPort: defaultUdpPort, peers: new Set(), ports: new Set() }),
+        isolationText({ subnet: "10.0.0.0/24", balancers: new Set() }),
+        balanceText(undefined, { frontends: new Map([["tcp/80", ["10.0.0.2:80", "10.0.0.3:80"]]]), lost: new Set() }),
+        interfaceText("lo"),
       ].join(""),
     });
     if (tried.code !== 0)

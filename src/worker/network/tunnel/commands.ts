@@ -1,4 +1,4 @@
-// The commands that set up the WireGuard tunnel, and the reading of their result. Pure.
+// The commands that set up the WireFirewall tunnel, and the reading of their result. Pure.
 
 import { type Batch, lines, nft, optional, sysctl } from "../batch.js";
 import { iptables } from "../firewall.js";
@@ -80,7 +80,7 @@ export function tunnelOf({ links, filter, rules, dump }: TunnelListings, publicK
     mtu: device?.mtu ?? 0,
     vnis,
     peers: new Map(peers.map(([key = "", , , allowed = ""]) => [key, allowed.replace(/\/32$/, "")])),
-    isWhole: hasDevice && isAccepted && ownKey === publicKey && areRulesOf(chainsOf(0, vnis), listed),
+    isIntact: hasDevice && isAccepted && ownKey === publicKey && areRulesOf(chainsOf(0, vnis), listed),
   };
 }
 

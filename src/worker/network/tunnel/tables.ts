@@ -1,4 +1,4 @@
-// The WireGuard tunnel below encrypted networks. Their VXLAN devices and entries are bound to the tunnel's device.
+// The WireFirewall tunnel below encrypted networks. Their VXLAN devices and entries are bound to the tunnel's device.
 // Without that device the kernel sends nothing, so no lost route or rule can make a frame leave in plain text.
 
 import { isEncrypted, parseIpv4 } from "../../../model/index.js";
@@ -10,7 +10,7 @@ export const tunnelName = "skw0";
 const vxlanBytes = 50;
 
 export interface Tunnel {
-  /** The port of VXLAN. WireGuard uses the next port. */
+  /** The port of VXLAN. WireFirewall uses the next port. */
   readonly udpPort: number;
   readonly mtu: number;
   /** The networks whose frames must come through the tunnel. */
@@ -18,7 +18,7 @@ export interface Tunnel {
   /** Public key → data-path address. A host has the same address inside and outside of the tunnel. */
   readonly peers: ReadonlyMap<string, string>;
   /** Whether the device, its key and its firewall rules are in place. */
-  readonly isWhole: boolean;
+  readonly isIntact: boolean;
 }
 
 /** `local`: this host's data-path address. Undefined: no network is encrypted. */
@@ -36,13 +36,14 @@ export function wantedTunnel(networks: readonly KnownNetwork[], local: string, u
     mtu: Math.max(...encrypted.map(({ head }) => head.mtu)) + vxlanBytes,
     vnis: new Set(encrypted.map(({ head }) => head.vni)),
     peers: new Map([...keys].map(([host, key]) => [key, host])),
-    isWhole: true,
+    isIntact: true,
   };
 }
 
 export function isSameTunnel(a: Tunnel | undefined, b: Tunnel | undefined): boolean {
   if (!a || !b) return a === b;
-  if (a.isWhole !== b.isWhole || a.udpPort !== b.udpPort || a.mtu !== b.mtu || !isSameSet(a.vnis, b.vnis)) return false;
+  if (a.isIntact !== b.isIntact || a.udpPort !== b.udpPort || a.mtu !== b.mtu || !isSameSet(a.vnis, b.vnis))
+    return false;
   return a.peers.size === b.peers.size && [...a.peers].every(([key, host]) => b.peers.get(key) === host);
 }
 

@@ -1,0 +1,237 @@
+// Makes the engine's bridges and the kernel's tables match the rows, round after round. `#round` has the steps.
+
+import {
+  backoffMs,
+  type Clock,
+  LastingTrouble,
+  type Log,
+  type Metrics,
+  messageOf,
+  type Random,
+  sleep,
+  Wake,
+} from "../../base/index.js";
+import type { Engine } from "../../engine/index.js";
+import { Bridges } from "./bridges.js";
+import type { Kernel, Tables } from "./kernel.js";
+import { KernelTables } from "./kernel-tables.js";
+import { Progress } from "./progress.js";
+import type { NetworkRows } from "./rows.js";
+import { wantedTables, withUnknown } from "./tables.js";
+import { watchBridges, watchFirewall } from "./watchers.js";
+
+/** Time between two sweeps. A sweep is a round that reads the engine and the kernel again. */
+const sweepMs = 30_000;
+/** Changes that come within this time are programmed together. */
+const gatherMs = 20;
+/** Time between two tries after a failure, such as a silent engine, or a bridge that still has a container. */
+const retry = { firstMs: 500, maxMs: 10_000 };
+/** While the engine takes longer than this to answer, the kernel gets its changes without the engine. */
+const engineMs = 100;
+/** After this many tries a bridge stays when the node leaves, because a container of somebody else uses it. */
+const removalTries = 10;
+
+export interface ReconcilerModules {
+  readonly engine: Engine;
+  /** Absent: this node's engine is simulated. */
+  readonly kernel: Kernel | undefined;
+  /** The rows of each network, by its id. */
+  readonly networks: ReadonlyMap<string, NetworkRows>;
+  /** This host's data-path address. */
+  readonly local: () => string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly metrics: Metrics;
+}
+
+export class Reconciler {
+  readonly bridges: Bridges;
+  readonly progress: Progress;
+  readonly #modules: ReconcilerModules;
+  readonly #tables: KernelTables;
+  readonly #wake = new Wake();
+  readonly #failureLog: LastingTrouble;
+  /** Whether a manager waits for the next round. */
+  #isUrgent = false;
+  /** Whether a leader has sent all networks. Only then are unknown bridges and entries removed. */
+  #isConfirmed = false;
+  #lastRound: Promise<unknown> = Promise.resolve();
+  #resolveUplinkReady: () => void = () => {};
+  /** Resolves once the balancer and its uplink exist. */
+  readonly uplinkReady = new Promise<void>((resolve) => {
+    this.#resolveUplinkReady = resolve;
+  });
+
+  constructor(modules: ReconcilerModules) {
+    this.#modules = modules;
+    this.bridges = new Bridges(modules);
+    this.progress = new Progress(modules.clock);
+    this.#tables = new KernelTables(modules);
+    const texts = { began: "cannot update overlay networks", over: "overlay networks are up to date again" };
+    this.#failureLog = new LastingTrouble(texts, modules.log);
+  }
+
+  /** The wanted state changed. An urgent round does not wait for more changes. */
+  schedule(isUrgent = false): void {
+    this.progress.nextGeneration();
+    this.#isUrgent ||= isUrgent;
+    this.#wake.ring();
+  }
+
+  /** Starts a sweep, because another program may have changed something. */
+  invalidate(): void {
+    this.#invalidateCaches();
+    this.schedule();
+  }
+
+  /** A leader has sent all networks, so entries that were kept until now may have to go. */
+  confirm(): void {
+    if (this.#isConfirmed) return;
+    this.#isConfirmed = true;
+    this.invalidate();
+  }
+
+  /** The error of the engine or the kernel, if one of them rejects this network. */
+  errorOf({ id, head }: NetworkRows): string | undefined {
+    return this.bridges.errorOf(id) ?? this.#tables.errorOf(head.vni);
+  }
+
+  /** Runs until the signal is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const onRemoved = (bridge: string): void => {
+      if (this.bridges.isOurs(bridge)) this.invalidate();
+    };
+    const onReload = (): void => {
+      this.#tables.invalidate();
+      this.#wake.ring();
+    };
+    await Promise.all([
+      this.#loop(signal),
+      watchBridges(this.#modules, onRemoved, signal),
+      this.uplinkReady.then(() => watchFirewall(this.#modules, onReload, signal)),
+    ]);
+  }
+
+  /** Removes the bridges and entries of all networks that have no rows. */
+  async cleanUp(signal: AbortSignal): Promise<void> {
+    this.#isConfirmed = true;
+    this.#tables.forget();
+    this.invalidate();
+    for (let tries = 1; !(await this.#queueRound(signal)) && tries < removalTries; tries += 1) {
+      await sleep(this.#modules.clock, retry.firstMs, signal);
+    }
+  }
+
+  /** Starts a round after a change, after a failure, and when a sweep is due. */
+  async #loop(signal: AbortSignal): Promise<void> {
+    const { clock, random } = this.#modules;
+    for (let failures = 0; ; ) {
+      failures = (await this.#tryRound(signal)) ? 0 : failures + 1;
+      const waitMs = failures === 0 ? this.#untilSweepMs : backoffMs(retry, failures, random);
+      await this.#wake.waitAtMost(clock, waitMs, signal);
+      if (!this.#isUrgent) await sleep(clock, gatherMs, signal);
+    }
+  }
+
+  async #tryRound(signal: AbortSignal): Promise<boolean> {
+    try {
+      const isDone = await this.#queueRound(signal);
+      this.#failureLog.over();
+      return isDone;
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#failureLog.happened({ error: messageOf(error) });
+      return false;
+    }
+  }
+
+  /** Starts a round when the previous round has ended. */
+  #queueRound(signal: AbortSignal): Promise<boolean> {
+    const round = this.#lastRound.then(() => this.#round(signal));
+    this.#lastRound = round.catch(() => undefined);
+    return round;
+  }
+
+  /** True when nothing is left to do. Rejects when the engine or the kernel failed. */
+  async #round(signal: AbortSignal): Promise<boolean> {
+    const { kernel, networks } = this.#modules;
+    if (!kernel) return true;
+    const { generation } = this.progress;
+    this.#isUrgent = false;
+
+    // 1. A sweep trusts nothing that earlier rounds have read.
+    if (this.#untilSweepMs <= 0) this.#invalidateCaches();
+
+    // 2. The engine creates and removes bridges. New rows reach the kernel meanwhile.
+    const bridging = this.bridges.reconcile(networks, this.#isConfirmed, signal);
+    const outcome = bridging.then((isChanged) => (isChanged ? "changed" : "unchanged")).catch(() => "failed" as const);
+    const bridges = await this.#programDuring(outcome, kernel, signal);
+    // A call that failed may have changed a bridge, too.
+    if (bridges !== "unchanged") this.#tables.forget();
+
+    // 3. The kernel gets its tables. That happens even when the engine failed, because containers run on without it.
+    try {
+      await this.#program(kernel);
+    } finally {
+      // 4. Waiting tasks start, or get the error of their network.
+      if (bridges !== "failed") this.progress.record("attempted", generation);
+    }
+
+    // 5. An error of the engine, or a bridge that is missing or surplus, leads to another round.
+    await bridging;
+    return this.bridges.isDone(networks, this.#isConfirmed);
+  }
+
+  /** Keeps the balancer current while the engine works, so that a slow engine costs no request. */
+  async #programDuring<T>(work: Promise<T>, kernel: Kernel, signal: AbortSignal): Promise<T> {
+    const wake = new Wake();
+    let isOver = false;
+    void work.then(() => {
+      isOver = true;
+      wake.ring();
+    });
+    for (let generation = this.progress.reached("programmed"); ; ) {
+      await wake.waitAtMost(this.#modules.clock, engineMs, signal);
+      if (isOver) return await work;
+      if (generation === this.progress.generation) continue;
+      generation = this.progress.generation;
+      // The end of the round tries again, and reports the failure.
+      await this.#program(kernel).catch(() => undefined);
+    }
+  }
+
+  async #program(kernel: Kernel): Promise<void> {
+    const { generation } = this.progress;
+    await this.#tables.reconcile(kernel, (have) => {
+      if (have.hasUplink) this.#resolveUplinkReady();
+      return this.#wanted(have);
+    });
+    if (this.#tables.hasUplink) this.#resolveUplinkReady();
+    this.progress.record("programmed", generation);
+  }
+
+  /**
+   * Without a bridge a network has no port. While the engine is silent, an existing port shows that the bridge exists,
+   * too.
+   */
+  #wanted(have: Tables): Tables {
+    const { networks, local } = this.#modules;
+    const hasBridge = ({ id, head }: NetworkRows): boolean =>
+      this.bridges.errorOf(id) === undefined && (this.bridges.idOf(id) !== undefined || have.networks.has(head.vni));
+    const known = wantedTables([...networks.values()].filter(hasBridge), local());
+    return this.#isConfirmed ? known : withUnknown(known, have);
+  }
+
+  #invalidateCaches(): void {
+    this.#tables.invalidate();
+    this.bridges.invalidate();
+  }
+
+  /** A node without networks has nothing to sweep. */
+  get #untilSweepMs(): number {
+    const { networks, clock } = this.#modules;
+    const hasAny = networks.size > 0 || this.bridges.hasAny;
+    return hasAny ? this.#tables.readAtMs + sweepMs - clock.monotonic() : sweepMs;
+  }
+}
