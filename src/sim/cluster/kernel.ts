@@ -189,7 +189,7 @@ export class SimKernel {
         return this.#firewall ? undefined : "No such file or directory";
       case "tunnel":
       case "neighbour":
-        // This kernel has neither WireFirewall nor IPv6.
+        // This kernel has neither WireGuard nor IPv6.
         return "Operation not supported";
       case "isolation":
         this.#isolation = change.isolation;

@@ -115,7 +115,7 @@ export class FakeKernel implements Kernel {
       }
       case "tunnel":
       case "neighbour":
-        throw new Error("this kernel has neither WireFirewall nor IPv6");
+        throw new Error("this kernel has neither WireGuard nor IPv6");
       default:
         return this.balancer.make(change) === undefined;
     }

@@ -12,14 +12,14 @@ import { watchFirewall } from "./firewall-watch.js";
 import { endLeftoverFlows, endStaleFlows } from "./flows.js";
 import { execute, firstLine, output } from "./programs.js";
 import { removeTrialDevice, runTrials } from "./trials.js";
-import { WireFirewall } from "./wireguard.js";
+import { WireGuard } from "./wireguard.js";
 
 export class HostKernel implements Kernel {
   /** Calls run one after the other, because two calls that change the same table would disturb each other. */
   #last: Promise<unknown> = Promise.resolve();
   #isClaimed = false;
   #wasRead = false;
-  readonly #wireguard = new WireFirewall();
+  readonly #wireguard = new WireGuard();
 
   probe(dataPath: DataPath): Promise<OverlayAbility> {
     const ability = this.#alone(async () => {

@@ -1,4 +1,4 @@
-// This host's WireFirewall device and its key. The private key exists only in this process and in the device.
+// This host's WireGuard device and its key. The private key exists only in this process and in the device.
 
 import { messageOf } from "../../../base/index.js";
 import type { OverlayAbility } from "../../../gen/skep/v1/objects.js";
@@ -18,7 +18,7 @@ import {
 import { isKey, type Tunnel, tunnelName } from "../tunnel/tables.js";
 import { execute, firstLine, output } from "./programs.js";
 
-export class WireFirewall {
+export class WireGuard {
   #keys: { readonly private: string; readonly public: string } | undefined;
   /** False: another program, such as wireguard-go, provides the device. */
   #isOurs = true;
@@ -55,7 +55,7 @@ export class WireFirewall {
 
 async function tryDevice(): Promise<void> {
   const { code, stderr } = await execute(addDevice);
-  if (code !== 0) throw new Error(`the kernel makes no WireFirewall device: ${firstLine(stderr)}`);
+  if (code !== 0) throw new Error(`the kernel makes no WireGuard device: ${firstLine(stderr)}`);
   await execute(removeDevice);
 }
 

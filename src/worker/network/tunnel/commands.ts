@@ -1,4 +1,4 @@
-// The commands that set up the WireFirewall tunnel, and the reading of their result. Pure.
+// The commands that set up the WireGuard tunnel, and the reading of their result. Pure.
 
 import { type Batch, lines, nft, optional, sysctl } from "../batch.js";
 import { iptables } from "../firewall.js";

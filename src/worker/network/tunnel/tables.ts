@@ -1,4 +1,4 @@
-// The WireFirewall tunnel below encrypted networks. Their VXLAN devices and entries are bound to the tunnel's device.
+// The WireGuard tunnel below encrypted networks. Their VXLAN devices and entries are bound to the tunnel's device.
 // Without that device the kernel sends nothing, so no lost route or rule can make a frame leave in plain text.
 
 import { isEncrypted, parseIpv4 } from "../../../model/index.js";
@@ -10,7 +10,7 @@ export const tunnelName = "skw0";
 const vxlanBytes = 50;
 
 export interface Tunnel {
-  /** The port of VXLAN. WireFirewall uses the next port. */
+  /** The port of VXLAN. WireGuard uses the next port. */
   readonly udpPort: number;
   readonly mtu: number;
   /** The networks whose frames must come through the tunnel. */
