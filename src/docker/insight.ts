@@ -26,6 +26,8 @@ export interface Explanation {
   readonly Lacking: readonly LackingNodes[];
   /** Absent: no data of the service has a home. */
   readonly Data?: ExplainedData;
+  /** Whether tasks see the real client, in whole sentences. Absent: the service does not ask for that. */
+  readonly ClientAddress?: string;
   /** How much was left out of the lists above. */
   readonly LeftOut: { readonly Waits: number; readonly Failures: number };
   /** Commands and instructions, the most promising first. */

@@ -7,6 +7,7 @@
 export { isAddress } from "./address.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
 export * from "./attachments.js";
+export * from "./client-address.js";
 export * from "./cluster-defaults.js";
 export {
   type Constraint,

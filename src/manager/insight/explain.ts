@@ -7,6 +7,7 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isJob, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
 import { slotKey, specOf, type View } from "../../store/index.js";
 import { countTasks, findService, runs } from "../control/index.js";
+import { explainClientAddress } from "./client-address.js";
 import { explainData } from "./data.js";
 import { failuresOf } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
@@ -24,6 +25,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const { waits, leftOut, hints, blocked } = waitsOf(view, service, tasks, nowMs);
   const data = explainData(view, service, tasks);
   const dataHints = data?.Volumes.flatMap(({ Problems }) => Problems.flatMap(({ WouldHelp }) => WouldHelp)) ?? [];
+  const clientAddress = explainClientAddress(view, spec, tasks);
   const update = explainUpdate(service, spec, blocked);
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, slotsOf(tasks), nowMs);
   return {
@@ -39,6 +41,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     Failures: failures,
     Lacking: spec.mode?.$case === "global" ? lackingNodes(view, service, spec, tasks) : [],
     ...(data && { Data: data }),
+    ...(clientAddress && { ClientAddress: clientAddress }),
     LeftOut: { Waits: leftOut, Failures: failuresLeftOut },
     WouldHelp: [
       ...new Set([...excessHints(service, spec), ...globalHints(view, service, spec), ...hints, ...dataHints]),

@@ -2,6 +2,7 @@
 
 import { rpcError } from "../../base/index.js";
 import type { ServiceSpec, UpdateConfig } from "../../gen/skep/v1/specs.js";
+import { validateClientAddress } from "../client-address.js";
 import { validateDrain } from "../drain.js";
 import { isNegative } from "../duration.js";
 import { validateName } from "../names.js";
@@ -20,6 +21,7 @@ export function validateService(spec: ServiceSpec): void {
   validateUpdate(spec.update);
   validateUpdate(spec.rollback);
   validateEndpoint(spec.endpoint);
+  validateClientAddress(spec);
   validateMode(spec);
   validateStart(spec);
 }

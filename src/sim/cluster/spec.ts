@@ -12,7 +12,7 @@ import {
   ServiceSpec,
   UpdateOrder,
 } from "../../gen/skep/v1/specs.js";
-import { type DataPolicy, dataLabel } from "../../model/index.js";
+import { clientAddressLabel, type DataPolicy, dataLabel } from "../../model/index.js";
 
 export type Mode = "replicated" | "global" | "replicated-job" | "global-job";
 
@@ -36,6 +36,8 @@ export interface ServiceWish {
   readonly hostPort?: number;
   /** Ports of the routing mesh, which all lead to port 80. 0 asks for a dynamic port. */
   readonly ports?: readonly number[];
+  /** Its tasks should see the real clients of these ports. */
+  readonly keepsClients?: boolean;
   readonly containerLabels?: Readonly<Record<string, string>>;
   readonly nanoCpus?: number;
   readonly memoryBytes?: number;
@@ -58,7 +60,7 @@ export interface ServiceWish {
 
 export function serviceSpec(wish: ServiceWish, secretId?: string): ServiceSpec {
   const spec: DeepPartial<ServiceSpec> = {
-    annotations: { name: wish.name, labels: wish.dataPolicy === undefined ? {} : { [dataLabel]: wish.dataPolicy } },
+    annotations: { name: wish.name, labels: labelsOf(wish) },
     task: {
       container: {
         image: wish.image ?? "nginx:latest",
@@ -92,6 +94,10 @@ export function serviceSpec(wish: ServiceWish, secretId?: string): ServiceSpec {
   };
   if (isJob(wish)) return ServiceSpec.fromPartial({ ...spec, update: undefined });
   return ServiceSpec.fromPartial(spec);
+}
+
+function labelsOf({ dataPolicy, keepsClients }: ServiceWish): Record<string, string> {
+  return { ...(dataPolicy && { [dataLabel]: dataPolicy }), ...(keepsClients && { [clientAddressLabel]: "keep" }) };
 }
 
 function mountsOf({ volume, isVolumeReadOnly = false }: ServiceWish): DeepPartial<Mount>[] {

@@ -27,6 +27,7 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...(explanation.Outputs ?? []).flatMap(outputLines),
     ...explanation.Lacking.map(lackingLine),
     ...(explanation.Data === undefined ? [] : dataLines(explanation.Data)),
+    ...(explanation.ClientAddress === undefined ? [] : [explanation.ClientAddress]),
     ...helpLines(WouldHelp),
   ];
   return `${lines.join("\n")}\n`;

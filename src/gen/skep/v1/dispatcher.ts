@@ -468,7 +468,15 @@ export interface NetworkEndpoint {
   /** Names that lead only to this endpoint: those of the task, its container, and its hostname. */
   readonly names: readonly string[];
   /** The public key of the node. Only the row of a balancer in an encrypted network has it. */
-  readonly wireguardKey?: string | undefined;
+  readonly wireguardKey?:
+    | string
+    | undefined;
+  /** Only in the ingress network. Set for a balancer that returns replies to the node that has the client. */
+  readonly returnsReplies?:
+    | boolean
+    | undefined;
+  /** Only in the ingress network. Set for a task with a node-local network, which may have its default route. */
+  readonly hasLocalNetwork?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -480,6 +488,8 @@ export interface NetworkService {
   readonly vip: string;
   /** Ports of the routing mesh; only in the ingress network. */
   readonly ports: readonly MeshPort[];
+  /** Set when the tasks should see the real address of the ports' clients. */
+  readonly keepsClientAddress?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3710,6 +3720,8 @@ function createBaseNetworkEndpoint(): NetworkEndpoint {
     serviceId: "",
     names: [],
     wireguardKey: undefined,
+    returnsReplies: undefined,
+    hasLocalNetwork: undefined,
   };
 }
 
@@ -3735,6 +3747,12 @@ export const NetworkEndpoint = {
     }
     if (message.wireguardKey !== undefined) {
       writer.uint32(162).string(message.wireguardKey);
+    }
+    if (message.returnsReplies !== undefined) {
+      writer.uint32(240).bool(message.returnsReplies);
+    }
+    if (message.hasLocalNetwork !== undefined) {
+      writer.uint32(248).bool(message.hasLocalNetwork);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3796,6 +3814,20 @@ export const NetworkEndpoint = {
 
           message.wireguardKey = reader.string();
           continue;
+        case 30:
+          if (tag !== 240) {
+            break;
+          }
+
+          message.returnsReplies = reader.bool();
+          continue;
+        case 31:
+          if (tag !== 248) {
+            break;
+          }
+
+          message.hasLocalNetwork = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3818,12 +3850,14 @@ export const NetworkEndpoint = {
     message.serviceId = object.serviceId ?? "";
     message.names = object.names?.map((e) => e) || [];
     message.wireguardKey = object.wireguardKey ?? undefined;
+    message.returnsReplies = object.returnsReplies ?? undefined;
+    message.hasLocalNetwork = object.hasLocalNetwork ?? undefined;
     return message;
   },
 };
 
 function createBaseNetworkService(): NetworkService {
-  return { id: "", name: "", aliases: [], vip: "", ports: [] };
+  return { id: "", name: "", aliases: [], vip: "", ports: [], keepsClientAddress: undefined };
 }
 
 export const NetworkService = {
@@ -3842,6 +3876,9 @@ export const NetworkService = {
     }
     for (const v of message.ports) {
       MeshPort.encode(v!, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.keepsClientAddress !== undefined) {
+      writer.uint32(240).bool(message.keepsClientAddress);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3889,6 +3926,13 @@ export const NetworkService = {
 
           message.ports.push(MeshPort.decode(reader, reader.uint32()));
           continue;
+        case 30:
+          if (tag !== 240) {
+            break;
+          }
+
+          message.keepsClientAddress = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3909,6 +3953,7 @@ export const NetworkService = {
     message.aliases = object.aliases?.map((e) => e) || [];
     message.vip = object.vip ?? "";
     message.ports = object.ports?.map((e) => MeshPort.fromPartial(e)) || [];
+    message.keepsClientAddress = object.keepsClientAddress ?? undefined;
     return message;
   },
 };

@@ -183,7 +183,17 @@ export interface OverlayAbility {
     | string
     | undefined;
   /** Absent: the node sees no fault. */
-  readonly warnings?: OverlayWarnings | undefined;
+  readonly warnings?:
+    | OverlayWarnings
+    | undefined;
+  /** Absent: the node's release makes only legacy bridges, or the node has not listed its bridges. */
+  readonly legacyBridges?: LegacyBridges | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The networks whose gateway is the node's host, and not its balancer. */
+export interface LegacyBridges {
+  readonly networkIds: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1050,6 +1060,7 @@ function createBaseOverlayAbility(): OverlayAbility {
     wireguardKey: undefined,
     encryptionMissing: undefined,
     warnings: undefined,
+    legacyBridges: undefined,
   };
 }
 
@@ -1075,6 +1086,9 @@ export const OverlayAbility = {
     }
     if (message.warnings !== undefined) {
       OverlayWarnings.encode(message.warnings, writer.uint32(178).fork()).ldelim();
+    }
+    if (message.legacyBridges !== undefined) {
+      LegacyBridges.encode(message.legacyBridges, writer.uint32(242).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1136,6 +1150,13 @@ export const OverlayAbility = {
 
           message.warnings = OverlayWarnings.decode(reader, reader.uint32());
           continue;
+        case 30:
+          if (tag !== 242) {
+            break;
+          }
+
+          message.legacyBridges = LegacyBridges.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1160,6 +1181,56 @@ export const OverlayAbility = {
     message.warnings = (object.warnings !== undefined && object.warnings !== null)
       ? OverlayWarnings.fromPartial(object.warnings)
       : undefined;
+    message.legacyBridges = (object.legacyBridges !== undefined && object.legacyBridges !== null)
+      ? LegacyBridges.fromPartial(object.legacyBridges)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseLegacyBridges(): LegacyBridges {
+  return { networkIds: [] };
+}
+
+export const LegacyBridges = {
+  encode(message: LegacyBridges, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.networkIds) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LegacyBridges {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLegacyBridges() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.networkIds.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<LegacyBridges>, I>>(base?: I): LegacyBridges {
+    return LegacyBridges.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<LegacyBridges>, I>>(object: I): LegacyBridges {
+    const message = createBaseLegacyBridges() as any;
+    copyUnknown(object, message);
+    message.networkIds = object.networkIds?.map((e) => e) || [];
     return message;
   },
 };

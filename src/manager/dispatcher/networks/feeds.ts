@@ -170,6 +170,7 @@ function isElsewhere(node: Node | undefined, previous: Node | undefined): boolea
   const [now, before] = [node?.description, previous?.description];
   if (node?.status?.state !== previous?.status?.state) return true;
   if (now?.overlay?.wireguardKey !== before?.overlay?.wireguardKey) return true;
+  if (!deepEqual(now?.overlay?.legacyBridges, before?.overlay?.legacyBridges)) return true;
   // The node's own name may be part of a container's name.
   return now?.overlay?.dataPathAddr !== before?.overlay?.dataPathAddr || now?.hostname !== before?.hostname;
 }

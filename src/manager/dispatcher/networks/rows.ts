@@ -16,7 +16,14 @@ import {
   TaskState,
 } from "../../../gen/skep/v1/objects.js";
 import { EndpointMode } from "../../../gen/skep/v1/specs.js";
-import { isEncrypted, isWanted, parseIpv4, stateOf } from "../../../model/index.js";
+import {
+  hasLegacyBridge,
+  isEncrypted,
+  isWanted,
+  keepsClientAddress,
+  parseIpv4,
+  stateOf,
+} from "../../../model/index.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { namesOf } from "./names.js";
 
@@ -32,7 +39,8 @@ export function serviceRow(view: View, serviceId: string, networkId: string): Ne
   return { row: { $case: "service", value: { id: serviceId, name: service.name, aliases, vip, ports: [] } } };
 }
 
-function meshRow(view: View, { id, name, endpoint }: Service, networkId: string): NetworkRow | undefined {
+function meshRow(view: View, service: Service, networkId: string): NetworkRow | undefined {
+  const { id, name, endpoint } = service;
   const vip = virtualAddress(view, id, networkId);
   if (vip === "" || endpoint === undefined) return undefined;
   const ports = endpoint.ports.map(({ protocol, publishedPort, targetPort, hostIp }) => ({
@@ -41,7 +49,8 @@ function meshRow(view: View, { id, name, endpoint }: Service, networkId: string)
     target: targetPort,
     hostIp,
   }));
-  return { row: { $case: "service", value: { id, name, aliases: [], vip, ports } } };
+  const kept = keepsClientAddress(specOf(view, service)) && { keepsClientAddress: true };
+  return { row: { $case: "service", value: { id, name, aliases: [], vip, ports, ...kept } } };
 }
 
 function isIngress(view: View, networkId: string): boolean {
@@ -77,6 +86,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     ip: ipOf(address),
     host,
     ...keyOf(view, address, node),
+    ...returnPathOf(view, address, node, task),
     state: endedAt ? EndpointState.ENDED : stateOn(node, task),
     taskId: owner.$case === "taskId" ? owner.value : "",
     // The row of an ended address must not depend on its task, whose row may be deleted at any time.
@@ -92,6 +102,19 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
 function keyOf(view: View, { owner, networkId }: Address, node: Node): Pick<NetworkEndpoint, "wireguardKey"> {
   if (owner?.$case !== "nodeId" || !isEncrypted(view.table("network").get(networkId)?.spec)) return {};
   return { wireguardKey: node.description?.overlay?.wireguardKey };
+}
+
+/** From these fields each node decides whether replies would find their way back to a real client. */
+function returnPathOf(
+  view: View,
+  { owner, networkId, endedAt }: Address,
+  node: Node,
+  task: Task | undefined,
+): Pick<NetworkEndpoint, "returnsReplies" | "hasLocalNetwork"> {
+  if (endedAt || !isIngress(view, networkId)) return {};
+  if (owner?.$case === "nodeId") return hasLegacyBridge(node, networkId) ? {} : { returnsReplies: true };
+  const isLocal = task?.networkIds.some((id) => !view.table("network").get(id)?.spec);
+  return isLocal ? { hasLocalNetwork: true } : {};
 }
 
 /** As in Docker, a plain container has names only while it runs. */
