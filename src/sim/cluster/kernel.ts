@@ -38,6 +38,7 @@ export class SimKernel {
   #isolation: IngressIsolation | undefined;
   readonly #balancer = new SimBalancer((vni) => this.#bridgeOf(vni));
   #hasUplink = false;
+  #hasWrongSysctl = false;
   #slownessMs = 0;
   #refusals = 0;
   #isAltered = false;
@@ -67,6 +68,7 @@ export class SimKernel {
       hasUplink: this.#hasUplink,
       balancer: this.#balancer.tables,
       isolation: this.#isolation,
+      ...(this.#hasWrongSysctl && this.#hasUplink && { wrongSysctls: ["balancer"] }),
     };
   }
 
@@ -110,10 +112,11 @@ export class SimKernel {
    * Alters the tables like another program: flushes the firewall or the balancer, or deletes a link or some entries.
    * False: there is nothing to alter.
    */
-  alter(what: "rules" | "port" | "entries" | "balancer" | "interface"): boolean {
+  alter(what: "rules" | "port" | "entries" | "balancer" | "interface" | "sysctl"): boolean {
     const [vni, table] = [...this.#ports].at(-1) ?? [];
     if (what === "rules" ? !this.#firewall : vni === undefined) return false;
     if (what === "rules") [this.#firewall, this.#isolation] = [undefined, undefined];
+    else if (what === "sysctl") this.#hasWrongSysctl = true;
     else if (what === "balancer") this.#balancer.flush();
     else if (what === "interface") this.#balancer.make({ kind: "remove interface", vni: vni ?? 0 });
     else if (what === "port") this.#ports.delete(vni ?? 0);
@@ -191,6 +194,9 @@ export class SimKernel {
       case "neighbour":
         // This kernel has neither WireGuard nor IPv6.
         return "Operation not supported";
+      case "set sysctls":
+        this.#hasWrongSysctl = false;
+        return undefined;
       case "isolation":
         this.#isolation = change.isolation;
         return undefined;
@@ -200,6 +206,7 @@ export class SimKernel {
       case "add uplink":
       case "remove uplink":
         this.#hasUplink = change.kind === "add uplink";
+        this.#hasWrongSysctl = false;
         this.#balancer.forget();
         return undefined;
       case "add peers":

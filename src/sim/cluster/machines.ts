@@ -41,7 +41,7 @@ export interface MachinesModules {
 
 const managerPort = 2377;
 /** The worker's log text when it finds its overlay networks altered. */
-const repairText = "overlay networks were altered";
+const repairText = "repairing overlay networks";
 /** Errors that a part may log: its disk failed, or it no longer leads. */
 const isHonest = /EIO|ENOSPC|does not lead the swarm|leadership was lost/;
 

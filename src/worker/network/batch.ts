@@ -10,6 +10,8 @@ export interface Batch {
   readonly mayFail?: boolean;
   /** The call is skipped when this other call succeeds. */
   readonly unless?: Batch;
+  /** Set for listings. A failure means "nothing to list" only if this other call fails, too. */
+  readonly exists?: Batch;
 }
 
 /** A step starts when the step before it has ended. */
@@ -32,14 +34,19 @@ export function nft(input: string): Batch {
   return { command: ["nft", "-f", "-"], input };
 }
 
-/** Sets parameters below /proc/sys/net. Small hosts lack the program sysctl. */
-export function sysctl(values: Readonly<Record<string, number>>): Batch {
-  const writes = Object.entries(values).map(([path, value]) => `echo ${value} > /proc/sys/net/${path}\n`);
-  return { command: ["sh", "-e"], input: writes.join("") };
-}
-
 export function optional(batch: Batch): Batch {
   return { ...batch, mayFail: true };
+}
+
+/** Lists an nft table that may not exist, as JSON. */
+export function listTable(table: string): Batch {
+  const words = ["list", "table", ...table.split(" ")];
+  return { command: ["nft", "-j", ...words], exists: { command: ["nft", "-t", ...words] } };
+}
+
+/** A listing in the balancer's namespace, which may not exist. */
+export function listInBalancer(...command: Batch["command"]): Batch {
+  return { ...inBalancer({ command }), exists: inBalancer({ command: ["true"] }) };
 }
 
 /** `ip netns exec` would copy all mounts of the host for each call, so this uses nsenter. */

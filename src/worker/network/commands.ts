@@ -7,7 +7,9 @@ import { type Batch, lines, nft, type Plan, parallel } from "./batch.js";
 import { without } from "./collections.js";
 import { acceptBatches, firewallText, isolationText, peersText, portsText, removeFirewall } from "./firewall.js";
 import { bridgeName, type Change, portName } from "./kernel.js";
+import { setSysctls } from "./sysctls.js";
 import { tunnelName } from "./tunnel/tables.js";
+import { vxlanWords } from "./vxlan-settings.js";
 
 type Of<K extends Change["kind"]> = Extract<Change, { readonly kind: K }>;
 
@@ -55,9 +57,10 @@ export function planOf(changes: readonly Change[]): Plan {
 
 function portLines({ vni, port }: Of<"add port">): readonly string[] {
   const name = portName(vni);
-  const source = port.isEncrypted ? `${port.local} dev ${tunnelName}` : port.local;
+  const words = vxlanWords(vni, port);
   return [
-    `link add ${name} mtu ${port.mtu} type vxlan id ${vni} dstport ${port.udpPort} local ${source} nolearning proxy`,
+    `link add ${name} mtu ${port.mtu} type ${words} nolearning proxy`,
+    `link set ${name} alias "${words}"`,
     `link set ${name} master ${bridgeName(vni)} up`,
     `link set ${name} type bridge_slave learning off`,
   ];
@@ -82,6 +85,8 @@ function ruleBatches(change: Change): readonly Batch[] {
       const { from, to } = change;
       return [nft(portsText("delete", without(from, to)) + portsText("add", without(to, from)))];
     }
+    case "set sysctls":
+      return [setSysctls(change.group)];
     case "isolation":
       return [nft(isolationText(change.isolation))];
     default:

@@ -19,11 +19,19 @@ export function changesBetween(have: Tables, want: Tables): readonly Change[] {
       ? []
       : [{ kind: "isolation", isolation: want.isolation } as const]),
     ...(hasRemains && !want.hasUplink ? [{ kind: "remove uplink" } as const] : []),
+    ...sysctlChanges(have, want),
     ...gone.map((vni): Change => ({ kind: "remove port", vni })),
     ...[...want.networks].flatMap(([vni, table]) => networkChanges(vni, have.networks.get(vni), table)),
     ...(have.hasUplink ? [] : balancerChanges(have.balancer, noBalancer)),
     ...balancerChanges(kept, want.balancer),
   ];
+}
+
+/** The parameters of a device that goes need no repair. */
+function sysctlChanges({ wrongSysctls = [] }: Tables, want: Tables): readonly Change[] {
+  return wrongSysctls
+    .filter((group) => (group === "tunnel" ? want.tunnel : want.hasUplink))
+    .map((group) => ({ kind: "set sysctls", group }));
 }
 
 function isSameIsolation(a: IngressIsolation | undefined, b: IngressIsolation | undefined): boolean {

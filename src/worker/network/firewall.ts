@@ -22,6 +22,10 @@ export function firewallChains(udpPort: number): readonly BaseChain[] {
       hook: "filter hook prerouting priority -300",
       rules: [
         `udp dport ${udpPort} ip saddr != @peers drop`,
+        // A container can send with the address of a peer, but the route to that peer does not lead to the container.
+        ...["bridge", "veth"].map(
+          (kind) => `udp dport ${udpPort} meta iifkind "${kind}" fib saddr . iif oif missing drop`,
+        ),
         `ip daddr ${uplinkSubnet} iifname != { "lo", "${uplinkName}" } drop`,
       ],
     },

@@ -1,18 +1,12 @@
-// The JSON that `ip -j` and `bridge -j` print.
+// The JSON that `ip -j` and `bridge -j` print. Never add `-d`: see vxlan-settings.ts.
+
+import { parseOutput } from "./json.js";
 
 export interface Device {
   readonly ifname: string;
   readonly mtu: number;
   readonly flags: readonly string[];
   readonly master?: string;
-  readonly linkinfo?: {
-    readonly info_data?: {
-      readonly id?: number;
-      readonly local?: string;
-      readonly port?: number;
-      readonly link?: string;
-    };
-  };
   readonly addr_info?: readonly { readonly family?: string; readonly local?: string; readonly prefixlen?: number }[];
 }
 
@@ -39,7 +33,7 @@ export interface Route {
 
 export function parseList<T extends object>(text: string): readonly T[] {
   // For each entry that a filter leaves out, `ip` prints an object without fields.
-  return text.trim() === "" ? [] : (JSON.parse(text) as readonly T[]).filter((each) => Object.keys(each).length > 0);
+  return ((parseOutput("ip or bridge", text) ?? []) as readonly T[]).filter((each) => Object.keys(each).length > 0);
 }
 
 export function isUp(device: Device | undefined): boolean {

@@ -3,6 +3,7 @@
 
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import type { Balancer, BalancerChange } from "./balancer/tables.js";
+import type { SysctlGroup } from "./sysctls.js";
 import type { Tunnel } from "./tunnel/tables.js";
 
 /**
@@ -20,6 +21,8 @@ export interface Tables {
   readonly isolation: IngressIsolation | undefined;
   /** Absent: no network is encrypted. */
   readonly tunnel?: Tunnel | undefined;
+  /** The groups in which a kernel parameter has a wrong value. Absent: none. */
+  readonly wrongSysctls?: readonly SysctlGroup[];
 }
 
 /** One network: its VXLAN port, which is attached to the engine's bridge (`bridgeName`). */
@@ -85,6 +88,7 @@ export type Change =
   /** Changes the firewall's ports. Then it ends the UDP flows to the ports that changed. */
   | { readonly kind: "publish"; readonly from: ReadonlySet<string>; readonly to: ReadonlySet<string> }
   | { readonly kind: "isolation"; readonly isolation: IngressIsolation | undefined }
+  | { readonly kind: "set sysctls"; readonly group: SysctlGroup }
   | { readonly kind: "remove firewall" }
   /** Makes an empty balancer, and replaces the remains of an earlier balancer. */
   | { readonly kind: "add uplink" }

@@ -2,7 +2,7 @@
 
 import { ipOf, macOf } from "./address.js";
 import { balancerOf } from "./balancer/listings.js";
-import { type Batch, inBalancer, optional } from "./batch.js";
+import { type Batch, listInBalancer, listTable } from "./batch.js";
 import { grouped, isSameSet } from "./collections.js";
 import { acceptRules, firewallChains, iptables, isolationChains, jumps } from "./firewall.js";
 import { type Device, type Forwarding, isUp, type Neighbour, parseList, type Route } from "./iproute.js";
@@ -18,28 +18,31 @@ import {
 import { areRulesOf, elementsIn, parseListed, rulesIn } from "./nft.js";
 import { tunnelName } from "./tunnel/tables.js";
 import { balancerAddress, balancerUplink, uplinkAddress, uplinkName } from "./uplink.js";
+import { listAliases, parseVxlanSettings, type VxlanSettings } from "./vxlan-settings.js";
 
-/** The optional commands fail when there is nothing to list. */
 export const listCommands = {
-  links: { command: ["ip", "-d", "-j", "addr", "show"] },
+  links: { command: ["ip", "-j", "addr", "show"] },
+  vxlan: listAliases,
   forwarding: { command: ["bridge", "-j", "fdb", "show"] },
   neighbours: { command: ["ip", "-j", "neigh", "show", "nud", "permanent"] },
-  firewall: optional({ command: ["nft", "-j", "list", "table", "ip", "skep"] }),
-  isolation: optional({ command: ["nft", "-j", "list", "table", "bridge", "skep"] }),
+  firewall: listTable("ip skep"),
+  isolation: listTable("bridge skep"),
   filter: iptables("-S"),
-  balancerDevices: optional(inBalancer({ command: ["ip", "-j", "addr", "show"] })),
-  balancerRoutes: optional(inBalancer({ command: ["ip", "-j", "-4", "route", "show", "table", "all"] })),
-  balancerRules: optional(inBalancer({ command: ["nft", "-j", "list", "ruleset"] })),
+  balancerDevices: listInBalancer("ip", "-j", "addr", "show"),
+  balancerRoutes: listInBalancer("ip", "-j", "-4", "route", "show", "table", "all"),
+  balancerRules: listInBalancer("nft", "-j", "list", "ruleset"),
 } as const satisfies Readonly<Record<string, Batch>>;
 
-/** The standard output of each command; "" where it failed. */
+/** The standard output of each command; "" where there is nothing to list. */
 export type Listings = Readonly<Record<keyof typeof listCommands, string>>;
 
 export function tablesOf(listings: Listings): Tables {
   const links = parseList<Device>(listings.links);
   const forwarding = grouped(parseList<Forwarding>(listings.forwarding), ({ ifname }) => ifname);
   const neighbours = grouped(parseList<Neighbour>(listings.neighbours), ({ dev }) => dev);
-  const networks = links.flatMap(portOf).map(([vni, port]): [number, NetworkTable] => {
+  const settings = parseVxlanSettings(listings.vxlan);
+  const ports = links.flatMap((link) => portOf(link, settings.get(link.ifname)));
+  const networks = ports.map(([vni, port]): [number, NetworkTable] => {
     const name = portName(vni);
     return [vni, networkOf(port, forwarding.get(name) ?? [], neighbours.get(name) ?? [])];
   });
@@ -62,12 +65,14 @@ function hasAddress(devices: readonly Device[], name: string, address: string): 
   return isUp(device) && (device?.addr_info ?? []).some(({ local }) => local === address);
 }
 
-function portOf({ ifname, mtu, flags, master, linkinfo }: Device): readonly (readonly [number, VxlanPort])[] {
-  const vni = Number(/^skx(\d+)$/.exec(ifname)?.[1] ?? Number.NaN);
+/** A port with unknown settings equals no wanted port, so it is replaced. */
+function portOf(
+  device: Device,
+  settings: VxlanSettings = { local: "", udpPort: 0 },
+): readonly (readonly [number, VxlanPort])[] {
+  const vni = Number(/^skx(\d+)$/.exec(device.ifname)?.[1] ?? Number.NaN);
   if (Number.isNaN(vni)) return [];
-  const { id, local = "", port = 0, link } = linkinfo?.info_data ?? {};
-  const isAttached = id === vni && master === bridgeName(vni) && flags.includes("UP");
-  return [[vni, { local, udpPort: port, mtu, isAttached, ...(link === tunnelName && { isEncrypted: true }) }]];
+  return [[vni, { ...settings, mtu: device.mtu, isAttached: device.master === bridgeName(vni) && isUp(device) }]];
 }
 
 function networkOf(port: VxlanPort, forwarding: readonly Forwarding[], neighbours: readonly Neighbour[]): NetworkTable {

@@ -1,5 +1,7 @@
 // Writes and reads the parts that all of Skep's nft tables have.
 
+import { parseOutput } from "./json.js";
+
 /** Marks the rules that never change. When their text changes, the mark must change, too. */
 export const ruleMark = "skep 3";
 
@@ -57,7 +59,7 @@ export interface ListedRule {
 }
 
 export function parseListed(text: string): readonly Listed[] {
-  return text.trim() === "" ? [] : (JSON.parse(text) as { readonly nftables: readonly Listed[] }).nftables;
+  return (parseOutput("nft", text) as { readonly nftables: readonly Listed[] } | undefined)?.nftables ?? [];
 }
 
 export function rulesIn(listed: readonly Listed[]): readonly ListedRule[] {

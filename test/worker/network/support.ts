@@ -113,6 +113,8 @@ export class FakeKernel implements Kernel {
         this.firewall = this.firewall && { ...this.firewall, peers };
         return this.firewall !== undefined;
       }
+      case "set sysctls":
+        return true;
       case "tunnel":
       case "neighbour":
         throw new Error("this kernel has neither WireGuard nor IPv6");

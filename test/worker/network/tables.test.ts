@@ -166,6 +166,7 @@ describe("command lines", () => {
     expect(rest.slice(0, 3)).toEqual([
       [
         "link add skx4097 mtu 1450 type vxlan id 4097 dstport 4789 local 10.30.0.1 nolearning proxy",
+        'link set skx4097 alias "vxlan id 4097 dstport 4789 local 10.30.0.1"',
         "link set skx4097 master skn4097 up",
         "link set skx4097 type bridge_slave learning off",
         "",
@@ -195,10 +196,10 @@ describe("what the kernel lists", () => {
         mtu: 1450,
         flags: ["BROADCAST", "UP", "LOWER_UP"],
         master: "skn4097",
-        linkinfo: { info_kind: "vxlan", info_data: { id: 4097, local: own, port: 4789 } },
       },
-      { ifname: "flannel.1", mtu: 1450, flags: ["UP"], linkinfo: { info_data: { id: 1, local: own, port: 8472 } } },
+      { ifname: "flannel.1", mtu: 1450, flags: ["UP"] },
     ]),
+    vxlan: `7: skx4097: <UP> mtu 1450 master skn4097\\    alias vxlan id 4097 dstport 4789 local ${own}\n`,
     forwarding: JSON.stringify([
       { mac: "33:33:00:00:00:01", ifname: "skn4097", flags: ["self"], state: "permanent" },
       { mac: "02:42:0a:00:01:0c", ifname: "skx4097", flags: [], master: "skn4097", state: "static" },
@@ -254,6 +255,7 @@ describe("what the kernel lists", () => {
   test("a host without anything of ours", () => {
     const none = {
       links: "[]",
+      vxlan: "",
       forwarding: "[]",
       neighbours: "",
       firewall: "",

@@ -37,7 +37,7 @@ function refuse(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
 
 function alterTables(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
   return onHost(cluster, random, (host) => {
-    const what = random.pick(["rules", "port", "entries", "balancer", "interface"] as const) ?? "rules";
+    const what = random.pick(["rules", "port", "entries", "balancer", "interface", "sysctl"] as const) ?? "rules";
     if (!host.kernel.alter(what)) return undefined;
     host.disturb();
     return { what: `somebody removes ${what} of the overlay networks of ${host.name}` };

@@ -1,9 +1,10 @@
 // The command lines that make the balancer's namespace and change its tables.
 
 import { macOf } from "../address.js";
-import { type Batch, inBalancer, lines, nft, optional, type Plan, parallel, sysctl } from "../batch.js";
+import { type Batch, inBalancer, lines, nft, optional, type Plan, parallel } from "../batch.js";
 import { bridgeName, type Change } from "../kernel.js";
 import { noTableText } from "../nft.js";
+import { setSysctls } from "../sysctls.js";
 import {
   balancerAddress,
   balancerNamespace,
@@ -28,24 +29,8 @@ const addUplink: Plan = [
     `addr add ${uplinkAddress}/${uplinkPrefix} dev ${uplinkName}`,
     `link set ${uplinkName} up`,
   ]),
-  // With route_localnet, published ports answer on 127.0.0.1.
-  sysctl({ "ipv4/ip_forward": 1, [`ipv4/conf/${uplinkName}/route_localnet`]: 1 }),
-  inBalancer(
-    sysctl({
-      "ipv4/ip_forward": 1,
-      "ipv4/conf/all/send_redirects": 0,
-      "ipv4/conf/default/send_redirects": 0,
-      "ipv4/conf/all/rp_filter": 0,
-      "ipv4/conf/default/rp_filter": 0,
-      // An interface uses only its own addresses in ARP.
-      "ipv4/conf/default/arp_ignore": 1,
-      "ipv4/conf/default/arp_announce": 2,
-      // All clients share the source ports of one address, so closed connections must free their ports soon.
-      "netfilter/nf_conntrack_tcp_timeout_time_wait": 10,
-      // A late segment would otherwise miss its translation, and reset the connection.
-      "netfilter/nf_conntrack_tcp_be_liberal": 1,
-    }),
-  ),
+  setSysctls("host"),
+  setSysctls("balancer"),
   ...lines("ip", [
     `addr add ${balancerAddress}/${uplinkPrefix} dev ${balancerUplink}`,
     `link set dev ${balancerUplink} mtu ${uplinkMtu} up`,

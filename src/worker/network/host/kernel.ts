@@ -5,8 +5,11 @@ import type { OverlayAbility } from "../../../gen/skep/v1/objects.js";
 import { abilityOf, type HostNetwork, unable } from "../ability.js";
 import { type Batch, inBalancer, optional, type Plan } from "../batch.js";
 import { planOf } from "../commands.js";
+import { parseList } from "../iproute.js";
 import type { Change, DataPath, Kernel, Tables } from "../kernel.js";
 import { type Listings, listCommands, tablesOf } from "../listings.js";
+import { checkSysctls, type SysctlGroup } from "../sysctls.js";
+import { lacksAlias, listDetails } from "../vxlan-settings.js";
 import { claimNetworks } from "./claim.js";
 import { watchFirewall } from "./firewall-watch.js";
 import { endLeftoverFlows, endStaleFlows } from "./flows.js";
@@ -41,10 +44,15 @@ export class HostKernel implements Kernel {
     return this.#alone(async () => {
       const lists = Object.entries(listCommands).map(async ([name, batch]) => [name, await output(batch)]);
       const listings = Object.fromEntries(await Promise.all(lists)) as Listings;
-      const tables = tablesOf(listings);
+      const tables = tablesOf({ ...listings, vxlan: await withDetails(listings.vxlan) });
       if (!this.#wasRead) await endLeftoverFlows(tables);
       this.#wasRead = true;
-      return { ...tables, tunnel: await this.#wireguard.read(listings) };
+      const tunnel = await this.#wireguard.read(listings);
+      const groups = [
+        ...(tables.hasUplink ? (["host", "balancer"] as const) : []),
+        ...(tunnel ? (["tunnel"] as const) : []),
+      ];
+      return { ...tables, tunnel, wrongSysctls: await wrongSysctls(groups) };
     });
   }
 
@@ -74,6 +82,16 @@ export class HostKernel implements Kernel {
   }
 }
 
+/** Adds the settings of ports that have no alias, as far as `ip` can print them. */
+async function withDetails(aliases: string): Promise<string> {
+  return lacksAlias(aliases) ? `${(await execute(listDetails)).stdout}\n${aliases}` : aliases;
+}
+
+async function wrongSysctls(groups: readonly SysctlGroup[]): Promise<readonly SysctlGroup[]> {
+  const wrong = await Promise.all(groups.map((group) => output(checkSysctls(group))));
+  return groups.filter((_, at) => wrong[at]?.includes("/proc/sys/"));
+}
+
 /** Goes on after a failure, and returns all failures. */
 async function carryOut(plan: Plan): Promise<readonly string[]> {
   const failures: string[] = [];
@@ -87,7 +105,7 @@ async function carryOut(plan: Plan): Promise<readonly string[]> {
 async function failuresOf(batch: Batch): Promise<readonly string[]> {
   if (batch.unless && (await execute(batch.unless)).code === 0) return [];
   const { code, stderr } = await execute(batch);
-  return code === 0 || batch.mayFail ? [] : [`${batch.command[0]}: ${firstLine(stderr)}`];
+  return code === 0 || batch.mayFail ? [] : [`${batch.command[0]}: ${firstLine(stderr) || `exit code ${code}`}`];
 }
 
 async function hostNetwork({ towards }: DataPath): Promise<HostNetwork> {
@@ -96,10 +114,10 @@ async function hostNetwork({ towards }: DataPath): Promise<HostNetwork> {
     output({ command: ["ip", "-j", "-4", "route", "show", "table", "main"] }),
     towards === "" ? "" : output(optional({ command: ["ip", "-j", "route", "get", towards] })),
   ]);
-  const [first] = JSON.parse(route || "[]") as readonly { readonly prefsrc?: string }[];
+  const [first] = parseList<{ readonly prefsrc?: string }>(route);
   return {
-    links: JSON.parse(links || "[]") as HostNetwork["links"],
-    routes: JSON.parse(routes || "[]") as HostNetwork["routes"],
+    links: parseList(links),
+    routes: parseList(routes),
     source: first?.prefsrc ?? "",
   };
 }

@@ -26,7 +26,9 @@ export async function output(batch: Batch): Promise<string> {
   const { code, stdout, stderr } = await execute(batch);
   if (code === 0) return stdout;
   if (code > 0 && batch.mayFail) return "";
-  throw new SwarmError("Unknown", `${batch.command.join(" ")}: ${firstLine(stderr)}`);
+  // A program that crashes or is missing has another code than 1.
+  if (code > 0 && batch.exists && (await execute(batch.exists)).code === 1) return "";
+  throw new SwarmError("Unknown", `${batch.command.join(" ")}: ${firstLine(stderr) || `exit code ${code}`}`);
 }
 
 /**
@@ -45,7 +47,7 @@ export function execute(
       resolve({
         code: typeof error.code === "number" ? error.code : -1,
         stdout,
-        stderr: why || stderr || error.message,
+        stderr: why || stderr || (error.signal ? `ended by ${error.signal}` : error.message),
       });
     });
     // A program that ends early does not read its input.

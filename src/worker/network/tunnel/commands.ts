@@ -1,9 +1,10 @@
 // The commands that set up the WireGuard tunnel, and the reading of their result. Pure.
 
-import { type Batch, lines, nft, optional, sysctl } from "../batch.js";
+import { type Batch, lines, listTable, nft, optional } from "../batch.js";
 import { iptables } from "../firewall.js";
 import { type Device, isUp, parseList } from "../iproute.js";
 import { areRulesOf, type BaseChain, noTableText, parseListed, rulesIn, tableText } from "../nft.js";
+import { setSysctls } from "../sysctls.js";
 import { type Tunnel, tunnelName } from "./tables.js";
 
 const table = "inet skep";
@@ -15,7 +16,7 @@ const deviceAddress = "169.254.202.5";
 export const showDevice: Batch = { command: ["ip", "link", "show", tunnelName] };
 export const addDevice: Batch = { command: ["ip", "link", "add", tunnelName, "type", "wireguard"] };
 export const removeDevice: Batch = { command: ["ip", "link", "del", tunnelName] };
-export const listRules = optional({ command: ["nft", "-j", "list", "table", ...table.split(" ")] });
+export const listRules = listTable(table);
 export const listPeers = optional({ command: ["wg", "show", tunnelName, "dump"] });
 
 /** Sessions with peers that stay are not interrupted. */
@@ -31,8 +32,7 @@ export function setTunnel({ udpPort, mtu, vnis, peers }: Tunnel, privateKey: str
     { ...iptables(`-I ${jump}`), unless: iptables(`-C ${jump}`) },
     { ...addDevice, unless: showDevice },
     configure(`[Interface]\nPrivateKey=${privateKey}\nListenPort=${port}\n${sections.join("")}`),
-    // The route back to a peer leads through another device, so only the loose filter accepts its packets.
-    sysctl({ [`ipv4/conf/${tunnelName}/rp_filter`]: 2 }),
+    setSysctls("tunnel"),
     ...lines("ip", [
       `addr replace ${deviceAddress}/32 dev ${tunnelName} scope host`,
       `link set ${tunnelName} mtu ${mtu} up`,
