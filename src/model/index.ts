@@ -71,6 +71,7 @@ export {
   nodeLocalLabel,
   overlayMissing,
   overlayMtuOf,
+  vxlanBytes,
 } from "./underlay.js";
 export { usagePeriodMs, usageTasksMax } from "./usage.js";
 export { clusterName, validateCluster } from "./validation/cluster.js";

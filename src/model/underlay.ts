@@ -28,7 +28,12 @@ export function overlayMissing({ description }: Node): string {
 /** The largest packet of an overlay network that the node's own network carries; 0: unknown. */
 export function overlayMtuOf({ description }: Node): number {
   const { mtu = 0, dataPathAddr = "" } = description?.overlay ?? {};
-  return mtu === 0 ? 0 : mtu - (dataPathAddr.includes(":") ? overheadIpv6 : overheadIpv4);
+  return mtu === 0 ? 0 : mtu - vxlanBytes(dataPathAddr);
+}
+
+/** The bytes that VXLAN adds on a node with this data path address. Without an address, those of IPv4. */
+export function vxlanBytes(dataPathAddr = ""): number {
+  return dataPathAddr.includes(":") ? overheadIpv6 : overheadIpv4;
 }
 
 /** Whether the node can take part in an overlay network with packets of this size. */

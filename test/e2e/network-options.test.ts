@@ -128,7 +128,7 @@ onRealHosts("options of overlay networks", () => {
   test("subnet, range, gateway, MTU and VXLAN id are as asked", async () => {
     expect(await addressOf(worker, "box", "app")).toMatch(/^10\.9\.0\.(6[6-9]|7\d)$/);
     expect(await docker(worker, "exec box ip route")).toContain("default via 10.9.0.254");
-    expect(await docker(worker, "exec box ip link show eth0")).toContain("mtu 1400");
+    expect(await docker(worker, "exec box ip link show eth0")).toContain("mtu 1350");
     expect(await shell(worker, "ip -d link show skx7000")).toContain("vxlan id 7000");
   });
 

@@ -21,6 +21,7 @@ import {
   subnets6Overlap,
   subnetsOverlap,
   subnetText,
+  vxlanBytes,
   vxlanIdAsked,
 } from "../../model/index.js";
 
@@ -152,10 +153,18 @@ function firstFree(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subn
   return first + size - 1 <= subnetLast(pool) ? { first, prefix } : undefined;
 }
 
-/** The largest packet that every node can carry, or a smaller one if the user asked for it. */
+/**
+ * The largest packet that every node can carry. As in Docker, the user's option names the path between the nodes, so
+ * the headers are taken from it.
+ */
 function mtuOf({ spec }: Network, nodes: readonly Node[]): number {
-  const able = nodes.filter((node) => overlayMissing(node) === "").map(overlayMtuOf);
-  const known = able.filter((mtu) => mtu > 0);
-  const least = (known.length > 0 ? Math.min(...known) : usualMtu) - encryptionBytes(spec);
-  return Math.min(least, (spec && mtuAsked(spec)) ?? least);
+  const able = nodes.filter((node) => overlayMissing(node) === "");
+  const known = able.map(overlayMtuOf).filter((mtu) => mtu > 0);
+  const least = known.length > 0 ? Math.min(...known) : usualMtu;
+  const headers = Math.max(
+    vxlanBytes(),
+    ...able.map(({ description }) => vxlanBytes(description?.overlay?.dataPathAddr)),
+  );
+  const asked = (spec && mtuAsked(spec)) || Number.POSITIVE_INFINITY;
+  return Math.min(least, asked - headers) - encryptionBytes(spec);
 }

@@ -7,6 +7,7 @@ import { isAddress } from "../address.js";
 import { validateName } from "../names.js";
 import { isInSubnet, parseIpv4, parseSubnet, type Subnet, subnetLast, subnetsOverlap, subnetText } from "../subnet.js";
 import { ipv6Config, isIpv6Config, parseSubnet6 } from "../subnet6.js";
+import { encryptionBytes, vxlanBytes } from "../underlay.js";
 import { ipv6MtuMin, ipv6Problem } from "./network-ipv6.js";
 
 /** A label on the networks that every swarm has. */
@@ -96,7 +97,7 @@ function validateOverlay(spec: NetworkSpec, configFrom: string): void {
     throw invalid("IPAM.Config: an overlay network has one subnet for each IP version, so use one larger subnet");
   }
   vxlanIdAsked(spec);
-  mtuAsked(spec);
+  validateMtu(spec);
   for (const config of spec.ipam) if (!isIpv6Config(config)) validateIpam(config);
 }
 
@@ -117,13 +118,18 @@ export function vxlanIdAsked({ driverOptions }: NetworkSpec): number | undefined
   );
 }
 
-/** The largest packet that the user wants; undefined: as large as the nodes' network allows. */
-export function mtuAsked({ driverOptions, ipv6 }: NetworkSpec): number | undefined {
+/** The MTU of the path between the nodes, as the user gave it; undefined: the nodes' devices decide. */
+export function mtuAsked({ driverOptions }: NetworkSpec): number | undefined {
   const text = driverOptions[mtuOption];
   if (text === undefined) return undefined;
-  const mtu = /^\d{1,5}$/.test(text) ? Number(text) : 0;
-  const least = ipv6 ? ipv6MtuMin : mtuMin;
-  if (mtu >= least && mtu <= mtuMax) return mtu;
+  return /^\d{1,5}$/.test(text) ? Number(text) : 0;
+}
+
+function validateMtu(spec: NetworkSpec): void {
+  const mtu = mtuAsked(spec);
+  const least = spec.ipv6 ? ipv6MtuMin + vxlanBytes() + encryptionBytes(spec) : mtuMin;
+  if (mtu === undefined || (mtu >= least && mtu <= mtuMax)) return;
+  const text = spec.driverOptions[mtuOption] ?? "";
   throw invalid(`invalid MTU value "${shown(text)}": use a number from ${least} to ${mtuMax}`);
 }
 

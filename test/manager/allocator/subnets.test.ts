@@ -103,7 +103,12 @@ test("the largest packet fits through every node, and may be smaller", () => {
   const nodes = [node("h1", [], 9_000), node("h2", [], 1_400), node("h3", [], 1_410, "fd00::1")];
   const option = (mtu: string) => ({ options: { "com.docker.network.driver.mtu": mtu } });
   expect(given(network("a"), { nodes })).toMatchObject({ mtu: 1_340 });
-  expect(given(network("a", option("1200")), { nodes })).toMatchObject({ mtu: 1_200 });
+  // The option names the path between the nodes. VXLAN needs 50 bytes of it, or 70 over IPv6, and WireGuard 60.
+  const ipv4 = { nodes: nodes.slice(0, 1) };
+  expect(given(network("a", option("1400")), ipv4)).toMatchObject({ mtu: 1_350 });
+  expect(given(network("a", option("1200")), { nodes })).toMatchObject({ mtu: 1_130 });
+  const encrypted = { options: { ...option("1400").options, encrypted: "" } };
+  expect(given(network("a", encrypted), ipv4)).toMatchObject({ mtu: 1_290 });
   expect(given(network("a", option("9000")), { nodes })).toMatchObject({ mtu: 1_340 });
 });
 

@@ -59,8 +59,8 @@ describe("R-1101 create", () => {
     ["a second ingress network", { spec: { ingress: true } }, "is already present"],
     [
       "packets too small for IPv6",
-      { spec: { ipv6: true, driverOptions: { "com.docker.network.driver.mtu": "1000" } } },
-      "from 1280",
+      { spec: { ipv6: true, driverOptions: { "com.docker.network.driver.mtu": "1329" } } },
+      "from 1330",
     ],
     ["another IPAM driver", { spec: { ipamDriver: "x" } }, "use the driver default"],
     ["two subnets", { spec: { ipam: [{ subnet: "10.1.0.0/24" }, { subnet: "10.2.0.0/24" }] } }, "one larger subnet"],
