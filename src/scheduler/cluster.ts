@@ -12,7 +12,7 @@ import type { NodeInfo } from "./decide/node-info.js";
 import { NodeSet } from "./decide/node-set.js";
 import type { Group } from "./decide/place.js";
 import { Homebound } from "./homes/homebound.js";
-import { needsIn } from "./networks.js";
+import { needsIn, nodesInFullNetworks } from "./networks.js";
 import { Pending } from "./pending.js";
 import { Preassigned } from "./preassigned.js";
 import { isSchedulable, isStale } from "./write.js";
@@ -115,6 +115,12 @@ export class ClusterState {
     const info = this.nodes.put(row);
     this.freed.add(info);
     if (!isKnown) for (const task of this.#view.table("task").by("node", id)) this.#see(task.id);
+  }
+
+  /** The nodes that the task should go to if they take it; undefined: it has no such preference. */
+  preferredNodes(taskId: string): ReadonlySet<NodeInfo> | undefined {
+    const nodeIds = nodesInFullNetworks(this.#view, taskId);
+    return nodeIds && new Set([...nodeIds].flatMap((id) => this.nodes.get(id) ?? []));
   }
 
   #noteTask(id: string, row: Task | undefined, previous: Task | undefined): void {

@@ -2,11 +2,27 @@
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { encryptionBytes, isEncrypted } from "../model/index.js";
-import type { View } from "../store/index.js";
+import { capacityOf, hasAddresses, type View } from "../store/index.js";
 import { type Needs, needsOf } from "./decide/needs.js";
 
 /** For a network without a subnet yet: any node that takes part in overlay networks will do. */
 const anyMtu = 1;
+
+/**
+ * The nodes that have an address in all those networks of the task that are full. Any other node would have to wait
+ * for an address (R-1105). Undefined: no network is full.
+ */
+export function nodesInFullNetworks(view: View, taskId: string): ReadonlySet<string> | undefined {
+  let nodeIds: Set<string> | undefined;
+  for (const id of view.table("task").get(taskId)?.networkIds ?? []) {
+    const network = view.table("network").get(id);
+    if (!network?.allocation || !hasAddresses(view, id, capacityOf(network))) continue;
+    const owners = Array.from(view.table("address").by("network", id), ({ owner }) => owner);
+    const here = owners.flatMap((owner) => (owner?.$case === "nodeId" ? owner.value : []));
+    nodeIds = new Set(here.filter((nodeId) => nodeIds?.has(nodeId) ?? true));
+  }
+  return nodeIds;
+}
 
 export function needsIn(view: View, spec: ServiceSpec, networkIds: readonly string[]): Needs {
   const networks = networkIds.map((id) => view.table("network").get(id));

@@ -59,7 +59,10 @@ export class Round {
   decide(group: PendingGroup, nowMs: number): void {
     const { nodes, pending } = this.#cluster;
     const tried = first(group.tasks, Math.min(turnMax, roundMax - this.assignments.length));
-    const placements = place(nodes, group, tried, nowMs);
+    const among = this.#cluster.preferredNodes(tried[0] ?? "");
+    const placements = among ? [...place(nodes, { ...group, among }, tried, nowMs)] : [];
+    if (placements.length < tried.length)
+      placements.push(...place(nodes, group, tried.slice(placements.length), nowMs));
     for (const placement of placements) this.#assign(placement, group);
     if (placements.length < tried.length && this.#placeBeside(group) === 0) this.#block(group);
     else if (group.tasks.size > 0) pending.wake(group);

@@ -11,6 +11,8 @@
  *
  * Start at store.ts; draft.ts holds transactions, watch.ts tells loops what was committed, schema.ts lists the tables.
  */
+
+export { capacityOf, hasAddresses } from "./addresses.js";
 export { type ControlLoop, runControlLoop } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";

@@ -38,6 +38,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     storesOutages: true,
     now: wallTime(atMs),
     network: () => undefined,
+    mayLackAddresses: () => false,
     keptSlot: () => undefined,
     madeOf: (task) => options.older?.[task.revision] ?? spec,
     node: (id) => nodes.get(id),

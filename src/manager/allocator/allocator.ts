@@ -28,7 +28,9 @@ import {
 import { Ipam } from "./ipam.js";
 import { AddressPools } from "./pools.js";
 import { reconcile } from "./reconcile.js";
-import { freePort, type Item, WaitList, WorkQueue } from "./work-queue.js";
+import { SlotAddresses } from "./slot-addresses.js";
+import { groupOf, isUnplaced } from "./unplaced.js";
+import { freePort, type Item, type Waiter, WaitList, WorkQueue } from "./work-queue.js";
 
 /** The maximum number of rows checked in one transaction. */
 const rowsMax = 500;
@@ -48,7 +50,7 @@ export interface AllocatorModules {
 
 interface BatchResult {
   readonly given: readonly Address[];
-  readonly waits: readonly { readonly networkId: string; readonly item: Item }[];
+  readonly waits: readonly { readonly networkId: string; readonly item: Waiter }[];
   readonly left: readonly Item[];
 }
 
@@ -58,7 +60,10 @@ export class Allocator implements ControlLoop {
   readonly #modules: AllocatorModules;
   readonly #queue = new WorkQueue();
   readonly #waiting = new WaitList();
+  /** Networks whose waiting rows may try again, once all changes at hand are noted. */
+  readonly #woken = new Set<string>();
   readonly #pools: AddressPools;
+  readonly #slotAddresses = new SlotAddresses();
   /** Networks without a subnet, and the reason. */
   readonly #subnetErrors = new Map<string, string>();
   /** Services that lack an ingress port, and the reason. */
@@ -91,6 +96,7 @@ export class Allocator implements ControlLoop {
     const { store } = this.#modules;
     this.#waiting.clear();
     this.#pools.clear();
+    this.#slotAddresses.clear();
     this.#meshId = undefined;
     this.#noteMesh();
     for (const { id, predefined } of store.table("network").all()) {
@@ -127,6 +133,7 @@ export class Allocator implements ControlLoop {
       else if (change.table === "node") this.#noteNode(change.id, change.row, change.previous);
     }
     this.#noteMesh();
+    this.#enqueueWoken();
     if (!this.#queue.isEmpty) this.bell.ring();
   }
 
@@ -144,10 +151,11 @@ export class Allocator implements ControlLoop {
   }
 
   #reconcileAll(tx: Transaction, items: readonly Item[], ipam: Ipam, now: ReturnType<typeof wallTime>): BatchResult {
-    const waits: { networkId: string; item: Item }[] = [];
+    const waits: { networkId: string; item: Waiter }[] = [];
     const context = {
       tx,
       ipam,
+      slotAddresses: this.#slotAddresses,
       now,
       subnetErrors: this.#subnetErrors,
       portErrors: this.#portErrors,
@@ -156,14 +164,21 @@ export class Allocator implements ControlLoop {
     for (const [at, item] of items.entries()) {
       if (ipam.changes >= changesMax) return { given: ipam.given, waits, left: items.slice(at) };
       this.#sawOtherMesh ||= item.kind === "node" && meshIdOf(tx) !== this.#meshId;
-      for (const networkId of reconcile(context, item)) waits.push({ networkId, item });
+      for (const networkId of reconcile(context, item)) {
+        const task = item.kind === "task" ? tx.table("task").get(item.id) : undefined;
+        waits.push({ networkId, item: { ...item, group: task && groupOf(tx, task) } });
+      }
     }
     return { given: ipam.given, waits, left: [] };
   }
 
   #applyResult(items: readonly Item[], { given, waits, left }: BatchResult): void {
+    const awaited = new Map(waits.map(({ networkId, item }) => [item.id, networkId]));
     for (const { kind, id } of items.slice(0, items.length - left.length)) {
+      if (kind === "task") this.#waiting.delete(id, awaited.get(id));
       if (kind === "endedTask" || kind === "attachment") this.#nodeOf.delete(id);
+      // An address that is kept for a slot is checked again, because the slot may stop waiting.
+      if (kind === "expired" && this.#modules.store.table("address").get(id)?.endedAt) this.#rest(id);
     }
     // The store reports these rows only later. Until then the next transaction must not search the same places again.
     for (const row of given) this.#pools.took(row);
@@ -172,7 +187,7 @@ export class Allocator implements ControlLoop {
   }
 
   #noteTask(id: string, row: Task | undefined, previous: Task | undefined): void {
-    if (row !== undefined && previous === undefined && isNew(row)) return this.#queue.add("task", id);
+    if (row !== undefined && isNew(row) && !(previous && isNew(previous))) return this.#queue.add("task", id);
     if (previous !== undefined && isNew(previous) && !(row && isNew(row))) this.#waiting.delete(id);
     const task = row ?? previous;
     if (task === undefined || task.networkIds.length === 0 || !this.#isInOverlay(task)) return;
@@ -181,8 +196,8 @@ export class Allocator implements ControlLoop {
     const isPlaced = !isOver(row) && isOnNode(task) && !(previous && isOnNode(previous));
     if (hasEnded) this.#noteEnd(task);
     else if (isPlaced) this.#queue.add("node", task.nodeId);
-    else return;
-    // An address may have been kept for the node that this task would get.
+    else if (!isUnplaced(row) || isUnplaced(previous)) return;
+    // An address may have been kept for the node that this task would get. An unplaced task may give its own away.
     for (const networkId of task.networkIds) this.#wake(networkId);
   }
 
@@ -254,13 +269,19 @@ export class Allocator implements ControlLoop {
     const { id, networkId } = address;
     if (row === undefined) this.#pools.released(address);
     else if (previous === undefined) this.#pools.took(row);
+    if (row?.owner?.value !== previous?.owner?.value) this.#slotAddresses.forget(id);
     if (row?.endedAt === undefined) this.#quarantine.delete(id);
-    else if (!this.#quarantine.has(id)) this.#quarantine.set(id, this.#modules.clock.monotonic() + addressRestMs);
+    else this.#rest(id);
     // A node that has its address no longer needs a reserved address, so a waiting task may get that address.
     if (row === undefined || (previous === undefined && row.owner?.$case === "nodeId")) this.#wake(networkId);
     const isFreed = row === undefined || row.endedAt !== undefined;
     if (isFreed && this.#modules.store.table("network").get(networkId)?.removedAt)
       this.#queue.add("network", networkId);
+  }
+
+  #rest(addressId: string): void {
+    if (this.#quarantine.has(addressId)) return;
+    this.#quarantine.set(addressId, this.#modules.clock.monotonic() + addressRestMs);
     this.#setTimer();
   }
 
@@ -281,10 +302,16 @@ export class Allocator implements ControlLoop {
 
   /** Something changed in this network: the rows that wait for it may try again. */
   #wake(networkId: string): void {
-    if (!this.#waiting.has(networkId)) return;
-    const network = this.#modules.store.table("network").get(networkId);
-    const count = network?.allocation && this.#pools.of(network).free;
-    for (const { kind, id } of this.#waiting.wake(networkId, count)) this.#queue.add(kind, id);
+    if (this.#waiting.has(networkId)) this.#woken.add(networkId);
+  }
+
+  #enqueueWoken(): void {
+    for (const networkId of this.#woken) {
+      const network = this.#modules.store.table("network").get(networkId);
+      const count = network?.allocation && this.#pools.of(network).free;
+      for (const { kind, id } of this.#waiting.wake(networkId, count)) this.#queue.add(kind, id);
+    }
+    this.#woken.clear();
   }
 
   /** Queues the released addresses that may now be reused. */

@@ -3,10 +3,12 @@
 import type { WallTime } from "../../base/index.js";
 import type { Transaction } from "../../store/index.js";
 import type { Ipam } from "./ipam.js";
+import type { SlotAddresses } from "./slot-addresses.js";
 
 export interface ReconcileContext {
   readonly tx: Transaction;
   readonly ipam: Ipam;
+  readonly slotAddresses: SlotAddresses;
   readonly now: WallTime;
   /** Why networks have no subnet yet, by their id: a clause that follows the name. */
   readonly subnetErrors: Map<string, string>;

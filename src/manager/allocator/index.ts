@@ -10,8 +10,10 @@
  *     Then it rests for 30 s.
  * A4  the last addresses of a network are kept for the nodes that get its tasks.
  * A5  an ingress port belongs to one service. Nodes take part in the ingress network only while such a port exists.
+ * A6  in a full network a replacement gets the address of its slot. A task that finds no node gives its addresses to
+ *     owners that can use them, and is NEW again.
  *
  * Start at allocator.ts. reconcile.ts says what each row needs, subnets.ts, ports.ts and grant.ts decide (pure), pool.ts
- * finds free addresses.
+ * finds free addresses. slot-addresses.ts and unplaced.ts share out the addresses of a full network.
  */
 export { Allocator, type AllocatorModules } from "./allocator.js";

@@ -1,10 +1,12 @@
 // IP address management within one transaction. The rows at that moment decide which owner gets the next address.
 
-import type { WallTime } from "../../base/index.js";
+import { invariant, type WallTime } from "../../base/index.js";
 import { Address, type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { ipv4Text, overlayMissing, stateOf } from "../../model/index.js";
 import type { Transaction } from "../../store/index.js";
+import { newAgain } from "./grant.js";
 import type { AddressPools } from "./pools.js";
+import { type Group, isUnplaced, PendingHolders } from "./unplaced.js";
 
 export type Owner = NonNullable<Address["owner"]>;
 
@@ -18,6 +20,8 @@ interface PoolCursor {
    * The addresses that must be left for nodes which get their first task in this network. Undefined until it matters.
    */
   reserve: Reserve | undefined;
+  /** Undefined until the network is full. */
+  holders: PendingHolders | undefined;
 }
 
 interface Reserve {
@@ -48,23 +52,34 @@ export class Ipam {
 
   /**
    * The address that the next task of this network would get; undefined: there is none. It is not given yet. The last
-   * addresses are kept for the nodes that get the tasks: a task could never start on a node without one.
+   * addresses are kept for the nodes that get the tasks: a task could never start on a node without one. Then
+   * the result may be the address of an unplaced task.
    */
-  nextForTask(network: Network): string | undefined {
+  nextForTask(network: Network, group: () => Group): string | undefined {
     const cursor = this.#cursorOf(network);
     if (cursor.free <= this.#tx.table("node").size + 1) {
       cursor.reserve ??= this.#reserveOf(network.id);
       const { tasks, nodes } = cursor.reserve;
-      if (cursor.free <= Math.min(tasks + 1, nodes)) return undefined;
+      if (cursor.free <= Math.min(tasks + 1, nodes)) return this.#ofUnplaced(network, group());
     }
-    return this.#next(network);
+    return this.#next(network) ?? this.#ofUnplaced(network, group());
   }
 
+  /** The address must be free, have rested, or belong to an unplaced task. That task loses all its addresses. */
   allocate(network: Network, ip: string, owner: Owner): void {
     const cursor = this.#cursorOf(network);
-    if (owner.$case === "taskId" && cursor.reserve) cursor.reserve.tasks += 1;
+    const task = owner.$case === "taskId" ? this.#tx.table("task").get(owner.value) : undefined;
+    if (task && cursor.reserve) cursor.reserve.tasks += 1;
+    if (task) cursor.holders?.add(task);
+    const id = `${network.id}/${ip}`;
+    const before = this.#tx.table("address").get(id);
+    if (before) {
+      this.#put({ ...before, owner, endedAt: undefined, endedOn: "" });
+      if (before.owner && !before.endedAt) this.#takeBack(before.owner.value);
+      return;
+    }
     cursor.free -= 1;
-    const row = Address.fromPartial({ id: `${network.id}/${ip}`, networkId: network.id, owner });
+    const row = Address.fromPartial({ id, networkId: network.id, owner });
     this.#put(row);
     this.given.push(row);
   }
@@ -81,7 +96,7 @@ export class Ipam {
       else if (!isWanted && !row.endedAt) this.#put({ ...row, endedAt: this.#now, endedOn });
     }
     return [...missing.values()].filter((network) => {
-      const ip = this.#next(network);
+      const ip = this.#next(network) ?? this.#ofUnplaced(network);
       if (ip !== undefined) this.allocate(network, ip, owner);
       return ip === undefined;
     });
@@ -93,17 +108,16 @@ export class Ipam {
    */
   allocateWithNode(network: Network, owner: Owner, request: { nodeId: string; asked: string | undefined }): boolean {
     const own = [...this.#tx.table("address").by("owner", request.nodeId)].find((row) => row.networkId === network.id);
-    const ip = request.asked ?? this.#next(network);
+    const ip = request.asked ?? this.#next(network) ?? this.#ofUnplaced(network);
     if (ip === undefined) return false;
     if (own === undefined) {
       const next = this.#next(network);
-      const nodeIp = next === ip ? this.#next(network) : next;
-      if (nodeIp === undefined || nodeIp === ip) return false;
+      const free = next === ip ? this.#next(network) : next;
+      const nodeIp = free !== undefined && free !== ip ? free : this.#ofUnplaced(network, undefined, ip);
+      if (nodeIp === undefined) return false;
       this.allocate(network, nodeIp, { $case: "nodeId", value: request.nodeId });
     } else if (own.endedAt) this.#put({ ...own, endedAt: undefined, endedOn: "" });
-    const rested = this.#tx.table("address").get(`${network.id}/${ip}`);
-    if (rested) this.#put({ ...rested, owner, endedAt: undefined, endedOn: "" });
-    else this.allocate(network, ip, owner);
+    this.allocate(network, ip, owner);
     return true;
   }
 
@@ -111,6 +125,31 @@ export class Ipam {
   release(addressId: string): void {
     this.#tx.delete("address", addressId);
     this.#changes += 1;
+  }
+
+  /** The address of a task that finds no node and gives way to `taker`, other than the address `except`. */
+  #ofUnplaced(network: Network, taker?: Group, except?: string): string | undefined {
+    const cursor = this.#cursorOf(network);
+    const addresses = this.#tx.table("address");
+    cursor.holders ??= new PendingHolders(this.#tx, this.#tasksIn(network.id));
+    const donor = cursor.holders.donorFor(taker, addresses.get(`${network.id}/${except}`)?.owner?.value);
+    const row = donor && [...addresses.by("owner", donor.id)].find(({ networkId }) => networkId === network.id);
+    return row?.id.slice(network.id.length + 1);
+  }
+
+  /** A task has all its addresses or none. */
+  #takeBack(taskId: string): void {
+    const task = this.#tx.table("task").get(taskId);
+    invariant(task !== undefined && isUnplaced(task), "only an unplaced task loses an address", { taskId });
+    for (const { id } of [...this.#tx.table("address").by("owner", taskId)]) this.release(id);
+    this.#tx.put("task", newAgain(task, this.#now));
+    this.#changes += 1;
+  }
+
+  #tasksIn(networkId: string): readonly Task[] {
+    return [...this.#tx.table("address").by("network", networkId)].flatMap(({ owner, endedAt }) =>
+      owner?.$case === "taskId" && !endedAt ? (this.#tx.table("task").get(owner.value) ?? []) : [],
+    );
   }
 
   #put(row: Address): void {
@@ -132,7 +171,7 @@ export class Ipam {
     const known = this.#cursors.get(network.id);
     if (known) return known;
     const pool = this.#pools.of(network);
-    const cursor = { last: pool.last, free: pool.free, reserve: undefined };
+    const cursor = { last: pool.last, free: pool.free, reserve: undefined, holders: undefined };
     this.#cursors.set(network.id, cursor);
     return cursor;
   }
@@ -140,11 +179,9 @@ export class Ipam {
   /** Reads every address of the network. It is called only when few are left. */
   #reserveOf(networkId: string): Reserve {
     const here = new Set<string>();
-    const tasks: Task[] = [];
-    for (const { owner, endedAt } of this.#tx.table("address").by("network", networkId)) {
+    const tasks = this.#tasksIn(networkId);
+    for (const { owner } of this.#tx.table("address").by("network", networkId)) {
       if (owner?.$case === "nodeId") here.add(owner.value);
-      const task = owner?.$case === "taskId" && !endedAt ? this.#tx.table("task").get(owner.value) : undefined;
-      if (task) tasks.push(task);
     }
     let nodes = 0;
     for (const node of this.#tx.table("node").all()) if (overlayMissing(node) === "" && !here.has(node.id)) nodes += 1;

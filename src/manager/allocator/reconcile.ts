@@ -19,6 +19,7 @@ import { grant, pendingStatus, waitOf } from "./grant.js";
 import type { Ipam } from "./ipam.js";
 import { publish } from "./publish.js";
 import { allocationOf } from "./subnets.js";
+import { groupOf } from "./unplaced.js";
 import { freePort, type Item } from "./work-queue.js";
 
 /** The maximum number of ended addresses of a removed network that are deleted at a time. */
@@ -143,13 +144,21 @@ function endTask({ tx, ipam, nodeOf }: ReconcileContext, id: string): readonly s
   return [];
 }
 
-function expire({ tx, ipam }: ReconcileContext, id: string): readonly string[] {
-  if (tx.table("address").get(id)?.endedAt) ipam.release(id);
+/** An address that has rested goes to the task that waits in its slot, or becomes free. */
+function expire(context: ReconcileContext, id: string): readonly string[] {
+  const { tx, ipam, slotAddresses } = context;
+  const row = tx.table("address").get(id);
+  if (!row?.endedAt) return [];
+  const task = slotAddresses.keep(tx, row);
+  // A task that still waits is on the wait list already.
+  if (task) reconcileTask(context, task.id);
+  else ipam.release(id);
   return [];
 }
 
 /** NEW → PENDING, with everything the task needs or with nothing. */
-function reconcileTask({ tx, ipam, now, subnetErrors, portErrors }: ReconcileContext, id: string): readonly string[] {
+function reconcileTask(context: ReconcileContext, id: string): readonly string[] {
+  const { tx, ipam, now, subnetErrors, portErrors, slotAddresses } = context;
   const task = tx.table("task").get(id);
   if (task === undefined || stateOf(task) !== TaskState.NEW) return [];
   if (task.serviceId === "" || !isWanted(task)) return setPending(tx, task, [], now);
@@ -158,9 +167,11 @@ function reconcileTask({ tx, ipam, now, subnetErrors, portErrors }: ReconcileCon
     portError: portErrors.get(task.serviceId),
     find: (idOrName) => findNetwork(tx, idOrName),
     reasonOf: ({ id }) => subnetErrors.get(id),
-    address: (network) => ipam.nextForTask(network),
+    address: (network) =>
+      slotAddresses.keptFor(tx, task, network) ?? ipam.nextForTask(network, () => groupOf(tx, task)),
   });
   if (granted.kind === "waiting") {
+    slotAddresses.claim(tx, task);
     const wait = waitOf(task, granted.reason, now);
     if (wait !== task.wait) tx.put("task", { ...task, wait });
     return [granted.networkId];

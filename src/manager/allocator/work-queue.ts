@@ -1,5 +1,7 @@
 // The rows that the allocator still has to check, by id, each once. Rows that others depend on come first.
 
+import type { Group } from "./unplaced.js";
+
 /**
  * Rows are checked in this order. Networks come first, then other owners of addresses, so that tasks cannot take the
  * last addresses before them.
@@ -49,6 +51,11 @@ export class WorkQueue {
   }
 }
 
+/** `group`: only tasks have one. */
+export interface Waiter extends Item {
+  readonly group: Group | undefined;
+}
+
 /** Rows that wait for an ingress port use this in place of a network's id. */
 export const freePort = "free port";
 
@@ -57,10 +64,10 @@ export const freePort = "free port";
  * does not exist yet.
  */
 export class WaitList {
-  readonly #byNetwork = new Map<string, Map<string, Item>>();
+  readonly #byNetwork = new Map<string, Map<string, Waiter>>();
 
-  add(networkId: string, item: Item): void {
-    const items = this.#byNetwork.get(networkId) ?? new Map<string, Item>();
+  add(networkId: string, item: Waiter): void {
+    const items = this.#byNetwork.get(networkId) ?? new Map<string, Waiter>();
     items.set(item.id, item);
     this.#byNetwork.set(networkId, items);
   }
@@ -73,23 +80,32 @@ export class WaitList {
     return [...this.#byNetwork.keys()];
   }
 
-  delete(id: string): void {
+  /** The row waits for no network, or only for `exceptId`. */
+  delete(id: string, exceptId?: string): void {
     for (const [networkId, items] of this.#byNetwork) {
-      if (items.delete(id) && items.size === 0) this.#byNetwork.delete(networkId);
+      if (networkId !== exceptId && items.delete(id) && items.size === 0) this.#byNetwork.delete(networkId);
     }
   }
 
-  /** Takes out the rows that may try again, with at most `count` tasks among them. */
+  /**
+   * The rows that may try again, replacements first. `count` tasks are among them, and one task of each other
+   * group, because it may get the address of an unplaced task. Tasks stay on the list, so they keep their turn.
+   */
   wake(networkId: string, count = Number.POSITIVE_INFINITY): readonly Item[] {
     const items = this.#byNetwork.get(networkId);
     if (items === undefined) return [];
     const woken: Item[] = [];
+    const groups = new Set<string>();
     let tasks = 0;
-    for (const item of items.values()) {
-      if (item.kind === "task" && tasks >= count) continue;
-      tasks += Number(item.kind === "task");
-      woken.push(item);
-      items.delete(item.id);
+    for (const isFirstPass of [true, false]) {
+      for (const item of items.values()) {
+        const { group } = item;
+        if (group && (group.isReplacement !== isFirstPass || (tasks >= count && groups.has(group.key)))) continue;
+        woken.push(item);
+        if (group) groups.add(group.key);
+        else items.delete(item.id);
+        tasks += Number(group !== undefined);
+      }
     }
     if (items.size === 0) this.#byNetwork.delete(networkId);
     return woken;

@@ -172,7 +172,9 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   if (isTerminal(state)) return before === undefined || !isTerminal(before) || isWanted(row);
   if (!isWanted(row)) return false;
   const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
-  if (row.desiredState === TaskState.READY) return previous === undefined || (placedNow && hasRival(view, row));
+  const allocatedNow = before === TaskState.NEW && state !== TaskState.NEW;
+  if (row.desiredState === TaskState.READY)
+    return previous === undefined || ((placedNow || allocatedNow) && hasRival(view, row));
   // The task it replaces, or one that was to replace it, may have waited for this. Or its restart delay must be reset
   // later.
   if (state === TaskState.RUNNING && before !== TaskState.RUNNING)

@@ -21,12 +21,16 @@ import {
   isOnNode,
   isWanted,
   placementConstraints,
+  replicasOf,
   satisfiesAll,
   statusAtMs,
 } from "../../model/index.js";
 import {
+  capacityOf,
+  hasAddresses,
   keptSlotOf,
   mayWrite,
+  networkIdsOf,
   specOf,
   switchingVolumeOf,
   taskSpecOf,
@@ -56,6 +60,8 @@ export interface ServiceContext {
   switchingVolume(task: Task): Volume | undefined;
   /** The volumes that the task may use only on their homes. Under `prefer`, a warning allows another copy. */
   bindingVolumes(task: Task): readonly Volume[];
+  /** Whether a new task of the current spec may have to wait for an address. */
+  mayLackAddresses(): boolean;
   /** The slot that is on the home of a volume which all slots name. */
   keptSlot(): number | undefined;
   /** How much longer to wait for a task that stops, if the whole wait is `maxMs`. */
@@ -78,6 +84,7 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
   const nodes = view.table("node");
   const spec = specOf(view, service);
   let constraints: readonly Constraint[] | undefined;
+  let mayLackAddresses: boolean | undefined;
   return {
     service,
     spec,
@@ -98,10 +105,21 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
       const mayLeave = dataPolicyOf(spec, view.cluster) === "prefer";
       return volumesOf(view, task).filter(({ warning }) => !mayLeave || warning === undefined);
     },
+    mayLackAddresses: () => {
+      mayLackAddresses ??= networkIdsOf(view, spec).some((id) => mayFillUp(view, id, replicasOf(spec) ?? nodes.size));
+      return mayLackAddresses;
+    },
     keptSlot: () => keptSlotOf(view, service),
     stopWaitMs,
     newId,
   };
+}
+
+/** Whether the network would be full if all its tasks were replaced at once, and all nodes and `added` tasks joined. */
+function mayFillUp(view: View, networkId: string, added: number): boolean {
+  const network = view.table("network").get(networkId);
+  if (network?.spec === undefined) return false;
+  return hasAddresses(view, networkId, (capacityOf(network) - view.table("node").size - added) / 2);
 }
 
 /** Whether the task differs from the service's current spec. */

@@ -18,6 +18,7 @@ export interface Candidates {
 
 export interface Ask extends IndexAsk {
   readonly nowMs: number;
+  readonly among?: ReadonlySet<NodeInfo> | undefined;
 }
 
 export function passesAll(info: NodeInfo, ask: Pick<Ask, "needs" | "serviceId" | "filters">): boolean {
@@ -58,7 +59,7 @@ export function openLeaves(set: NodeSet, ask: Ask): Leaves {
   while (!set.prepare(ask, Number.POSITIVE_INFINITY));
   const penalties = set.failures.penalties(ask.key, ask.nowMs);
   const order = preference(ask.serviceId, penalties);
-  const few = set.few(ask.needs);
+  const few = ask.among ?? set.few(ask.needs);
   const index = few === undefined ? set.index(ask) : undefined;
   const special = few ?? specialNodes(set, ask, penalties);
   const looked = lookAt(special, ask);

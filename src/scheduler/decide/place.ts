@@ -16,6 +16,8 @@ export interface Group {
   readonly needs: Needs;
   /** The filters that have something to check for `needs`. */
   readonly filters: readonly Filter[];
+  /** Present: only these nodes are candidates. */
+  readonly among?: ReadonlySet<NodeInfo>;
 }
 
 export interface Placement {
@@ -29,8 +31,8 @@ export interface Placement {
  * missing in the result found no node.
  */
 export function place(set: NodeSet, group: Group, taskIds: Iterable<string>, nowMs: number): readonly Placement[] {
-  const { needs, serviceId, key, filters } = group;
-  const leaves = openLeaves(set, { needs, serviceId, key, filters, nowMs });
+  const { needs, serviceId, key, filters, among } = group;
+  const leaves = openLeaves(set, { needs, serviceId, key, filters, among, nowMs });
   const candidates = needs.spread.length === 0 ? leaves.byPath.get("") : spreadOver(set, group, leaves);
   const placements: Placement[] = [];
   for (const taskId of taskIds) {

@@ -1,18 +1,21 @@
 // Ends the overlap when a slot has two wanted tasks and its order is now stop-first. An update or a drain began the
 // second while the order was start-first. The task that got further stays. The other is made again when it is due, and
-// waits until the first has stopped.
+// waits until the first has stopped. An old task that only waited for its replacement's addresses stops.
 
 import type { Task } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import { isJob, isStranded, isTerminal, isWanted, stateOf, updateOf } from "../../../model/index.js";
 import { type Step, stopping } from "../action.js";
 import { isDraining, isLost, isRollingBack, isTaskDirty, isYounger, type ServiceContext } from "../service-context.js";
+import { awaitsAddresses, keptFor } from "../update/addresses.js";
 
 /** The step that leaves one task in a stop-first slot. Empty under start-first, or if there is no second task. */
 export function endOverlap(context: ServiceContext, slot: readonly Task[]): Step {
   if (isJob(context.spec) || orderIn(context, slot) === UpdateOrder.START_FIRST) return [];
   const alive = slot.filter((task) => isAlive(context, task));
-  const kept = alive.reduce<Task | undefined>((best, task) => (best ? further(context, best, task) : task), undefined);
+  if (alive.length < 2 || alive.some((task) => awaitsAddresses(context, task, alive))) return [];
+  const kept =
+    alive.find((task) => keptFor(context, task, alive)) ?? alive.reduce((best, task) => further(context, best, task));
   return alive.filter((task) => task !== kept).flatMap(stopping);
 }
 

@@ -35,6 +35,7 @@ import {
   type ServiceContext,
 } from "../service-context.js";
 import { type SlotId, slotOf } from "../slot-ref.js";
+import { awaitsAddresses } from "../update/addresses.js";
 import { countOverdue, isOverdue, overdueInMs } from "../update/deadline.js";
 import { drainOf } from "./drain.js";
 import { endOutage, holdsUnplaced, isCutOff, outageOf } from "./outage.js";
@@ -195,6 +196,7 @@ function recordOfMove(context: ServiceContext, task: Task): RestartRecord {
 
 /** The task is held at READY. It starts once its delay is over and no other task of its slot still stops. */
 function held(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
+  if (awaitsAddresses(context, task, slot)) return watched(context, task, true);
   const stopping = slot.filter((other) => isStopping(context, other));
   // This is called even during the restart delay, so that both waits pass at the same time.
   const waits = stopping.map((other) => context.stopWaitMs(other, stopWaitOf(context.madeOf(other))));

@@ -7,6 +7,7 @@ import { type Step, stopping } from "../action.js";
 import type { Slot } from "../replicated/slots.js";
 import { mayStay } from "../restart/overlap.js";
 import { isOfUpdate, isRollingBack, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
+import { awaitsAddresses } from "./addresses.js";
 import { isOverdue, progressDeadlineMs } from "./deadline.js";
 
 export interface UpdateProgress {
@@ -106,6 +107,8 @@ function phaseOf(context: ServiceContext, slot: Slot): Phase {
   if (attempts.some((task) => isWanted(task) && stateOf(task) < TaskState.RUNNING && !isOverdue(task))) {
     return { kind: "busy" };
   }
+  // Even an overdue task takes up `parallelism` here. Otherwise many old tasks would stop when addresses become free.
+  if (slot.replica.some((task) => awaitsAddresses(context, task, slot.replica))) return { kind: "busy" };
   const times = attempts.map(doneAtMs);
   const atMs = times.length > 0 ? Math.max(...times) : undefined;
   return { kind: "done", atMs, downSinceMs: downSinceMs(context, slot, times) };

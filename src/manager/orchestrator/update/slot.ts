@@ -1,5 +1,5 @@
 // Puts the new spec into one slot: stop-first stops the old task first, start-first waits until the new one runs
-// (R-402, R-403).
+// (R-402, R-403). addresses.ts describes the extra step of stop-first in a crowded network.
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
@@ -13,10 +13,15 @@ import { isRollingBack, isYounger, type ServiceContext } from "../service-contex
 /** The step that puts a task of the current spec into a slot without one. */
 export function replaceSlot(context: ServiceContext, slot: Slot): Step {
   const { order } = updateOf(context.spec, isRollingBack(context.service));
-  const kept = order === UpdateOrder.START_FIRST ? keptMeanwhile(slot.replica) : undefined;
+  const old = keptMeanwhile(slot.replica);
+  const isStartFirst = order === UpdateOrder.START_FIRST;
+  const runs = old !== undefined && stateOf(old) === TaskState.RUNNING;
+  const awaitsAddresses = !isStartFirst && runs && context.mayLackAddresses();
+  const kept = isStartFirst || awaitsAddresses ? old : undefined;
   const stops = slot.replica.filter((task) => task !== kept).flatMap(stopping);
   const record = freshRecord((kept ?? slot.replica.at(-1))?.id ?? "");
-  return [...stops, { kind: "create", task: taskFor(context, slot, after(slot.tasks, stops), record) }];
+  const task = taskFor(context, slot, after(slot.tasks, stops), record);
+  return [...stops, { kind: "create", task: awaitsAddresses ? { ...task, desiredState: TaskState.READY } : task }];
 }
 
 /**

@@ -12,7 +12,7 @@ import { ContainersCheck } from "./containers.js";
 import { DetachCheck } from "./detach.js";
 import { backwardMoves } from "./forward.js";
 import { departures } from "./homes.js";
-import { NetworkCheck } from "./network.js";
+import { NetworkCheck, stopsWithoutAddress } from "./network.js";
 import { hastyStops } from "./outages.js";
 import { foreignWrites } from "./ownership.js";
 import { doublePorts, misplacements } from "./placement.js";
@@ -57,6 +57,7 @@ export class Checks {
     for (const what of misplacements(changes, view)) this.add("placement fits", what);
     for (const what of departures(part, changes, view)) this.add("no task starts away from its home unasked", what);
     for (const what of hastyStops(changes, view)) this.add("a short outage restarts nothing", what);
+    for (const what of stopsWithoutAddress(changes, view)) this.add("an update waits for addresses", what);
     for (const what of needlessStops(changes, view)) this.add("nothing is stopped without a reason", what);
   }
 

@@ -9,7 +9,9 @@ export function backwardMoves(change: RowChange): readonly string[] {
   const { row, previous } = change;
   const wrong: string[] = [];
   const [from, to] = [observed(previous), observed(row)];
-  if (to < from) wrong.push(`status went back from ${stateText(from)} to ${stateText(to)}`);
+  // An unplaced task may give its addresses back. No node knows the task yet.
+  if (to < from && from !== TaskState.PENDING)
+    wrong.push(`status went back from ${stateText(from)} to ${stateText(to)}`);
   if (row.desiredState < previous.desiredState) {
     wrong.push(`desired state went back from ${stateText(previous.desiredState)} to ${stateText(row.desiredState)}`);
   }

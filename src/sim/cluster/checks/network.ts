@@ -1,10 +1,20 @@
 // Checks the addresses of overlay networks: their owners, their reuse delay, and the rows that hosts remember.
 
 import type { Address, Network } from "../../../gen/skep/v1/objects.js";
-import { TaskState } from "../../../gen/skep/v1/objects.js";
+import { NodeState, TaskState } from "../../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import { NetworkFeeds } from "../../../manager/dispatcher/index.js";
 import { networkDigest, networkRowHash } from "../../../model/index.js";
-import type { RowChange, View } from "../../../store/index.js";
+import {
+  capacityOf,
+  hasAddresses,
+  networkIdsOf,
+  type RowChange,
+  slotKey,
+  switchingVolumeOf,
+  taskSpecOf,
+  type View,
+} from "../../../store/index.js";
 import type { SimContainer } from "../containers.js";
 import type { SimHost } from "../host.js";
 import { networksOf } from "./network-tables.js";
@@ -29,13 +39,15 @@ export class NetworkCheck {
 
   committed(changes: readonly RowChange[], view: View, instant: Instant): readonly string[] {
     const wrong: string[] = [];
+    // No node knows the address of a task that was never placed, so it needs no rest.
+    const unplaced = new Set(changes.filter(isNewAgain).map(({ id }) => id));
     for (const change of changes) {
       if (change.table !== "address") continue;
-      if (!change.row) {
-        const { id, owner, endedAt } = change.previous ?? {};
-        if (id !== undefined && !endedAt) this.#ended.set(id, { ownerId: owner?.value ?? "", at: instant });
-        continue;
-      }
+      const { previous } = change;
+      const ownerId = previous?.owner?.value ?? "";
+      const isTaken = previous !== undefined && !previous.endedAt && change.row?.owner?.value !== ownerId;
+      if (isTaken && !unplaced.has(ownerId)) this.#ended.set(previous.id, { ownerId, at: instant });
+      if (!change.row) continue;
       const { id, networkId, owner, endedAt } = change.row;
       if (owner?.$case === "nodeId") this.#takesPart(view.table("network").get(networkId), owner.value);
       const ended = this.#ended.get(id);
@@ -78,6 +90,34 @@ export class NetworkCheck {
     }
     return wrong;
   }
+}
+
+function isNewAgain(change: RowChange): boolean {
+  return change.table === "task" && change.row?.status?.state === TaskState.NEW && change.previous !== undefined;
+}
+
+/**
+ * Running tasks that an update stopped although the new task waits for an address, or will have to. `view` includes the
+ * changes.
+ */
+export function stopsWithoutAddress(changes: readonly RowChange[], view: View): readonly string[] {
+  const tasks = view.table("task");
+  return changes.flatMap((change) => {
+    if (change.table !== "task" || change.previous?.desiredState !== TaskState.RUNNING) return [];
+    const old = change.row;
+    if (old?.status?.state !== TaskState.RUNNING || old.desiredState !== TaskState.SHUTDOWN || old.outage) return [];
+    const node = view.table("node").get(old.nodeId);
+    if (node?.status?.state !== NodeState.READY || node.spec?.availability === NodeAvailability.DRAIN) return [];
+    if (switchingVolumeOf(view, old)) return [];
+    const slot = [...tasks.by("slot", slotKey(old.serviceId, old.slot, old.nodeId))];
+    const [next, ...more] = slot.filter(({ desiredState }) => desiredState <= TaskState.COMPLETE);
+    if (next?.status?.state !== TaskState.NEW || more.length > 0) return [];
+    const full = networkIdsOf(view, taskSpecOf(view, next)).find((id) => {
+      const network = view.table("network").get(id);
+      return network?.allocation && hasAddresses(view, id, capacityOf(network));
+    });
+    return full === undefined ? [] : [`task ${old.id} was stopped for task ${next.id}, and network ${full} is full`];
+  });
 }
 
 /** Finds two running containers with the same address in one network. Hosts that are cut off count, too. */

@@ -122,7 +122,7 @@ const owners: Readonly<
   address: {
     creates: ["allocator"],
     deletes: ["allocator"],
-    fields: { endedAt: ["allocator"], endedOn: ["allocator"] },
+    fields: { owner: ["allocator"], endedAt: ["allocator"], endedOn: ["allocator"] },
   },
   attachment: {
     creates: ["dispatcher"],
@@ -192,7 +192,7 @@ function mayMove(part: string, { from, to, isOnNode }: Move): boolean {
   const isPlaced = from >= TaskState.ASSIGNED;
   switch (part) {
     case "allocator":
-      return from === TaskState.NEW && to === TaskState.PENDING;
+      return from === TaskState.NEW ? to === TaskState.PENDING : from === TaskState.PENDING && to === TaskState.NEW;
     case "scheduler":
       return (
         from === TaskState.PENDING &&

@@ -1,0 +1,62 @@
+// Keeps the address of an ended task for the task that waits in its slot (R-1113). A new leader learns these facts
+// again from the waiting tasks, while the addresses rest once more.
+
+import { type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { isWanted, stateOf } from "../../model/index.js";
+import { networkIdsOf, slotKey, taskSpecOf, type View } from "../../store/index.js";
+import { slotMates } from "./unplaced.js";
+
+export class SlotAddresses {
+  /** The slot that asked for an address, by the address's id. */
+  readonly #slots = new Map<string, string>();
+  /** The ids of the addresses that have rested and are kept, by slot. */
+  readonly #kept = new Map<string, Set<string>>();
+
+  /** A task waits: it asks for the addresses of the earlier tasks of its slot. */
+  claim(view: View, task: Task): void {
+    // The row of the replaced task may be gone.
+    for (const id of [task.restart?.replaces ?? "", ...slotMates(view, task).map((other) => other.id)]) {
+      for (const address of view.table("address").by("owner", id)) this.#slots.set(address.id, slotOf(task));
+    }
+  }
+
+  /** An address has rested. Returns the task for which it is kept; undefined: anybody may have it. */
+  keep(view: View, { id, networkId }: { readonly id: string; readonly networkId: string }): Task | undefined {
+    const slot = this.#slots.get(id);
+    if (slot === undefined) return undefined;
+    const task = [...view.table("task").by("slot", slot)].find(
+      (each) =>
+        isWanted(each) &&
+        stateOf(each) === TaskState.NEW &&
+        networkIdsOf(view, taskSpecOf(view, each)).includes(networkId),
+    );
+    if (task) this.#kept.set(slot, (this.#kept.get(slot) ?? new Set<string>()).add(id));
+    return task;
+  }
+
+  /** The address that is kept for the task in this network. */
+  keptFor(view: View, task: Task, network: Network): string | undefined {
+    for (const id of this.#kept.get(slotOf(task)) ?? []) {
+      const row = view.table("address").get(id);
+      if (row?.endedAt && row.networkId === network.id) return id.slice(network.id.length + 1);
+    }
+    return undefined;
+  }
+
+  /** The address was deleted, or has another owner. */
+  forget(addressId: string): void {
+    const slot = this.#slots.get(addressId) ?? "";
+    const kept = this.#kept.get(slot);
+    if (kept?.delete(addressId) && kept.size === 0) this.#kept.delete(slot);
+    this.#slots.delete(addressId);
+  }
+
+  clear(): void {
+    this.#slots.clear();
+    this.#kept.clear();
+  }
+}
+
+function slotOf({ serviceId, slot, nodeId }: Task): string {
+  return slotKey(serviceId, slot, nodeId);
+}

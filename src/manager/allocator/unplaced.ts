@@ -1,0 +1,91 @@
+// Decides which unplaced task gives its addresses back in a full network (R-1113). No node knows these addresses, so
+// they need no rest. A task takes only from a lower rank, or from a group that keeps another task. So tasks that find
+// no node never take from each other in a circle.
+
+import { type Task, TaskState, WaitStage } from "../../gen/skep/v1/objects.js";
+import { isOnNode, isStranded, stateOf } from "../../model/index.js";
+import { slotKey, type View } from "../../store/index.js";
+
+/** Tasks that the allocator treats alike: those of one revision and one rank. */
+export interface Group {
+  readonly key: string;
+  /** Whether the tasks fill slots in which a container has existed. They rank above new replicas. */
+  readonly isReplacement: boolean;
+}
+
+export function groupOf(view: View, task: Task): Group {
+  const replaces = task.restart?.replaces ?? "";
+  // A short task history may have lost the replaced task already.
+  const isReplacement =
+    (replaces !== "" && view.table("task").get(replaces) === undefined) ||
+    slotMates(view, task).some((other) => isOnNode(other) || other.status?.container !== undefined);
+  return { key: `${task.serviceId}/${task.revision}/${isReplacement}`, isReplacement };
+}
+
+/** The other tasks of the task's slot. */
+export function slotMates(view: View, { id, serviceId, slot, nodeId }: Task): readonly Task[] {
+  return [...view.table("task").by("slot", slotKey(serviceId, slot, nodeId))].filter((other) => other.id !== id);
+}
+
+/** Whether the scheduler has looked for a node and found none. */
+export function isUnplaced(task: Task | undefined): boolean {
+  return task !== undefined && stateOf(task) === TaskState.PENDING && task.wait?.stage === WaitStage.SCHEDULER;
+}
+
+interface Holders extends Group {
+  /** The lowest slot comes first, and gives its addresses back last. */
+  readonly taskIds: string[];
+}
+
+/** The PENDING tasks that have an address in one network, within one transaction. */
+export class PendingHolders {
+  readonly #view: View;
+  readonly #groups = new Map<string, Holders>();
+
+  constructor(view: View, holders: readonly Task[]) {
+    this.#view = view;
+    const pending = holders.filter((task) => stateOf(task) === TaskState.PENDING);
+    for (const task of pending.sort((a, b) => a.slot - b.slot || (a.id < b.id ? -1 : 1))) this.add(task);
+  }
+
+  add(task: Task): void {
+    const group = groupOf(this.#view, task);
+    const holders = this.#groups.get(group.key) ?? { ...group, taskIds: [] };
+    holders.taskIds.push(task.id);
+    this.#groups.set(group.key, holders);
+  }
+
+  /** The task that gives way to a task of this group. Without a group: to a node, a service or a plain container. */
+  donorFor(taker?: Group, exceptId?: string): Task | undefined {
+    const mayBePlaced = taker === undefined || !this.#groups.get(taker.key)?.taskIds.some((id) => this.#holds(id));
+    for (const isReplacement of [false, true]) {
+      const outranks = taker === undefined || (taker.isReplacement && !isReplacement);
+      if (!outranks && !(mayBePlaced && taker?.isReplacement === isReplacement)) continue;
+      for (const group of this.#groups.values()) {
+        const donor = group.isReplacement === isReplacement ? this.#last(group, outranks ? 0 : 1, exceptId) : undefined;
+        if (donor) return donor;
+      }
+    }
+    return undefined;
+  }
+
+  /** The last task of the group that can give way, behind the first `kept` tasks. */
+  #last({ taskIds }: Holders, kept: number, exceptId: string | undefined): Task | undefined {
+    while (taskIds.length > 0 && !this.#holds(taskIds.at(-1) ?? "")) taskIds.pop();
+    for (let at = taskIds.length - 1; at >= kept; at -= 1) {
+      const task = this.#view.table("task").get(taskIds[at] ?? "");
+      if (task && task.id !== exceptId && isUnplaced(task) && !this.#endsPredecessor(task)) return task;
+    }
+    return undefined;
+  }
+
+  #holds(taskId: string): boolean {
+    return this.#view.table("task").get(taskId)?.status?.state === TaskState.PENDING;
+  }
+
+  /** A stop-first update stops the old task because this task has its addresses. */
+  #endsPredecessor(task: Task): boolean {
+    if (task.desiredState !== TaskState.READY) return false;
+    return slotMates(this.#view, task).some((other) => isOnNode(other) && !isStranded(other));
+  }
+}
