@@ -72,6 +72,8 @@ export interface CreateNetwork {
 /** A network as the engine lists it. */
 export interface EngineNetwork {
   readonly id: string;
+  /** The device of a bridge network on the host. */
+  readonly device?: string | undefined;
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
 }
@@ -335,6 +337,8 @@ export interface Engine {
   networks(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly EngineNetwork[]>;
   /** The ids of networks removed from now on. Ends with an error when the engine goes away. */
   removedNetworks(signal: AbortSignal): AsyncIterable<string>;
+  /** The same for networks that are created. Absent: only Skep creates networks. */
+  createdNetworks?(signal: AbortSignal): AsyncIterable<string>;
   /**
    * One container, or all plain containers that may be attached to overlay networks. Absent: the engine has no plain
    * containers.

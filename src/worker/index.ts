@@ -29,6 +29,8 @@ export type {
   Change,
   DataPath,
   FirewallRules,
+  GatewayChange,
+  GatewayTables,
   HostNetwork,
   IngressIsolation,
   Kernel,

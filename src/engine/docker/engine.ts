@@ -256,8 +256,16 @@ export class DockerEngine implements Engine {
     return items(parseJson(answer.body)).map(networkOf);
   }
 
-  async *removedNetworks(signal: AbortSignal): AsyncGenerator<string, void, undefined> {
-    const query = { filters: JSON.stringify({ type: ["network"], event: ["destroy"] }) };
+  removedNetworks(signal: AbortSignal): AsyncIterable<string> {
+    return this.#networkEvents("destroy", signal);
+  }
+
+  createdNetworks(signal: AbortSignal): AsyncIterable<string> {
+    return this.#networkEvents("create", signal);
+  }
+
+  async *#networkEvents(event: string, signal: AbortSignal): AsyncGenerator<string, void, undefined> {
+    const query = { filters: JSON.stringify({ type: ["network"], event: [event] }) };
     const what = "events of networks";
     for await (const value of jsonValues(this.#stream("GET", "/events", { what, signal, query })))
       yield removedNetworkOf(value);

@@ -10,7 +10,14 @@ const allAtOnceSince = "1.44";
 /** An element of `GET /networks`. */
 export function networkOf(value: unknown): EngineNetwork {
   const json = object(value);
-  return { id: text(json["Id"]), name: text(json["Name"]), labels: textMap(json["Labels"]) };
+  const id = text(json["Id"]);
+  const device = textMap(json["Options"])["com.docker.network.bridge.name"] || `br-${id.slice(0, 12)}`;
+  return {
+    id,
+    name: text(json["Name"]),
+    labels: textMap(json["Labels"]),
+    ...(json["Driver"] === "bridge" && { device }),
+  };
 }
 
 /** The fields that a configuration network passes on; undefined: it is an ordinary network. */

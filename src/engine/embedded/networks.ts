@@ -23,7 +23,8 @@ export class LocalNetworks {
     if (this.all.some(({ name }) => name === config.Name)) {
       throw new SwarmError("AlreadyExists", `network with name ${config.Name} already exists`);
     }
-    this.#all.set(id, { id, name: config.Name, labels: config.Labels, config });
+    const device = config.Options["com.docker.network.bridge.name"];
+    this.#all.set(id, { id, device, name: config.Name, labels: config.Labels, config });
   }
 
   /** Removing a missing network is not an error. */

@@ -3,7 +3,7 @@
 import type { Balancer, BalancerChange, BalancerInterface, BalancerRules } from "../../worker/index.js";
 
 interface SimInterface extends BalancerInterface {
-  /** The engine's id for the bridge to which the interface was attached. */
+  /** The device to which the interface was attached. */
   readonly bridge: string;
   readonly vips: Set<string>;
   readonly proxyAddresses: Set<string>;
@@ -20,9 +20,12 @@ export class SimBalancer {
 
   get tables(): Balancer {
     const interfaces = [...this.#interfaces].map(
-      ([vni, { link, bridge, vips, proxyAddresses }]): readonly [number, BalancerInterface] => {
+      ([vni, { link, bridge, vips, proxyAddresses, ...rest }]): readonly [number, BalancerInterface] => {
         const isAttached = this.#bridgeOf(vni) === bridge;
-        return [vni, { link: { ...link, isAttached }, vips: new Set(vips), proxyAddresses: new Set(proxyAddresses) }];
+        return [
+          vni,
+          { ...rest, link: { ...link, isAttached }, vips: new Set(vips), proxyAddresses: new Set(proxyAddresses) },
+        ];
       },
     );
     return { interfaces: new Map(interfaces), rules: this.#rules };
@@ -45,14 +48,31 @@ export class SimBalancer {
 
   /** Makes the change, or returns the error text of the real programs. */
   make(change: BalancerChange): string | undefined {
-    if (change.kind === "balance") {
-      if (change.from && !this.#rules) return "No such file or directory";
-      this.#rules = change.to;
-    } else if (change.kind === "remove interface") this.#interfaces.delete(change.vni);
-    else
-      return change.kind === "add interface"
-        ? this.#addInterface(change.vni, change.link)
-        : this.#changeAddress(change);
+    switch (change.kind) {
+      case "balance":
+        if (change.from && !this.#rules) return "No such file or directory";
+        this.#rules = change.to;
+        return undefined;
+      case "add interface":
+        return this.#addInterface(change.vni, change.link);
+      case "remove interface":
+        this.#interfaces.delete(change.vni);
+        return undefined;
+      case "set outbound":
+        return this.#setOutbound(change.vni, change.isOutbound);
+      case "add gateway6":
+      case "remove gateway6":
+        return "Operation not supported";
+      default:
+        return this.#changeAddress(change);
+    }
+  }
+
+  #setOutbound(vni: number, isOutbound: boolean): string | undefined {
+    const iface = this.#interfaces.get(vni);
+    if (!iface) return "Cannot find device";
+    const { isOutbound: _, ...rest } = iface;
+    this.#interfaces.set(vni, { ...rest, ...(isOutbound && { isOutbound }) });
     return undefined;
   }
 

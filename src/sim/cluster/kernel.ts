@@ -13,6 +13,7 @@ import {
   type Tables,
 } from "../../worker/index.js";
 import { SimBalancer } from "./balancer.js";
+import { SimGateways } from "./gateways.js";
 import type { SimProgram } from "./program.js";
 
 /** The time for one change: thousands are made in one call. */
@@ -23,7 +24,7 @@ const bridgeOption = "com.docker.network.bridge.name";
 
 interface Port {
   readonly port: NetworkTable["port"];
-  /** The engine's id for the bridge to which the port was attached. */
+  /** The device to which the port was attached. */
   readonly bridge: string;
   readonly remote: Map<string, string>;
 }
@@ -36,7 +37,8 @@ export class SimKernel {
   readonly #ports = new Map<number, Port>();
   #firewall: FirewallRules | undefined;
   #isolation: IngressIsolation | undefined;
-  readonly #balancer = new SimBalancer((vni) => this.#bridgeOf(vni));
+  readonly #gateways = new SimGateways((vni) => this.#engineBridge(vni));
+  readonly #balancer = new SimBalancer((vni) => this.#gateways.deviceOf(vni));
   #hasUplink = false;
   #hasWrongSysctl = false;
   #slownessMs = 0;
@@ -59,7 +61,7 @@ export class SimKernel {
 
   get tables(): Tables {
     const networks = [...this.#ports].map(([vni, { port, bridge, remote }]): readonly [number, NetworkTable] => {
-      const isAttached = this.#bridgeOf(vni) === bridge;
+      const isAttached = this.#gateways.deviceOf(vni) === bridge;
       return [vni, { port: { ...port, isAttached }, remote: new Map(remote) }];
     });
     return {
@@ -67,6 +69,7 @@ export class SimKernel {
       firewall: this.#firewall,
       hasUplink: this.#hasUplink,
       balancer: this.#balancer.tables,
+      gateways: this.#gateways.tables,
       isolation: this.#isolation,
       ...(this.#hasWrongSysctl && this.#hasUplink && { wrongSysctls: ["balancer"] }),
     };
@@ -103,6 +106,7 @@ export class SimKernel {
     this.#firewall = undefined;
     this.#isolation = undefined;
     this.#balancer.forget();
+    this.#gateways.forget();
     this.#hasUplink = false;
     this.#isAltered = true;
     this.changes += 1;
@@ -169,7 +173,7 @@ export class SimKernel {
   #make(change: Change): string | undefined {
     switch (change.kind) {
       case "add port": {
-        const bridge = this.#bridgeOf(change.vni);
+        const bridge = this.#gateways.deviceOf(change.vni);
         if (this.#ports.has(change.vni)) return "File exists";
         if (bridge === undefined) return `Cannot find device ${bridgeName(change.vni)}`;
         this.#ports.set(change.vni, { port: change.port, bridge, remote: new Map() });
@@ -191,8 +195,10 @@ export class SimKernel {
         this.#firewall &&= { ...this.#firewall, ports: change.to };
         return this.#firewall ? undefined : "No such file or directory";
       case "tunnel":
+      case "park":
+      case "unpark":
       case "neighbour":
-        // This kernel has neither WireGuard nor IPv6.
+        // This kernel has no WireGuard, IPv6 or legacy bridges.
         return "Operation not supported";
       case "set sysctls":
         this.#hasWrongSysctl = false;
@@ -208,7 +214,14 @@ export class SimKernel {
         this.#hasUplink = change.kind === "add uplink";
         this.#hasWrongSysctl = false;
         this.#balancer.forget();
+        this.#gateways.forgetRouting();
         return undefined;
+      case "set bridge":
+      case "remove bridge":
+      case "set routing":
+      case "set ipv6":
+      case "remove ipv6":
+        return this.#gateways.make(change, this.#hasUplink);
       case "add peers":
       case "remove peers":
         return this.#changePeers(change);
@@ -231,7 +244,7 @@ export class SimKernel {
   }
 
   /** The engine's id of a network's bridge. */
-  #bridgeOf(vni: number): string | undefined {
+  #engineBridge(vni: number): string | undefined {
     const name = bridgeName(vni);
     return this.#engine.localNetworks.find(({ config }) => config.Options[bridgeOption] === name)?.id;
   }
@@ -243,9 +256,11 @@ function textOf(change: Change): string {
   return `${change.kind}${what}${of}`;
 }
 
-/** Rules and uplink first, then ports, then endpoints, then the balancer. */
+/** Bridges first, then rules and uplink, then ports, then endpoints, then the balancer. */
 function stageOf({ kind }: Change): number {
-  if (/(balance|interface|vip|proxy address)$/.test(kind)) return 3;
+  if (kind === "set bridge") return -1;
+  if (kind === "set routing" || kind === "remove bridge") return 4;
+  if (/(balance|outbound|interface|vip|proxy address)$/.test(kind)) return 3;
   if (kind.endsWith("port")) return 1;
   return kind.endsWith("endpoint") ? 2 : 0;
 }

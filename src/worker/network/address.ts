@@ -15,3 +15,10 @@ export function ipOf(mac: string): string | undefined {
   if (first !== "02" || second !== "42" || bytes.length !== 4) return undefined;
   return bytes.map((byte) => Number.parseInt(byte, 16)).join(".");
 }
+
+/** The MAC addresses of a subnet such as 10.0.1.0/24. */
+export function macRangeOf(subnet: string): { readonly first: string; readonly mask: string } {
+  const [ip = "", prefix] = subnet.split("/");
+  const bytes = [0, 8, 16, 24].map((before) => (0xff00 >> Math.min(8, Math.max(0, Number(prefix) - before))) & 0xff);
+  return { first: macOf(ip), mask: `ff:ff:${bytes.map((byte) => hex[byte]).join(":")}` };
+}

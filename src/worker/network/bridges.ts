@@ -4,10 +4,15 @@ import { type Log, messageOf, SwarmError } from "../../base/index.js";
 import type { CreateNetwork, Engine } from "../../engine/index.js";
 import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
 import { ipv6Of } from "../../model/index.js";
-import { bridgeName } from "./kernel.js";
+import { bridgeName, type Kernel } from "./kernel.js";
 
 /** Marks each of Skep's bridges in the engine, with the id of its overlay network. */
 export const networkLabel = "skep.network";
+
+/** Marks the bridges whose gateway is in the balancer. A bridge without it is a legacy bridge. */
+const gatewayLabel = "skep.gateway";
+
+const option = "com.docker.network.bridge";
 
 /** The maximum number of present and removed bridges that are remembered. */
 const seenMax = 5_000;
@@ -19,7 +24,7 @@ export interface WantedBridge {
 
 /**
  * The engine must not choose addresses, so its range contains only the gateway. It refuses a container that has no
- * address from the managers.
+ * address from the managers. The options keep the gateway's address and the engine's rules for the subnet off the host.
  */
 export function bridgeConfig({ id, head }: WantedBridge, name = head.name): CreateNetwork {
   const ipv6 = head.subnet6 ? [{ Subnet: head.subnet6, Gateway: ipv6Of(head, head.gateway) ?? "" }] : [];
@@ -28,25 +33,40 @@ export function bridgeConfig({ id, head }: WantedBridge, name = head.name): Crea
     Driver: "bridge",
     Internal: head.internal,
     ...(ipv6.length > 0 && { EnableIPv6: true }),
-    Labels: { [networkLabel]: id },
+    Labels: { [networkLabel]: id, [gatewayLabel]: "balancer" },
     Options: {
-      "com.docker.network.bridge.name": bridgeName(head.vni),
+      [`${option}.name`]: bridgeName(head.vni),
+      [`${option}.inhibit_ipv4`]: "true",
+      [`${option}.enable_ip_masquerade`]: "false",
+      [`${option}.gateway_mode_ipv4`]: "nat-unprotected",
+      ...(ipv6.length > 0 && { [`${option}.gateway_mode_ipv6`]: "nat-unprotected" }),
       "com.docker.network.driver.mtu": String(head.mtu),
     },
     IPAM: { Config: [{ Subnet: head.subnet, Gateway: head.gateway, IPRange: `${head.gateway}/32` }, ...ipv6] },
   };
 }
 
+/** Engine 27 knows the gateway modes, but not this value. It does not have the rules that the value turns off, either. */
+function withoutGatewayModes(config: CreateNetwork): CreateNetwork {
+  const options = Object.entries(config.Options).filter(([name]) => !name.startsWith(`${option}.gateway_mode_`));
+  return { ...config, Options: Object.fromEntries(options) };
+}
+
 export class Bridges {
   readonly #engine: Engine;
+  readonly #kernel: Kernel | undefined;
   readonly #log: Log;
   /** Overlay network → the engine's id for its bridge. */
   #known = new Map<string, string>();
   readonly #seen = new Map<string, string>();
+  #legacy = new Set<string>();
+  /** The devices of all bridge networks in the engine, by the network's id. Undefined: not listed yet. */
+  #devices: Map<string, string> | undefined;
   #isCurrent = false;
   readonly #errors = new Map<string, string>();
 
-  constructor(modules: { readonly engine: Engine; readonly log: Log }) {
+  constructor(modules: { readonly engine: Engine; readonly kernel: Kernel | undefined; readonly log: Log }) {
+    this.#kernel = modules.kernel;
     this.#engine = modules.engine;
     this.#log = modules.log;
   }
@@ -54,6 +74,28 @@ export class Bridges {
   /** The engine's id for a network's bridge. */
   idOf(networkId: string): string | undefined {
     return this.#known.get(networkId);
+  }
+
+  /** Whether the engine has listed its networks since the daemon started. */
+  get isListed(): boolean {
+    return this.#devices !== undefined;
+  }
+
+  /** Whether an earlier release made the network's bridge, with the gateway on the host. */
+  isLegacy(networkId: string): boolean {
+    return this.#legacy.has(networkId);
+  }
+
+  /** Whether a network of the engine may use this device. */
+  mayUse(device: string): boolean {
+    return !this.#devices || [...this.#devices.values()].includes(device);
+  }
+
+  /** The devices of the engine's bridge networks that are not Skep's. A name that nft cannot take is left out. */
+  get otherDevices(): ReadonlySet<string> | undefined {
+    const isOther = ([bridge, device]: readonly [string, string]) =>
+      !this.#seen.has(bridge) && /^[\w.@+-]{1,15}$/.test(device);
+    return this.#devices && new Set([...this.#devices].filter(isOther).map(([, device]) => device));
   }
 
   /** The overlay network by the engine's id of its bridge, also after the bridge was removed. */
@@ -99,13 +141,18 @@ export class Bridges {
     const missing = [...wanted.values()].filter(({ id }) => !this.#known.has(id));
     let isChanged = false;
     // Surplus bridges go first: a new network may have the subnet or the VXLAN id of an old network.
-    for (const [id, bridge] of surplus) isChanged = (await this.#remove(id, bridge, signal)) || isChanged;
+    for (const [id] of surplus) isChanged = (await this.remove(id, signal)) || isChanged;
     for (const each of missing) isChanged = (await this.#make(each, signal)) || isChanged;
     return isChanged;
   }
 
   async #list(signal: AbortSignal): Promise<void> {
-    const networks = await this.#engine.networks({ [networkLabel]: "" }, signal);
+    const all = await this.#engine.networks({}, signal);
+    const networks = all.filter(({ labels }) => networkLabel in labels);
+    this.#devices = new Map(all.flatMap(({ id, device }) => (device === undefined ? [] : [[id, device]])));
+    this.#legacy = new Set(
+      networks.flatMap(({ labels }) => (gatewayLabel in labels ? [] : (labels[networkLabel] ?? []))),
+    );
     this.#known = new Map(networks.map(({ id, labels }) => [labels[networkLabel] ?? "", id]));
     for (const [id, bridge] of this.#known) this.#see(bridge, id);
     this.#errors.clear();
@@ -120,7 +167,11 @@ export class Bridges {
 
   async #make(wanted: WantedBridge, signal: AbortSignal): Promise<boolean> {
     try {
+      const { vni, mtu } = wanted.head;
+      // The device comes first, because the engine deletes only the devices that it made.
+      if (!this.mayUse(bridgeName(vni))) await this.#kernel?.run([{ kind: "set bridge", vni, mtu }]);
       const bridge = await this.#create(wanted, signal);
+      this.#devices?.set(bridge, bridgeName(vni));
       this.#known.set(wanted.id, bridge);
       this.#see(bridge, wanted.id);
       this.#errors.delete(wanted.id);
@@ -142,18 +193,31 @@ export class Bridges {
   /** This host may have another network of that name. */
   async #create(wanted: WantedBridge, signal: AbortSignal): Promise<string> {
     try {
-      return await this.#engine.createNetwork(bridgeConfig(wanted), signal);
+      return await this.#createAs(bridgeConfig(wanted), signal);
     } catch (error) {
       if (!(error instanceof SwarmError && error.kind === "AlreadyExists")) throw error;
-      return await this.#engine.createNetwork(bridgeConfig(wanted, `${wanted.head.name}.${wanted.id}`), signal);
+      return await this.#createAs(bridgeConfig(wanted, `${wanted.head.name}.${wanted.id}`), signal);
+    }
+  }
+
+  async #createAs(config: CreateNetwork, signal: AbortSignal): Promise<string> {
+    try {
+      return await this.#engine.createNetwork(config, signal);
+    } catch (error) {
+      if (!(error instanceof SwarmError && error.kind === "InvalidArgument")) throw error;
+      return await this.#engine.createNetwork(withoutGatewayModes(config), signal);
     }
   }
 
   /** The engine refuses to remove a bridge with a running container. A later round removes it. */
-  async #remove(id: string, bridge: string, signal: AbortSignal): Promise<boolean> {
+  async remove(id: string, signal: AbortSignal): Promise<boolean> {
+    const bridge = this.#known.get(id);
+    if (bridge === undefined) return false;
     try {
       await this.#engine.removeNetwork(bridge, signal);
       this.#known.delete(id);
+      this.#legacy.delete(id);
+      this.#devices?.delete(bridge);
       return true;
     } catch (error) {
       this.#rethrowIfUnavailable(error, signal);

@@ -6,8 +6,10 @@ import { balancerPlans } from "./balancer/commands.js";
 import { type Batch, lines, nft, type Plan, parallel } from "./batch.js";
 import { without } from "./collections.js";
 import { acceptBatches, firewallText, isolationText, peersText, portsText, removeFirewall } from "./firewall.js";
+import { gatewayPlans } from "./gateway/commands.js";
 import { bridgeName, type Change, portName } from "./kernel.js";
 import { setSysctls } from "./sysctls.js";
+import { parkingPlan } from "./legacy/parking.js";
 import { tunnelName } from "./tunnel/tables.js";
 import { vxlanWords } from "./vxlan-settings.js";
 
@@ -51,8 +53,10 @@ export function planOf(changes: readonly Change[]): Plan {
     .filter((each) => each.kind === "set firewall")
     .flatMap(({ udpPort }) => acceptBatches(udpPort));
   const { early, late } = balancerPlans(changes);
+  const { before, after } = gatewayPlans(changes);
   // The firewall comes before a port takes frames.
-  return [...parallel([...rules, ...lines("ip", ports), ...parallel(entries, accepts)], early), ...late];
+  const main = parallel([...rules, ...lines("ip", ports), ...parallel(entries, accepts)], early);
+  return [...before, ...parkingPlan(changes), ...main, ...late, ...after];
 }
 
 function portLines({ vni, port }: Of<"add port">): readonly string[] {

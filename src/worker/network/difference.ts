@@ -3,6 +3,7 @@
 import { balancerChanges } from "./balancer/difference.js";
 import { noBalancer } from "./balancer/tables.js";
 import { isSameSet, without } from "./collections.js";
+import { gatewayChanges } from "./gateway/tables.js";
 import type { Change, FirewallRules, IngressIsolation, NetworkTable, Tables, VxlanPort } from "./kernel.js";
 import { isSameTunnel } from "./tunnel/tables.js";
 
@@ -24,6 +25,7 @@ export function changesBetween(have: Tables, want: Tables): readonly Change[] {
     ...[...want.networks].flatMap(([vni, table]) => networkChanges(vni, have.networks.get(vni), table)),
     ...(have.hasUplink ? [] : balancerChanges(have.balancer, noBalancer)),
     ...balancerChanges(kept, want.balancer),
+    ...gatewayChanges(have.gateways, want.gateways, have.hasUplink),
   ];
 }
 
@@ -40,8 +42,10 @@ function isSameIsolation(a: IngressIsolation | undefined, b: IngressIsolation | 
 
 function firewallChanges(have: FirewallRules | undefined, want: FirewallRules | undefined): readonly Change[] {
   if (!want) return have ? [{ kind: "remove firewall" }] : [];
-  if (!have?.isIntact || have.udpPort !== want.udpPort) {
-    return [{ kind: "set firewall", udpPort: want.udpPort, peers: want.peers, ports: want.ports }];
+  const { isIntact: _, ...rules } = want;
+  const hasBridges = isSameSet(have?.engineBridges ?? new Set(), want.engineBridges ?? new Set());
+  if (!have?.isIntact || have.udpPort !== want.udpPort || !hasBridges) {
+    return [{ kind: "set firewall", ...rules }];
   }
   const added = without(want.peers, have.peers);
   const removed = without(have.peers, want.peers);

@@ -1,8 +1,11 @@
 // Skep's rules in the host's firewall. The rules never change, only their sets do.
 
+import { macRangeOf } from "./address.js";
 import { type Batch, nft, optional } from "./batch.js";
 import { grouped } from "./collections.js";
+import { hostGatewayChains } from "./gateway/rules.js";
 import type { FirewallRules, IngressIsolation } from "./kernel.js";
+import { legacyChains } from "./legacy/rules.js";
 import { type BaseChain, elementsText, noTableText, tableText } from "./nft.js";
 import { balancerAddress, namePort, uplinkAddress, uplinkName, uplinkSubnet } from "./uplink.js";
 
@@ -15,7 +18,6 @@ export function firewallChains(udpPort: number): readonly BaseChain[] {
   const publish = ["@ports", ". ip daddr @bound"].map(
     (set) => `meta l4proto . th dport ${set} fib daddr type local dnat to ${balancerAddress}`,
   );
-  const names = `meta l4proto { tcp, udp } th dport 53 dnat to ${uplinkAddress}:${namePort}`;
   return [
     {
       name: "c_guard",
@@ -30,28 +32,19 @@ export function firewallChains(udpPort: number): readonly BaseChain[] {
       ],
     },
     {
-      // The host routes nothing into an overlay network, even when a reload has removed the engine's rules.
-      name: "c_apart",
-      hook: "filter hook prerouting priority -150",
-      rules: ['ct state new,invalid,untracked fib daddr oifname "skn*" fib daddr . iif oif missing drop'],
-    },
-    {
       name: "c_pre",
       hook: "nat hook prerouting priority -101",
-      rules: [
-        `iifname "skn*" fib daddr . iif type local ${names}`,
-        ...publish.map((rule) => `iifname != "${uplinkName}" ip daddr != 127.0.0.0/8 ${rule}`),
-      ],
+      rules: publish.map((rule) => `ip daddr != 127.0.0.0/8 ${rule}`),
     },
     { name: "c_out", hook: "nat hook output priority -101", rules: publish },
     {
       // The balancer would not answer these clients through the uplink.
       name: "c_post",
       hook: "nat hook postrouting priority 99",
-      rules: ["ip saddr 127.0.0.0/8", 'iifname "skn*"'].map(
-        (from) => `oifname "${uplinkName}" ${from} snat to ${uplinkAddress}`,
-      ),
+      rules: [`oifname "${uplinkName}" ip saddr 127.0.0.0/8 snat to ${uplinkAddress}`],
     },
+    ...hostGatewayChains,
+    ...legacyChains,
   ];
 }
 
@@ -74,13 +67,26 @@ export function acceptRules(udpPort: number): readonly string[] {
 export const jumps = { input: `INPUT -j ${inputChain}`, forward: `FORWARD -j ${forwardChain}` } as const;
 
 /** Uses one transaction, so that no frame is wrongly accepted or dropped in between. */
-export function firewallText({ udpPort, peers, ports }: Omit<FirewallRules, "isIntact">): string {
+export function firewallText({
+  udpPort,
+  peers,
+  ports,
+  engineBridges = new Set(),
+}: Omit<FirewallRules, "isIntact">): string {
   const sets = [
     "set peers { type ipv4_addr; }",
     "set ports { type inet_proto . inet_service; }",
     "set bound { type inet_proto . inet_service . ipv4_addr; }",
+    "set engine_bridges { type ifname; }",
   ];
-  return tableText("ip skep", sets, firewallChains(udpPort)) + peersText("add", peers) + portsText("add", ports);
+  const bridges = elementsText(
+    "add",
+    "ip skep engine_bridges",
+    [...engineBridges].map((name) => `"${name}"`),
+  );
+  return (
+    tableText("ip skep", sets, firewallChains(udpPort)) + peersText("add", peers) + portsText("add", ports) + bridges
+  );
 }
 
 export function peersText(verb: "add" | "delete", hosts: Iterable<string>): string {
@@ -112,8 +118,16 @@ export const removeFirewall: readonly Batch[] = [
   ...[inputChain, forwardChain].flatMap((chain) => [iptables(`-F ${chain}`), iptables(`-X ${chain}`)]).map(optional),
 ];
 
+/**
+ * The chain sees the frames of all bridges on the host, and not every kernel can match a bridge's name. So the MAC
+ * addresses tell which frames belong to the ingress network. The node's balancer also forwards answers from outside.
+ */
 export function isolationChains(subnet: string): readonly BaseChain[] {
-  const rules = [`ip daddr ${subnet} ip saddr != @balancers ip daddr != @balancers drop`];
+  const { first, mask } = macRangeOf(subnet);
+  const rules = ["saddr", "daddr"].map(
+    (end) =>
+      `ip daddr ${subnet} ether ${end} & ${mask} == ${first} iifname != "skl*" ip saddr != @balancers ip daddr != @balancers drop`,
+  );
   return [{ name: "c_fence", hook: "filter hook forward priority -200", rules }];
 }
 

@@ -4,7 +4,7 @@
 import { changedFrontends } from "./balancer/difference.js";
 import { type Frontends, parseFrontend } from "./balancer/tables.js";
 import { without } from "./collections.js";
-import { balancerAddress } from "./uplink.js";
+import { balancerAddress, uplinkAddress } from "./uplink.js";
 
 /** The flows from all clients to one address and port, which one target answers. */
 export interface Flow {
@@ -43,7 +43,8 @@ export function staleInBalancer(flows: readonly Flow[], frontends: Frontends): r
     backends.set("ip" in at ? at.ip : frontend, all);
   }
   const filters = flows.flatMap(({ ip, port, target, targetPort }) => {
-    if (ip === target) return [];
+    // A gateway leads to the name server and to the host.
+    if (ip === target || target === balancerAddress || target === uplinkAddress) return [];
     if (ip !== balancerAddress) return backends.get(ip)?.includes(target) ? [] : `-d ${ip} -r ${target}`;
     const isRight = backends.get(`udp/${port}`)?.includes(`${target}:${targetPort}`);
     return isRight ? [] : `-d ${ip} --dport ${port} -r ${target}`;

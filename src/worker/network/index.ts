@@ -13,6 +13,7 @@
  * - A sweep repairs everything that another program changed. So all that is written must also be read back.
  * - The leader gets its answer to a change only after the kernel has that change.
  * - The firewall rules exist before a VXLAN port takes frames, and a balancer has its rules before it joins a bridge.
+ * - The host has no address, route or mark for an overlay network, except on a legacy bridge.
  * - Frames of an encrypted network never leave in plain text.
  * - Names in the kernel outlive a release. A new release recognises or removes the objects of earlier releases.
  *
@@ -20,6 +21,8 @@
  *   balancer           the network namespace that spreads connections over tasks (balancer/)
  *   interface          the balancer's veth pair into one network
  *   uplink             the balancer's veth pair to the host (uplink.ts)
+ *   gateway            a network's default route and name server, an address of the balancer (gateway/)
+ *   legacy bridge      a bridge of an earlier release, with the gateway on the host (legacy/)
  *   frontend           a virtual address or published port, which leads to backends
  *   proxy address      a task's address that the balancer answers for, because no container has it
  *   firewall rules     Skep's rules on the host, for VXLAN and published ports (firewall.ts)
@@ -35,6 +38,7 @@ export { macOf } from "./address.js";
 export type { ContainerHost } from "./attach/adapt.js";
 export { Attachments } from "./attach/attachments.js";
 export type { Balancer, BalancerChange, BalancerInterface, BalancerRules } from "./balancer/tables.js";
+export type { GatewayChange, GatewayTables } from "./gateway/tables.js";
 export type {
   Change,
   DataPath,

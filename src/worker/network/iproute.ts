@@ -7,6 +7,7 @@ export interface Device {
   readonly mtu: number;
   readonly flags: readonly string[];
   readonly master?: string;
+  readonly group?: string;
   readonly addr_info?: readonly { readonly family?: string; readonly local?: string; readonly prefixlen?: number }[];
 }
 
@@ -29,6 +30,13 @@ export interface Route {
   readonly dst: string;
   readonly dev?: string;
   readonly protocol?: string;
+  /** Absent: the main table. */
+  readonly table?: string;
+}
+
+export interface RoutingRule {
+  readonly priority: number;
+  readonly table?: string;
 }
 
 export function parseList<T extends object>(text: string): readonly T[] {

@@ -4,6 +4,8 @@
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import type { Balancer, BalancerChange } from "./balancer/tables.js";
 import type { SysctlGroup } from "./sysctls.js";
+import type { GatewayChange, GatewayTables } from "./gateway/tables.js";
+import type { ParkingChange } from "./legacy/parking.js";
 import type { Tunnel } from "./tunnel/tables.js";
 
 /**
@@ -17,6 +19,7 @@ export interface Tables {
   /** Whether the balancer's namespace exists, with the link to it. The name server listens on that link. */
   readonly hasUplink: boolean;
   readonly balancer: Balancer;
+  readonly gateways: GatewayTables;
   /** Undefined: the node takes no part in the ingress network. */
   readonly isolation: IngressIsolation | undefined;
   /** Absent: no network is encrypted. */
@@ -54,6 +57,8 @@ export interface FirewallRules {
   readonly peers: ReadonlySet<string>;
   /** The ports that lead to the balancer: `tcp/8080`, or `tcp/8080/127.0.0.1` for only one address of the host. */
   readonly ports: ReadonlySet<string>;
+  /** The devices of the engine's other bridge networks. Absent: none. */
+  readonly engineBridges?: ReadonlySet<string> | undefined;
   /** Whether no rule is missing or altered. */
   readonly isIntact: boolean;
 }
@@ -62,11 +67,14 @@ export interface FirewallRules {
 export interface IngressIsolation {
   /** "": the rule is missing or altered. */
   readonly subnet: string;
+  /** The addresses of all balancers, with the gateway. */
   readonly balancers: ReadonlySet<string>;
 }
 
 export type Change =
   | BalancerChange
+  | GatewayChange
+  | ParkingChange
   /** Adds a port that does not exist yet. */
   | { readonly kind: "add port"; readonly vni: number; readonly port: VxlanPort }
   /** Removes the port with all its entries for endpoints. */

@@ -5,9 +5,17 @@ import { balancerOf } from "./balancer/listings.js";
 import { type Batch, listInBalancer, listTable } from "./batch.js";
 import { grouped, isSameSet } from "./collections.js";
 import { acceptRules, firewallChains, iptables, isolationChains, jumps } from "./firewall.js";
-import { type Device, type Forwarding, isUp, type Neighbour, parseList, type Route } from "./iproute.js";
+import { gatewaysOf } from "./gateway/listings.js";
 import {
-  bridgeName,
+  type Device,
+  type Forwarding,
+  isUp,
+  type Neighbour,
+  parseList,
+  type Route,
+  type RoutingRule,
+} from "./iproute.js";
+import {
   type FirewallRules,
   type IngressIsolation,
   type NetworkTable,
@@ -15,6 +23,7 @@ import {
   type Tables,
   type VxlanPort,
 } from "./kernel.js";
+import { isBridgeOf } from "./legacy/parking.js";
 import { areRulesOf, elementsIn, parseListed, rulesIn } from "./nft.js";
 import { tunnelName } from "./tunnel/tables.js";
 import { balancerAddress, balancerUplink, uplinkAddress, uplinkName } from "./uplink.js";
@@ -30,6 +39,7 @@ export const listCommands = {
   filter: iptables("-S"),
   balancerDevices: listInBalancer("ip", "-j", "addr", "show"),
   balancerRoutes: listInBalancer("ip", "-j", "-4", "route", "show", "table", "all"),
+  balancerRouting: listInBalancer("ip", "-j", "-4", "rule", "show"),
   balancerRules: listInBalancer("nft", "-j", "list", "ruleset"),
 } as const satisfies Readonly<Record<string, Batch>>;
 
@@ -54,8 +64,9 @@ export function tablesOf(listings: Listings): Tables {
     hasUplink:
       hasAddress(links, uplinkName, uplinkAddress) &&
       hasAddress(devices, balancerUplink, balancerAddress) &&
-      routes.some(({ dst }) => dst === "default"),
+      routes.some(({ dst, table }) => dst === "default" && table === undefined),
     balancer: balancerOf({ links, forwarding, devices, routes, ruleset: parseListed(listings.balancerRules) }),
+    gateways: gatewaysOf(links, routes, parseList<RoutingRule>(listings.balancerRouting)),
     isolation: isolationOf(listings.isolation),
   };
 }
@@ -72,7 +83,7 @@ function portOf(
 ): readonly (readonly [number, VxlanPort])[] {
   const vni = Number(/^skx(\d+)$/.exec(device.ifname)?.[1] ?? Number.NaN);
   if (Number.isNaN(vni)) return [];
-  return [[vni, { ...settings, mtu: device.mtu, isAttached: device.master === bridgeName(vni) && isUp(device) }]];
+  return [[vni, { ...settings, mtu: device.mtu, isAttached: isBridgeOf(vni, device.master) && isUp(device) }]];
 }
 
 function networkOf(port: VxlanPort, forwarding: readonly Forwarding[], neighbours: readonly Neighbour[]): NetworkTable {
@@ -115,7 +126,9 @@ function firewallOf({ firewall, filter }: Listings): FirewallRules | undefined {
     isSameSet(accepts, new Set(acceptRules(udpPort))) &&
     Object.values(jumps).every((jump) => lines.includes(`-A ${jump}`));
   const ports = ["ports", "bound"].flatMap((set) => elementsIn<ListedPort>(listed, set)).map(publishedOf);
-  return { udpPort, peers: new Set(elementsIn<string>(listed, "peers")), ports: new Set(ports), isIntact };
+  const engineBridges = new Set(elementsIn<string>(listed, "engine_bridges"));
+  const peers = new Set(elementsIn<string>(listed, "peers"));
+  return { udpPort, peers, ports: new Set(ports), ...(engineBridges.size > 0 && { engineBridges }), isIntact };
 }
 
 interface ListedPort {
@@ -134,6 +147,7 @@ function isolationOf(listing: string): IngressIsolation | undefined {
   if (listed.length === 0) return undefined;
   const rules = rulesIn(listed);
   const { prefix } = (rules[0]?.expr?.[0]?.match?.right ?? {}) as { readonly prefix?: { addr: string; len: number } };
-  const subnet = prefix && areRulesOf(isolationChains(""), rules) ? `${prefix.addr}/${prefix.len}` : "";
+  const subnet =
+    prefix && areRulesOf(isolationChains(`${prefix.addr}/${prefix.len}`), rules) ? `${prefix.addr}/${prefix.len}` : "";
   return { subnet, balancers: new Set(elementsIn<string>(listed, "balancers")) };
 }

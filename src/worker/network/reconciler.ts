@@ -13,12 +13,14 @@ import {
 } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
-import type { Kernel, Tables } from "./kernel.js";
+import { withBridgesInUse, withGateways } from "./gateway/wanted.js";
+import { bridgeName, type Kernel, type Tables } from "./kernel.js";
 import { KernelTables } from "./kernel-tables.js";
+import { ChangeOver } from "./legacy/change-over.js";
 import { Progress } from "./progress.js";
 import type { NetworkRows } from "./rows.js";
 import { wantedTables, withUnknown } from "./tables.js";
-import { watchBridges, watchFirewall } from "./watchers.js";
+import { watchFirewall, watchNetworks } from "./watchers.js";
 
 /** Time between two sweeps. A sweep is a round that reads the engine and the kernel again. */
 const sweepMs = 30_000;
@@ -50,6 +52,7 @@ export class Reconciler {
   readonly progress: Progress;
   readonly #modules: ReconcilerModules;
   readonly #tables: KernelTables;
+  readonly #changeOver: ChangeOver;
   readonly #wake = new Wake();
   readonly #failureLog: LastingTrouble;
   /** Whether a manager waits for the next round. */
@@ -66,6 +69,7 @@ export class Reconciler {
   constructor(modules: ReconcilerModules) {
     this.#modules = modules;
     this.bridges = new Bridges(modules);
+    this.#changeOver = new ChangeOver(modules, this.bridges);
     this.progress = new Progress(modules.clock);
     this.#tables = new KernelTables(modules);
     const texts = { began: "cannot update overlay networks", over: "overlay networks are up to date again" };
@@ -99,8 +103,13 @@ export class Reconciler {
 
   /** Runs until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
+    const { engine } = this.#modules;
     const onRemoved = (bridge: string): void => {
       if (this.bridges.isOurs(bridge)) this.invalidate();
+    };
+    const onCreated = (): void => {
+      this.bridges.invalidate();
+      if (this.bridges.hasAny) this.schedule();
     };
     const onReload = (): void => {
       this.#tables.invalidate();
@@ -108,7 +117,9 @@ export class Reconciler {
     };
     await Promise.all([
       this.#loop(signal),
-      watchBridges(this.#modules, onRemoved, signal),
+      watchNetworks(this.#modules, () => engine.removedNetworks(signal), onRemoved, signal),
+      engine.createdNetworks &&
+        watchNetworks(this.#modules, () => engine.createdNetworks?.(signal) ?? [], onCreated, signal),
       this.uplinkReady.then(() => watchFirewall(this.#modules, onReload, signal)),
     ]);
   }
@@ -164,7 +175,7 @@ export class Reconciler {
     if (this.#untilSweepMs <= 0) this.#invalidateCaches();
 
     // 2. The engine creates and removes bridges. New rows reach the kernel meanwhile.
-    const bridging = this.bridges.reconcile(networks, this.#isConfirmed, signal);
+    const bridging = this.#reconcileBridges(kernel, signal);
     const outcome = bridging.then((isChanged) => (isChanged ? "changed" : "unchanged")).catch(() => "failed" as const);
     const bridges = await this.#programDuring(outcome, kernel, signal);
     // A call that failed may have changed a bridge, too.
@@ -180,7 +191,19 @@ export class Reconciler {
 
     // 5. An error of the engine, or a bridge that is missing or surplus, leads to another round.
     await bridging;
-    return this.bridges.isDone(networks, this.#isConfirmed);
+    return this.bridges.isDone(networks, this.#isConfirmed) && !(this.#isConfirmed && this.#changeOver.due.length > 0);
+  }
+
+  /** True when a bridge came or went. */
+  async #reconcileBridges(kernel: Kernel, signal: AbortSignal): Promise<boolean> {
+    const reconcile = () => this.bridges.reconcile(this.#modules.networks, this.#isConfirmed, signal);
+    const isChanged = await reconcile();
+    // A replacement needs the firewall rules of this release.
+    const due = this.#isConfirmed && this.#tables.hasUplink ? this.#changeOver.due : [];
+    if (due.length === 0) return isChanged;
+    for (const network of due) await this.#changeOver.replace(network, kernel, signal);
+    await reconcile();
+    return true;
   }
 
   /** Keeps the balancer current while the engine works, so that a slow engine costs no request. */
@@ -219,13 +242,25 @@ export class Reconciler {
     const { networks, local } = this.#modules;
     const hasBridge = ({ id, head }: NetworkRows): boolean =>
       this.bridges.errorOf(id) === undefined && (this.bridges.idOf(id) !== undefined || have.networks.has(head.vni));
-    const known = wantedTables([...networks.values()].filter(hasBridge), local());
-    return this.#isConfirmed ? known : withUnknown(known, have);
+    const isLegacy = ({ id, head }: NetworkRows): boolean =>
+      this.bridges.isListed ? this.bridges.isLegacy(id) : !have.gateways.bridges.has(head.vni);
+    const bridged = [...networks.values()].filter(hasBridge);
+    const known = withGateways(
+      wantedTables(bridged, local()),
+      bridged.filter((network) => !isLegacy(network)),
+    );
+    const all = this.#isConfirmed ? known : withUnknown(known, have);
+    const engineBridges = this.bridges.otherDevices ?? have.firewall?.engineBridges;
+    const vnis = new Set([...networks.values()].map(({ head }) => head.vni));
+    const isInUse = (vni: number): boolean =>
+      !this.#isConfirmed || vnis.has(vni) || this.bridges.mayUse(bridgeName(vni));
+    return withBridgesInUse({ ...all, firewall: all.firewall && { ...all.firewall, engineBridges } }, have, isInUse);
   }
 
   #invalidateCaches(): void {
     this.#tables.invalidate();
     this.bridges.invalidate();
+    this.#changeOver.invalidate();
   }
 
   /** A node without networks has nothing to sweep. */

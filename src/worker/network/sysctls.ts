@@ -19,6 +19,8 @@ const sysctls = {
     "ipv4/conf/*/forwarding": 1,
     "ipv4/conf/*/send_redirects": 0,
     "ipv4/conf/*/rp_filter": 0,
+    // A real host may have the address of a gateway or a virtual address.
+    "ipv4/conf/all/accept_local": 1,
     // An interface uses only its own addresses in ARP.
     "ipv4/conf/default/arp_ignore": 1,
     "ipv4/conf/default/arp_announce": 2,
@@ -45,6 +47,11 @@ const root = "/proc/sys/net";
 export function setSysctls(group: SysctlGroup): Batch {
   const writes = searches(group).map(([value, search]) => `for f in $(${search}); do echo ${value} > "$f"; done\n`);
   return placed(group, { command: ["sh", "-e"], input: writes.join("") });
+}
+
+/** Sets parameters whose effect a sweep reads in another way. */
+export function writeSysctls(value: number, ...paths: readonly string[]): Batch {
+  return { command: ["sh", "-e"], input: paths.map((path) => `echo ${value} > ${root}/${path}\n`).join("") };
 }
 
 /** Prints a line for each parameter with another value. */

@@ -3,6 +3,7 @@
 import { ipv6Of, isEncrypted } from "../../model/index.js";
 import { type Balancer, noBalancer, parseFrontend } from "./balancer/tables.js";
 import { isBalancer, portFrontend, wantedBalancer } from "./balancer/wanted.js";
+import { noGateways } from "./gateway/tables.js";
 import type { IngressIsolation, NetworkTable, Tables } from "./kernel.js";
 import type { KnownNetwork } from "./rows.js";
 import { wantedTunnel } from "./tunnel/tables.js";
@@ -15,10 +16,11 @@ export const noTables: Tables = {
   firewall: undefined,
   hasUplink: false,
   balancer: noBalancer,
+  gateways: noGateways,
   isolation: undefined,
 };
 
-/** `local`: this host's data-path address. */
+/** `local`: this host's data-path address. `withGateways` completes the tables. */
 export function wantedTables(networks: readonly KnownNetwork[], local: string): Tables {
   if (networks.length === 0) return noTables;
   const tables = new Map<number, NetworkTable>();
@@ -44,6 +46,7 @@ export function wantedTables(networks: readonly KnownNetwork[], local: string): 
     firewall: { udpPort, peers, ports: new Set(ingress.flatMap(portsOf)), isIntact: true },
     hasUplink: true,
     balancer: wantedBalancer(networks, local),
+    gateways: noGateways,
     isolation: ingress.map(isolationOf).at(-1),
     tunnel: wantedTunnel(networks, local, udpPort),
   };
@@ -63,7 +66,7 @@ function portsOf(ingress: KnownNetwork): readonly string[] {
 
 function isolationOf(ingress: KnownNetwork): IngressIsolation {
   const balancers = [...ingress.endpoints()].filter(isBalancer).map(({ ip }) => ip);
-  return { subnet: ingress.head.subnet, balancers: new Set(balancers) };
+  return { subnet: ingress.head.subnet, balancers: new Set([...balancers, ingress.head.gateway]) };
 }
 
 /**
@@ -78,9 +81,14 @@ export function withUnknown(known: Tables, have: Tables): Tables {
   const ports = (known.isolation && known.firewall?.ports) || have.firewall.ports;
   return {
     networks,
-    firewall: { udpPort, peers, ports, isIntact: true },
+    firewall: { udpPort, peers, ports, engineBridges: have.firewall.engineBridges, isIntact: true },
     hasUplink: have.hasUplink || known.hasUplink,
     balancer: have.hasUplink ? withUnknownFrontends(known, have.balancer) : known.balancer,
+    gateways: {
+      ...known.gateways,
+      hasRouting: known.gateways.hasRouting || have.gateways.hasRouting,
+      ipv6: known.gateways.ipv6 === "absent" && have.hasUplink ? have.gateways.ipv6 : known.gateways.ipv6,
+    },
     isolation: known.isolation ?? have.isolation,
     tunnel: known.tunnel ?? have.tunnel,
   };
@@ -92,8 +100,17 @@ function withUnknownFrontends({ networks, balancer, isolation }: Tables, have: B
     const at = parseFrontend(frontend);
     return "vni" in at ? !networks.has(at.vni) : !isolation;
   });
+  const addresses = [...have.interfaces].flatMap(([vni, { vips }]) => (networks.has(vni) ? [] : [...vips]));
+  const gateways = new Set([
+    ...addresses.filter((ip) => have.rules?.gateways?.has(ip)),
+    ...(balancer.rules.gateways ?? []),
+  ]);
   return {
     interfaces: new Map([...have.interfaces, ...balancer.interfaces]),
-    rules: { ...balancer.rules, frontends: new Map([...unknown, ...balancer.rules.frontends]) },
+    rules: {
+      ...balancer.rules,
+      frontends: new Map([...unknown, ...balancer.rules.frontends]),
+      ...(gateways.size > 0 && { gateways }),
+    },
   };
 }

@@ -1,7 +1,6 @@
 // Notices changes by other programs at once, so that their repair does not wait for the next sweep.
 
 import { backoffMs, type Clock, type Random, sleep } from "../../base/index.js";
-import type { Engine } from "../../engine/index.js";
 import type { Kernel } from "./kernel.js";
 
 /** Time until a watch that ended starts again. */
@@ -9,17 +8,18 @@ const retry = { firstMs: 500, maxMs: 10_000 };
 /** A firewall reload has many steps. Its damage is repaired at most once in this time. */
 const reloadMs = 250;
 
-/** Calls `onRemoved` with the engine's id of each network that is removed. */
-export async function watchBridges(
-  { engine, clock, random }: { readonly engine: Engine; readonly clock: Clock; readonly random: Random },
-  onRemoved: (bridge: string) => void,
+/** Calls `onEvent` with the engine's id of each network in a stream of events, and opens the stream again when it ends. */
+export async function watchNetworks(
+  { clock, random }: { readonly clock: Clock; readonly random: Random },
+  open: () => AsyncIterable<string> | Iterable<string>,
+  onEvent: (bridge: string) => void,
   signal: AbortSignal,
 ): Promise<void> {
   for (let failures = 1; ; failures += 1) {
     try {
-      for await (const bridge of engine.removedNetworks(signal)) {
+      for await (const bridge of open()) {
         failures = 0;
-        onRemoved(bridge);
+        onEvent(bridge);
       }
     } catch {
       signal.throwIfAborted();

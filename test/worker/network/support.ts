@@ -3,6 +3,7 @@
 import { EndpointState, type NetworkHead, type NetworkPart, NetworkRow } from "../../../src/gen/skep/v1/dispatcher.js";
 import { networkDigest, networkRowHash } from "../../../src/model/index.js";
 import { SimBalancer } from "../../../src/sim/cluster/balancer.js";
+import { SimGateways } from "../../../src/sim/cluster/gateways.js";
 import type {
   Change,
   FirewallRules,
@@ -46,6 +47,7 @@ export class FakeKernel implements Kernel {
   hasUplink = false;
   isolation: IngressIsolation | undefined;
   readonly balancer = new SimBalancer(() => "bridge");
+  readonly gateways = new SimGateways(() => undefined);
   missing = "";
   /** The host refuses every change of this network. */
   refuses: number | undefined;
@@ -63,6 +65,7 @@ export class FakeKernel implements Kernel {
       firewall: this.firewall,
       hasUplink: this.hasUplink,
       balancer: this.balancer.tables,
+      gateways: this.gateways.tables,
       isolation: this.isolation,
     });
   }
@@ -96,6 +99,16 @@ export class FakeKernel implements Kernel {
       case "remove uplink":
         this.hasUplink = change.kind === "add uplink";
         this.balancer.forget();
+        this.gateways.forgetRouting();
+        return true;
+      case "set bridge":
+      case "remove bridge":
+      case "set routing":
+      case "set ipv6":
+      case "remove ipv6":
+        return this.gateways.make(change, this.hasUplink) === undefined;
+      case "park":
+      case "unpark":
         return true;
       case "publish":
         this.firewall &&= { ...this.firewall, ports: change.to };

@@ -41,12 +41,14 @@ export function serves(view: View, { status, desiredState, nodeId }: Task): bool
   return node !== undefined && node.status?.state !== NodeState.DOWN;
 }
 
-function* kernelLines({ networks, firewall, hasUplink, balancer, isolation, wrongSysctls }: Tables): Iterable<string> {
+function* kernelLines({ networks, firewall, hasUplink, balancer, gateways, isolation, wrongSysctls }: Tables): Iterable<string> {
   yield* each("wrong sysctl", wrongSysctls);
   for (const [vni, { port, remote }] of networks) {
     yield `port ${vni} ${port.local}:${port.udpPort} mtu ${port.mtu}${port.isAttached ? "" : " detached"}`;
     for (const [ip, host] of remote) yield `remote ${vni} ${ip} on ${host}`;
   }
+  for (const [vni, { mtu }] of gateways.bridges) yield `bridge ${vni} mtu ${mtu}`;
+  if (gateways.hasRouting) yield "routing";
   if (hasUplink) yield "uplink";
   if (firewall) yield `firewall ${firewall.udpPort}${firewall.isIntact ? "" : " broken"}`;
   yield* each("peer", firewall?.peers);
@@ -57,13 +59,15 @@ function* kernelLines({ networks, firewall, hasUplink, balancer, isolation, wron
 }
 
 function* balancerLines({ interfaces, rules }: Balancer): Iterable<string> {
-  for (const [vni, { link, vips, proxyAddresses }] of interfaces) {
+  for (const [vni, { link, vips, proxyAddresses, isOutbound }] of interfaces) {
+    if (isOutbound) yield `outbound ${vni}`;
     yield `interface ${vni} ${link.address} mtu ${link.mtu}${link.isAttached ? "" : " detached"}`;
     yield* each(`vip ${vni}`, vips);
     yield* each(`proxy address ${vni}`, proxyAddresses);
   }
   if (rules) yield "rules";
   for (const [frontend, backends] of rules?.frontends ?? []) yield* each(`${frontend} to`, backends);
+  yield* each("gateway", rules?.gateways);
   yield* each("lost", rules?.lost);
 }
 
@@ -81,11 +85,13 @@ interface Site {
 }
 
 function* wantedLines(view: View, { id, spec, allocation }: Network, nodeId: string): Iterable<string> {
-  const { vni = 0, mtu = 0, subnet = "" } = allocation ?? {};
+  const { vni = 0, mtu = 0, subnet = "", gateway = "" } = allocation ?? {};
   const addresses = [...view.table("address").by("network", id)];
   const site = { view, nodeId, vni, isIngress: spec?.ingress ?? false, addresses };
   yield* ["uplink", "rules", "firewall 4789", `port ${vni} ${hostOf(view.table("node").get(nodeId))}:4789 mtu ${mtu}`];
-  if (site.isIngress) yield `isolation ${subnet}`;
+  yield* ["routing", `bridge ${vni} mtu ${mtu}`, `vip ${vni} ${gateway}`, `gateway ${gateway}`];
+  if (!spec?.internal) yield `outbound ${vni}`;
+  if (site.isIngress) yield* [`isolation ${subnet}`, `gate ${gateway}`];
   for (const address of addresses) {
     const { owner, endedAt } = address;
     if (owner?.value === nodeId) yield `interface ${vni} ${ipOf(address)}/${subnet.split("/")[1]} mtu ${mtu}`;

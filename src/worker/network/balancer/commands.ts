@@ -2,6 +2,7 @@
 
 import { macOf } from "../address.js";
 import { type Batch, inBalancer, lines, nft, optional, type Plan, parallel } from "../batch.js";
+import { outboundGroup } from "../gateway/tables.js";
 import { bridgeName, type Change } from "../kernel.js";
 import { noTableText } from "../nft.js";
 import { setSysctls } from "../sysctls.js";
@@ -105,6 +106,12 @@ function stepsOf(change: Change): Steps | undefined {
     }
     case "remove interface":
       return { oldLinks: `link del ${port}`, rules: noTableText(`netdev ${iface}`) };
+    case "set outbound":
+      return { inside: `link set dev ${iface} group ${change.isOutbound ? outboundGroup : 0}` };
+    case "add gateway6":
+      return { inside: `addr replace ${change.address} dev ${iface} nodad` };
+    case "remove gateway6":
+      return { inside: `addr del ${change.address} dev ${iface}` };
     case "add vip":
       return { inside: `addr replace ${change.ip}/32 dev ${iface}` };
     case "remove vip":

@@ -24,9 +24,15 @@ export function changedFrontends(from: Frontends, to: Frontends): readonly strin
 
 /** Unwanted rules need no change, because they go with the balancer's namespace. */
 function ruleChanges(from: BalancerRules | undefined, to: BalancerRules | undefined): readonly BalancerChange[] {
-  if (!to || (from && isSameSet(from.lost, to.lost) && changedFrontends(from.frontends, to.frontends).length === 0))
-    return [];
-  return [{ kind: "balance", from, to }];
+  return !to || (from && isSameRules(from, to)) ? [] : [{ kind: "balance", from, to }];
+}
+
+function isSameRules(a: BalancerRules, b: BalancerRules): boolean {
+  return (
+    isSameSet(a.lost, b.lost) &&
+    isSameSet(a.gateways ?? new Set(), b.gateways ?? new Set()) &&
+    changedFrontends(a.frontends, b.frontends).length === 0
+  );
 }
 
 function interfaceChanges(
@@ -38,7 +44,7 @@ function interfaceChanges(
   return [
     ...(have ? [{ kind: "remove interface", vni } as const] : []),
     { kind: "add interface", vni, link: want.link },
-    ...addressChanges(vni, { ...want, vips: new Set(), proxyAddresses: new Set() }, want),
+    ...addressChanges(vni, { link: want.link, vips: new Set(), proxyAddresses: new Set() }, want),
   ];
 }
 
@@ -54,5 +60,15 @@ function addressChanges(vni: number, have: BalancerInterface, want: BalancerInte
     ),
     ...without(want.vips, have.vips).map((ip) => ({ kind: "add vip", vni, ip }) as const),
     ...without(want.proxyAddresses, have.proxyAddresses).map((ip) => ({ kind: "add proxy address", vni, ip }) as const),
+    ...routerChanges(vni, have, want),
   ];
+}
+
+function routerChanges(vni: number, have: BalancerInterface, want: BalancerInterface): readonly BalancerChange[] {
+  const changes: BalancerChange[] = [];
+  if (have.isOutbound !== want.isOutbound) changes.push({ kind: "set outbound", vni, isOutbound: !have.isOutbound });
+  if (have.gateway6 === want.gateway6) return changes;
+  if (have.gateway6) changes.push({ kind: "remove gateway6", vni, address: have.gateway6 });
+  if (want.gateway6) changes.push({ kind: "add gateway6", vni, address: want.gateway6 });
+  return changes;
 }

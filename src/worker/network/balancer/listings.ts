@@ -2,8 +2,9 @@
 
 import { ipOf } from "../address.js";
 import { grouped, without } from "../collections.js";
+import { outboundGroup } from "../gateway/tables.js";
 import { type Device, type Forwarding, isUp, type Route } from "../iproute.js";
-import { bridgeName } from "../kernel.js";
+import { isBridgeOf } from "../legacy/parking.js";
 import { areRulesOf, elementsIn, type Listed, type ListedRule, rulesIn } from "../nft.js";
 import { backendKeysOf } from "./frontends.js";
 import { balancerChains, balancerTable } from "./rules.js";
@@ -42,13 +43,16 @@ function interfaceOf(
     .filter(({ state }) => state === "static")
     .flatMap(({ mac }) => ipOf(mac) ?? []);
   const isAttached =
-    port.master === bridgeName(vni) && isUp(port) && isUp(device) && ruleset.some(({ rule }) => rule?.table === name);
+    isBridgeOf(vni, port.master) && isUp(port) && isUp(device) && ruleset.some(({ rule }) => rule?.table === name);
   const partialProxyAddresses = [...without(routed, new Set(bridged)), ...without(bridged, new Set(routed))];
+  const gateway6 = device?.addr_info?.find(({ family, local }) => family === "inet6" && !local?.startsWith("fe80:"));
   return {
     link: { address: own ? `${own.local}/${own.prefixlen}` : "", mtu: port.mtu, isAttached },
     vips: new Set(addresses.filter(({ prefixlen }) => prefixlen === 32).flatMap(({ local }) => local ?? [])),
     proxyAddresses: new Set(without(routed, new Set(partialProxyAddresses))),
     ...(partialProxyAddresses.length > 0 && { partialProxyAddresses }),
+    ...(device?.group === String(outboundGroup) && { isOutbound: true }),
+    ...(gateway6 && { gateway6: `${gateway6.local}/${gateway6.prefixlen}` }),
   };
 }
 
@@ -68,7 +72,8 @@ function rulesOf(ruleset: readonly Listed[]): BalancerRules | undefined {
   const entries = [...maps.values()].reduce((sum, { size }) => sum + size, 0);
   const isIntact = !backends.includes("") && backends.length === entries + frontends.size;
   if (!isIntact || !areRulesOf(balancerChains, fixed)) return undefined;
-  return { frontends, lost: new Set(elementsIn<string>(ruleset, "lost")) };
+  const gateways = new Set(elementsIn<string>(ruleset, "gateways"));
+  return { frontends, lost: new Set(elementsIn<string>(ruleset, "lost")), ...(gateways.size > 0 && { gateways }) };
 }
 
 type BackendEntry = readonly [key: number, to: string | { readonly concat: readonly unknown[] }];

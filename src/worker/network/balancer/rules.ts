@@ -1,8 +1,9 @@
 // The nft rules in the balancer's namespace. frontends.ts has the rules that change with the services.
 
 import { without } from "../collections.js";
+import { gatewayTranslations, outboundRule, routingChains } from "../gateway/rules.js";
 import { type BaseChain, elementsText, tableText } from "../nft.js";
-import { balancerUplink } from "../uplink.js";
+import { balancerAddress, balancerUplink, namePort } from "../uplink.js";
 import { frontendsText } from "./frontends.js";
 import type { BalancerRules } from "./tables.js";
 
@@ -17,13 +18,18 @@ const sets = [
   "map addresses { type ifname . ipv4_addr : verdict; }",
   "map ports { type inet_proto . inet_service : verdict; }",
   "set lost { type ipv4_addr; }",
+  "set gateways { type ipv4_addr; }",
 ];
 
 export const balancerChains: readonly BaseChain[] = [
   {
     name: "c_pre",
     hook: "nat hook prerouting priority -100",
-    rules: ["iifname . ip daddr vmap @addresses", `iifname "${balancerUplink}" meta l4proto . th dport vmap @ports`],
+    rules: [
+      "iifname . ip daddr vmap @addresses",
+      `iifname "${balancerUplink}" meta l4proto . th dport vmap @ports`,
+      ...gatewayTranslations,
+    ],
   },
   {
     name: "c_post",
@@ -31,20 +37,33 @@ export const balancerChains: readonly BaseChain[] = [
     rules: [
       `meta l4proto udp ct status dnat add @${udpSeen.name} { ct original ip daddr }`,
       "ct status dnat masquerade",
+      `oifname "${balancerUplink}" masquerade`,
     ],
   },
   {
-    // Only translated flows pass, so a container cannot use the balancer as a router.
+    // Only translated and outbound flows pass, so the balancer routes nothing between networks.
     name: "c_forward",
     hook: "filter hook forward priority 0",
-    rules: ["ip daddr @lost meta l4proto tcp reject with tcp reset", "ct status dnat accept", "drop"],
+    rules: [
+      `ip daddr @lost oifname != "${balancerUplink}" meta l4proto tcp reject with tcp reset`,
+      "ct status dnat accept",
+      "ct direction reply accept",
+      outboundRule,
+      "drop",
+    ],
   },
   {
     // A refused packet leaves no flow behind. So a UDP client reaches the first backend that comes.
     name: "c_input",
     hook: "filter hook input priority 0",
-    rules: ["ct direction reply accept", "meta l4proto tcp reject with tcp reset", "meta l4proto != icmp reject"],
+    rules: [
+      "ct direction reply accept",
+      `ct status dnat ip daddr ${balancerAddress} th dport ${namePort} accept`,
+      "meta l4proto tcp reject with tcp reset",
+      "meta l4proto != icmp reject",
+    ],
   },
+  ...routingChains,
 ];
 
 const noRules: BalancerRules = { frontends: new Map(), lost: new Set() };
@@ -54,9 +73,14 @@ export function balanceText(from: BalancerRules | undefined, to: BalancerRules):
   if (!from) return tableText(table, sets, balancerChains) + balanceText(noRules, to);
   return [
     frontendsText(table, from.frontends, to.frontends),
-    elementsText("delete", `${table} lost`, without(from.lost, to.lost)),
-    elementsText("add", `${table} lost`, without(to.lost, from.lost)),
+    setText("lost", from.lost, to.lost),
+    setText("gateways", from.gateways, to.gateways),
   ].join("");
+}
+
+function setText(name: string, from: ReadonlySet<string> = new Set(), to: ReadonlySet<string> = new Set()): string {
+  const set = `${table} ${name}`;
+  return elementsText("delete", set, without(from, to)) + elementsText("add", set, without(to, from));
 }
 
 /** Makes an interface accept the frames for its proxy addresses, which carry the MAC addresses of the tasks. */

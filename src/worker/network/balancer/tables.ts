@@ -14,7 +14,7 @@ export const noBalancer: Balancer = { interfaces: new Map(), rules: undefined };
 /** The balancer's place in one network. */
 export interface BalancerInterface {
   readonly link: InterfaceLink;
-  /** The virtual addresses of the network's services. The interface answers ARP for them. */
+  /** The virtual addresses of the network's services, and its gateway. The interface answers ARP for them. */
   readonly vips: ReadonlySet<string>;
   /**
    * Addresses of this node's tasks that no container has. The interface takes their packets. It refuses the packets
@@ -23,6 +23,10 @@ export interface BalancerInterface {
   readonly proxyAddresses: ReadonlySet<string>;
   /** Proxy addresses for which the kernel has only a part of the entries. */
   readonly partialProxyAddresses?: readonly string[];
+  /** Set when the network's tasks may leave through the uplink. */
+  readonly isOutbound?: true;
+  /** The IPv6 gateway with its prefix. */
+  readonly gateway6?: string;
 }
 
 export interface InterfaceLink {
@@ -37,6 +41,8 @@ export interface BalancerRules {
   readonly frontends: Frontends;
   /** The addresses of tasks on lost nodes. Connections to them are reset. */
   readonly lost: ReadonlySet<string>;
+  /** The addresses among `vips` that are gateways. Absent: none. */
+  readonly gateways?: ReadonlySet<string>;
 }
 
 /**
@@ -48,6 +54,8 @@ export type Frontends = ReadonlyMap<string, readonly string[]>;
 
 export type BalancerChange =
   | { readonly kind: "add interface"; readonly vni: number; readonly link: InterfaceLink }
+  | { readonly kind: "set outbound"; readonly vni: number; readonly isOutbound: boolean }
+  | { readonly kind: "add gateway6" | "remove gateway6"; readonly vni: number; readonly address: string }
   /** Removes the interface with its addresses. */
   | { readonly kind: "remove interface"; readonly vni: number }
   | {

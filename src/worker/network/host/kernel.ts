@@ -6,8 +6,10 @@ import { abilityOf, type HostNetwork, unable } from "../ability.js";
 import { type Batch, inBalancer, optional, type Plan } from "../batch.js";
 import { planOf } from "../commands.js";
 import { parseList } from "../iproute.js";
+import { ipv6ListCommands, isIpv6Intact } from "../gateway/ipv6.js";
+import { removeSpareBridge } from "../legacy/parking.js";
 import type { Change, DataPath, Kernel, Tables } from "../kernel.js";
-import { type Listings, listCommands, tablesOf } from "../listings.js";
+import { listCommands, tablesOf } from "../listings.js";
 import { checkSysctls, type SysctlGroup } from "../sysctls.js";
 import { lacksAlias, listDetails } from "../vxlan-settings.js";
 import { claimNetworks } from "./claim.js";
@@ -30,6 +32,7 @@ export class HostKernel implements Kernel {
         await runTrials();
         this.#isClaimed ||= await claimNetworks();
         if (!this.#isClaimed) return unable("another daemon on this host looks after its overlay networks");
+        await execute(removeSpareBridge);
         const [network, encryption] = await Promise.all([hostNetwork(dataPath), this.#wireguard.probe()]);
         return { ...abilityOf(dataPath, network), ...encryption };
       } catch (error) {
@@ -42,8 +45,7 @@ export class HostKernel implements Kernel {
 
   read(): Promise<Tables> {
     return this.#alone(async () => {
-      const lists = Object.entries(listCommands).map(async ([name, batch]) => [name, await output(batch)]);
-      const listings = Object.fromEntries(await Promise.all(lists)) as Listings;
+      const listings = await outputs(listCommands);
       const tables = tablesOf({ ...listings, vxlan: await withDetails(listings.vxlan) });
       if (!this.#wasRead) await endLeftoverFlows(tables);
       this.#wasRead = true;
@@ -52,7 +54,9 @@ export class HostKernel implements Kernel {
         ...(tables.hasUplink ? (["host", "balancer"] as const) : []),
         ...(tunnel ? (["tunnel"] as const) : []),
       ];
-      return { ...tables, tunnel, wrongSysctls: await wrongSysctls(groups) };
+      const hasIpv6 = tables.gateways.ipv6 !== "absent" && isIpv6Intact(await outputs(ipv6ListCommands));
+      const gateways = { ...tables.gateways, ...(hasIpv6 && { ipv6: "intact" as const }) };
+      return { ...tables, gateways, tunnel, wrongSysctls: await wrongSysctls(groups) };
     });
   }
 
@@ -80,6 +84,11 @@ export class HostKernel implements Kernel {
     this.#last = next;
     return next;
   }
+}
+
+async function outputs<K extends string>(commands: Readonly<Record<K, Batch>>): Promise<Readonly<Record<K, string>>> {
+  const lists = Object.entries<Batch>(commands).map(async ([name, batch]) => [name, await output(batch)]);
+  return Object.fromEntries(await Promise.all(lists)) as Record<K, string>;
 }
 
 /** Adds the settings of ports that have no alias, as far as `ip` can print them. */

@@ -1,0 +1,52 @@
+// The command lines for the bridge devices and for the balancer's routing.
+
+import { inBalancer, lines, optional, type Plan } from "../batch.js";
+import { bridgeName, type Change } from "../kernel.js";
+import { writeSysctls } from "../sysctls.js";
+import { uplinkAddress } from "../uplink.js";
+import { removeIpv6, setIpv6 } from "./ipv6.js";
+import { bridgeGroup, uplinkMark } from "./tables.js";
+
+/** The rule for the mark comes before the local addresses, because a real host may have one of these addresses. */
+export const rulePriority = { marked: 10, local: 100 } as const;
+
+const setRouting: Plan = [
+  // A rule may exist already.
+  ...lines("ip", [
+    `rule add pref ${rulePriority.marked} fwmark ${uplinkMark} lookup ${uplinkMark}`,
+    `rule add pref ${rulePriority.local} lookup local`,
+    "rule del pref 0 lookup local",
+  ]).map(optional),
+  ...lines("ip", [`route replace default via ${uplinkAddress} table ${uplinkMark}`]),
+].map(inBalancer);
+
+/** Skips the changes that are not the gateway's. `before` precedes all other changes, and `after` follows them. */
+export function gatewayPlans(changes: readonly Change[]): { readonly before: Plan; readonly after: Plan } {
+  const has = (kind: Change["kind"]): boolean => changes.some((change) => change.kind === kind);
+  const removed = changes.filter((change) => change.kind === "remove bridge");
+  return {
+    before: setBridges(changes.filter((change) => change.kind === "set bridge")),
+    after: [
+      ...(has("set routing") ? setRouting : []),
+      ...(has("set ipv6") ? setIpv6 : []),
+      ...(has("remove ipv6") ? removeIpv6 : []),
+      ...lines(
+        "ip",
+        removed.map(({ vni }) => `link del ${bridgeName(vni)}`),
+      ),
+    ],
+  };
+}
+
+function setBridges(bridges: readonly { readonly vni: number; readonly mtu: number }[]): Plan {
+  if (bridges.length === 0) return [];
+  const additions = bridges.map(({ vni }) => `link add ${bridgeName(vni)} type bridge`);
+  const settings = bridges.flatMap(({ vni, mtu }) => [
+    `link set ${bridgeName(vni)} mtu ${mtu} group ${bridgeGroup} arp off up`,
+    `addr flush dev ${bridgeName(vni)}`,
+  ]);
+  // The engine puts the IPv6 gateway on the bridge whenever it starts. This setting removes the address with its routes.
+  const noIpv6 = writeSysctls(1, ...bridges.map(({ vni }) => `ipv6/conf/${bridgeName(vni)}/disable_ipv6`));
+  // After a boot the engine has made the device. The kernel may lack IPv6.
+  return [...[...lines("ip", additions), noIpv6].map(optional), ...lines("ip", settings)];
+}

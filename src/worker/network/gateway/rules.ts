@@ -1,0 +1,66 @@
+// The IPv4 rules that make the balancer a gateway. firewall.ts and balancer/rules.ts put them into their tables.
+
+import type { BaseChain } from "../nft.js";
+import { balancerAddress, balancerUplink, namePort, uplinkAddress, uplinkName } from "../uplink.js";
+import { bridgeGroup, outboundGroup, uplinkMark } from "./tables.js";
+
+/** With br_netfilter, bridged frames pass the host's hooks. They must not meet its connections or address translation. */
+export const bridgeChains: readonly BaseChain[] = [
+  { name: "c_untracked", hook: "filter hook prerouting priority -310", rules: [`iifgroup ${bridgeGroup} notrack`] },
+  { name: "c_input", hook: "filter hook input priority -10", rules: [`iifgroup ${bridgeGroup} drop`] },
+  {
+    name: "c_forward",
+    hook: "filter hook forward priority -10",
+    rules: [`iifgroup ${bridgeGroup} oifgroup != ${bridgeGroup} drop`],
+  },
+];
+
+export const hostGatewayChains: readonly BaseChain[] = [
+  ...bridgeChains,
+  {
+    // Tasks reach the containers of the engine's other bridges only through published ports.
+    name: "c_engine",
+    hook: "filter hook forward priority -10",
+    rules: [`iifname "${uplinkName}" oifname @engine_bridges ct state new ct status ! dnat drop`],
+  },
+  {
+    // A task that calls a published port of its host returns to the balancer, which must answer through the host.
+    name: "c_outbound",
+    hook: "nat hook postrouting priority 98",
+    rules: [
+      `iifname "${uplinkName}" oifname "${uplinkName}" snat to ${uplinkAddress}`,
+      `ip saddr ${balancerAddress} masquerade`,
+    ],
+  },
+];
+
+const toGateway = "ip daddr @gateways fib daddr . iif type local";
+
+/** A gateway serves names. Its other ports lead to the host, like the gateway of an ordinary bridge. */
+export const gatewayTranslations: readonly string[] = [
+  `${toGateway} meta l4proto { tcp, udp } th dport 53 dnat to ${balancerAddress}:${namePort}`,
+  `iifgroup ${outboundGroup} ${toGateway} meta l4proto != icmp dnat to ${uplinkAddress}`,
+];
+
+/** An invalid packet is not translated, and would leave with the address of its task. */
+export const outboundRule = `iifgroup ${outboundGroup} oifname "${balancerUplink}" ct state != { invalid, untracked } accept`;
+
+/** A real host may have an address of an overlay network. So the origin of a connection decides its route. */
+export const routingChains: readonly BaseChain[] = [
+  {
+    name: "c_from",
+    hook: "filter hook prerouting priority -150",
+    rules: [`ct state new iifname "${balancerUplink}" ct mark set ${uplinkMark}`],
+  },
+  {
+    name: "c_way",
+    hook: "filter hook prerouting priority -90",
+    rules: [
+      // Frontends use the mark to choose a backend.
+      "meta mark set 0",
+      "ct direction reply meta mark set ct mark accept",
+      `iifname "n*" ct mark 0 ct status ! dnat fib daddr . iif type != local meta mark set ${uplinkMark}`,
+    ],
+  },
+  { name: "c_own", hook: "route hook output priority -90", rules: ["ct direction reply meta mark set ct mark"] },
+];

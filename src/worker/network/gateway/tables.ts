@@ -1,0 +1,53 @@
+// The balancer is the gateway of each overlay network. A bridge has no address, so the host has no route into an overlay
+// network, and keeps its way to real hosts with the same addresses. Outbound traffic leaves through the uplink.
+
+import { without } from "../collections.js";
+
+/** The device group of Skep's bridges on the host. */
+export const bridgeGroup = 202;
+/** The device group of the balancer's interfaces whose tasks may leave their network. */
+export const outboundGroup = 203;
+/** In the balancer, packets with this mark use the routing table with this number, which has only the uplink. */
+export const uplinkMark = 1;
+
+export interface GatewayTables {
+  /** By VXLAN network id. Skep makes these devices before their networks, so the engine never deletes them. */
+  readonly bridges: ReadonlyMap<number, BridgeDevice>;
+  /** Whether the balancer has the routing rules for `uplinkMark`. */
+  readonly hasRouting: boolean;
+  /** The routes and rules for IPv6. They exist only while a network has IPv6. */
+  readonly ipv6: "absent" | "altered" | "intact";
+}
+
+export const noGateways: GatewayTables = { bridges: new Map(), hasRouting: false, ipv6: "absent" };
+
+export interface BridgeDevice {
+  readonly mtu: number;
+  /** Whether the device is up, has no address and answers no ARP. */
+  readonly isIntact: boolean;
+}
+
+export type GatewayChange =
+  /** Makes the device, or repairs it. */
+  | { readonly kind: "set bridge"; readonly vni: number; readonly mtu: number }
+  | { readonly kind: "remove bridge"; readonly vni: number }
+  | { readonly kind: "set routing" }
+  | { readonly kind: "set ipv6" }
+  | { readonly kind: "remove ipv6" };
+
+/** `hasUplink`: whether the present balancer stays. A new balancer has no routes. */
+export function gatewayChanges(have: GatewayTables, want: GatewayTables, hasUplink: boolean): readonly GatewayChange[] {
+  const changes: GatewayChange[] = without(have.bridges.keys(), want.bridges).map((vni) => ({
+    kind: "remove bridge",
+    vni,
+  }));
+  for (const [vni, { mtu, isIntact }] of want.bridges) {
+    const device = have.bridges.get(vni);
+    if (device?.mtu !== mtu || device.isIntact !== isIntact) changes.push({ kind: "set bridge", vni, mtu });
+  }
+  if (want.hasRouting && !(hasUplink && have.hasRouting)) changes.push({ kind: "set routing" });
+  if (want.ipv6 === "absent") {
+    if (have.ipv6 !== "absent") changes.push({ kind: "remove ipv6" });
+  } else if (!hasUplink || have.ipv6 !== want.ipv6) changes.push({ kind: "set ipv6" });
+  return changes;
+}

@@ -1,0 +1,85 @@
+// Replaces legacy bridges, which earlier releases made. A legacy bridge has the gateway's address on the host. Nodes
+// with either kind work together, and one node may have both kinds. All code that only serves the legacy kind is in this
+// folder.
+
+import { type Log, messageOf } from "../../../base/index.js";
+import type { Engine } from "../../../engine/index.js";
+import { EndpointState } from "../../../gen/skep/v1/dispatcher.js";
+import { isBalancer } from "../balancer/wanted.js";
+import type { Bridges } from "../bridges.js";
+import type { Kernel } from "../kernel.js";
+import type { NetworkRows } from "../rows.js";
+
+interface ChangeOverModules {
+  readonly engine: Engine;
+  readonly networks: ReadonlyMap<string, NetworkRows>;
+  readonly local: () => string;
+  readonly log: Log;
+}
+
+export class ChangeOver {
+  readonly #modules: ChangeOverModules;
+  readonly #bridges: Bridges;
+  /** The networks that were tried since the last sweep. */
+  readonly #tried = new Set<string>();
+
+  constructor(modules: ChangeOverModules, bridges: Bridges) {
+    this.#modules = modules;
+    this.#bridges = bridges;
+  }
+
+  /** A warning for each legacy bridge that is left. */
+  get warnings(): readonly string[] {
+    const remedy = "drain this node, remove the network's plain containers here, and make the node active again";
+    return this.#legacy.map(
+      ({ head }) =>
+        `network ${head.name} has the bridge of an earlier release, which hides ${head.subnet} from the host: ${remedy}`,
+    );
+  }
+
+  /** The networks whose legacy bridge no task needs. */
+  get due(): readonly NetworkRows[] {
+    return this.#legacy.filter((network) => !this.#tried.has(network.id) && !this.#hasTasks(network));
+  }
+
+  invalidate(): void {
+    this.#tried.clear();
+  }
+
+  /** Removes the legacy bridge unless a plain container names it. The caller then creates the new network in the engine. */
+  async replace({ id, head: { name, vni, mtu } }: NetworkRows, kernel: Kernel, signal: AbortSignal): Promise<void> {
+    const { engine, log } = this.#modules;
+    this.#tried.add(id);
+    const plain = (await engine.attached?.(undefined, signal)) ?? [];
+    if (plain.some(({ endpoints }) => endpoints.some((endpoint) => endpoint.networkId === id))) return;
+    await kernel.run([{ kind: "park", vni }]);
+    try {
+      if (!(await this.#bridges.remove(id, signal))) return;
+      log.info("replacing the bridge of an earlier release", { network: name });
+      await kernel.run([{ kind: "set bridge", vni, mtu }]);
+    } catch (error) {
+      signal.throwIfAborted();
+      log.warn("cannot replace the bridge of an earlier release", { network: name, error: messageOf(error) });
+    } finally {
+      await kernel.run([{ kind: "unpark", vni }]);
+    }
+  }
+
+  get #legacy(): readonly NetworkRows[] {
+    return [...this.#modules.networks.values()].filter(({ id }) => this.#bridges.isLegacy(id));
+  }
+
+  /**
+   * A task counts until it ends, because a container that is not running names its bridge, too. A task with other
+   * networks does not join the ingress network.
+   */
+  #hasTasks({ head, index }: NetworkRows): boolean {
+    const others = [...this.#modules.networks.values()].filter((each) => head.ingress && !each.head.ingress);
+    return [...index.on(this.#modules.local())].some(
+      (endpoint) =>
+        !isBalancer(endpoint) &&
+        endpoint.state !== EndpointState.ENDED &&
+        !others.some((network) => network.endpointsOf(endpoint.taskId) > 0),
+    );
+  }
+}
