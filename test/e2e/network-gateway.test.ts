@@ -159,7 +159,10 @@ onRealHosts("a host with overlay networks", () => {
     await h1.engine.stop();
     // After a boot, the engine makes the devices without these settings.
     await sh(h1, `ip link set ${await bridgeOf("front")} group 0 arp on; ip6tables -F SKEP-FORWARD`);
-    await sh(h1, `${inBalancer} sh -ec 'ip rule del pref 10; ip link set dev ${(await bridgeOf("side")).slice(2)} group 0'`);
+    await sh(
+      h1,
+      `${inBalancer} sh -ec 'ip rule del pref 10; ip link set dev ${(await bridgeOf("side")).slice(2)} group 0'`,
+    );
     await h1.startEngine();
     await soon(async () => {
       await hasNothingOfOverlays();

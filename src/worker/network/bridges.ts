@@ -168,8 +168,9 @@ export class Bridges {
   async #make(wanted: WantedBridge, signal: AbortSignal): Promise<boolean> {
     try {
       const { vni, mtu } = wanted.head;
-      // The device comes first, because the engine deletes only the devices that it made.
-      if (!this.mayUse(bridgeName(vni))) await this.#kernel?.run([{ kind: "set bridge", vni, mtu }]);
+      // The device comes first, because the engine deletes only the devices that it made. The end of the round
+      // repeats a change that fails, and reports it.
+      if (!this.mayUse(bridgeName(vni))) await this.#kernel?.run([{ kind: "set bridge", vni, mtu }]).catch(() => {});
       const bridge = await this.#create(wanted, signal);
       this.#devices?.set(bridge, bridgeName(vni));
       this.#known.set(wanted.id, bridge);

@@ -8,8 +8,8 @@ import { without } from "./collections.js";
 import { acceptBatches, firewallText, isolationText, peersText, portsText, removeFirewall } from "./firewall.js";
 import { gatewayPlans } from "./gateway/commands.js";
 import { bridgeName, type Change, portName } from "./kernel.js";
-import { setSysctls } from "./sysctls.js";
 import { parkingPlan } from "./legacy/parking.js";
+import { setSysctls } from "./sysctls.js";
 import { tunnelName } from "./tunnel/tables.js";
 import { vxlanWords } from "./vxlan-settings.js";
 

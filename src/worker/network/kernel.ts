@@ -3,9 +3,9 @@
 
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import type { Balancer, BalancerChange } from "./balancer/tables.js";
-import type { SysctlGroup } from "./sysctls.js";
 import type { GatewayChange, GatewayTables } from "./gateway/tables.js";
 import type { ParkingChange } from "./legacy/parking.js";
+import type { SysctlGroup } from "./sysctls.js";
 import type { Tunnel } from "./tunnel/tables.js";
 
 /**

@@ -7,9 +7,9 @@ import type { NetworkPart } from "../../../src/gen/skep/v1/dispatcher.js";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import { MemoryState } from "../../../src/worker/index.js";
 import { Journal } from "../../../src/worker/journal.js";
-import { networkLabel } from "../../../src/worker/network/bridges.js";
+import { bridgeConfig, networkLabel } from "../../../src/worker/network/bridges.js";
 import { Networks } from "../../../src/worker/network/networks.js";
-import { aHead, aRow, aWhole, FakeKernel, own } from "./support.js";
+import { aBalancerRow, aHead, aRow, aWhole, FakeKernel, own } from "./support.js";
 
 const signal = new AbortController().signal;
 const rows = [aRow("10.0.1.11", own), aRow("10.0.1.12", "10.30.0.2")];
@@ -101,8 +101,14 @@ describe("a network that a leader tells of", () => {
       Name: "web",
       Driver: "bridge",
       Internal: false,
-      Labels: { [networkLabel]: "n1" },
-      Options: { "com.docker.network.bridge.name": "skn4097", "com.docker.network.driver.mtu": "1450" },
+      Labels: { [networkLabel]: "n1", "skep.gateway": "balancer" },
+      Options: {
+        "com.docker.network.bridge.inhibit_ipv4": "true",
+        "com.docker.network.bridge.enable_ip_masquerade": "false",
+        "com.docker.network.bridge.gateway_mode_ipv4": "nat-unprotected",
+        "com.docker.network.bridge.name": "skn4097",
+        "com.docker.network.driver.mtu": "1450",
+      },
       IPAM: { Config: [{ Subnet: "10.0.1.0/24", Gateway: "10.0.1.1", IPRange: "10.0.1.1/32" }] },
     });
     expect(node.remote).toEqual({ "10.0.1.12": "10.30.0.2" });
@@ -234,6 +240,66 @@ describe("what somebody alters", () => {
     await node.clock.advance(1_000);
     expect([node.bridges, node.remote]).toEqual([["web"], { "10.0.1.12": "10.30.0.2" }]);
     expect(node.kernel.networks.get(4097)?.port.isAttached).toBe(true);
+  });
+});
+
+describe("a bridge of an earlier release", () => {
+  const balancer = aBalancerRow("10.0.1.2", own);
+  const isLegacy = ({ engine }: Node) => engine.localNetworks.map(({ labels }) => !("skep.gateway" in labels));
+
+  async function upgraded(...held: Buffer[]): Promise<Node> {
+    const node = new Node();
+    const { Options, ...config } = bridgeConfig({ id: "n1", head: aHead() });
+    const name = "com.docker.network.bridge.name";
+    const made = node.engine.createNetwork(
+      { ...config, Labels: { [networkLabel]: "n1" }, Options: { [name]: Options[name] ?? "" } },
+      signal,
+    );
+    await node.run();
+    await made;
+    node.networks.engineBack();
+    await node.tell(aWhole("n1", aHead(), held));
+    return node;
+  }
+
+  test("keeps the gateway on the host while a task needs the bridge, and is replaced afterwards", async () => {
+    const node = await upgraded(balancer, ...rows);
+    node.networks.confirm();
+    await node.clock.advance(60_000);
+    expect(isLegacy(node)).toEqual([true]);
+    expect(node.kernel.gateways.tables.bridges.size).toBe(0);
+    expect(node.kernel.balancer.tables.interfaces.get(4097)?.vips).toEqual(new Set());
+    node.kernel.done.length = 0;
+    await node.tell(aWhole("n1", aHead(), [balancer, ...rows.slice(1)]));
+    expect(isLegacy(node)).toEqual([false]);
+    const kinds = node.kernel.done.map(({ kind }) => kind);
+    expect(kinds.slice(0, 3)).toEqual(["park", "set bridge", "unpark"]);
+    expect(kinds.filter((kind) => kind.startsWith("remove"))).toEqual([]);
+    expect(node.kernel.balancer.tables.interfaces.get(4097)).toMatchObject({
+      vips: new Set(["10.0.1.1"]),
+      isOutbound: true,
+    });
+  });
+
+  test("stays until a leader has sent all networks", async () => {
+    const node = await upgraded(balancer);
+    await node.clock.advance(60_000);
+    expect(isLegacy(node)).toEqual([true]);
+    node.networks.confirm();
+    await node.clock.advance(1_000);
+    expect(isLegacy(node)).toEqual([false]);
+  });
+
+  test("stays while a stopped plain container names it", async () => {
+    const node = await upgraded(balancer);
+    let endpoints = [{ networkId: "n1" }];
+    Object.assign(node.engine, { attached: async () => [{ isRunning: false, endpoints }] });
+    node.networks.confirm();
+    await node.clock.advance(60_000);
+    expect(isLegacy(node)).toEqual([true]);
+    endpoints = [];
+    await node.clock.advance(31_000);
+    expect(isLegacy(node)).toEqual([false]);
   });
 });
 

@@ -35,6 +35,11 @@ export function aRow(ip: string, host: string): Buffer {
   return Buffer.from(NetworkRow.encode({ row: { $case: "endpoint", value } }).finish());
 }
 
+export function aBalancerRow(ip: string, host: string): Buffer {
+  const value = { ip, host, state: EndpointState.SERVING, taskId: "", serviceId: "", names: [] };
+  return Buffer.from(NetworkRow.encode({ row: { $case: "endpoint", value } }).finish());
+}
+
 /** All rows of a network, with the digest that a manager computes. */
 export function aWhole(networkId: string, head: NetworkHead, rows: readonly Buffer[]): NetworkPart {
   const digest = rows.reduce((sum, bytes) => networkDigest(sum, networkRowHash(bytes)), 0);

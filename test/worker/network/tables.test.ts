@@ -24,6 +24,7 @@ function tables(remote: Record<string, string>, firewall?: Partial<FirewallRules
     firewall: { udpPort: 4789, peers, ports: new Set(), isIntact: true, ...firewall },
     hasUplink: true,
     balancer: { interfaces: new Map(), rules: { frontends: new Map(), lost: new Set() } },
+    gateways: nothing.gateways,
     isolation: undefined,
   };
 }
@@ -224,6 +225,7 @@ describe("what the kernel lists", () => {
     isolation: "",
     filter: ["-P INPUT DROP", "-A INPUT -j SKEP-INPUT", "-A FORWARD -j SKEP-FORWARD", ...acceptRules(4789)].join("\n"),
     balancerRules: "",
+    balancerRouting: "",
     balancerRoutes: JSON.stringify([{ dst: "default", dev: "host0" }]),
     balancerDevices: JSON.stringify([
       { ifname: "lo", flags: ["UP"], addr_info: [{ local: "127.0.0.1" }] },
@@ -263,6 +265,7 @@ describe("what the kernel lists", () => {
       filter: "-P INPUT ACCEPT\n",
       balancerDevices: "",
       balancerRoutes: "",
+      balancerRouting: "",
       balancerRules: "",
     };
     expect(tablesOf(none)).toEqual(nothing);

@@ -41,7 +41,15 @@ export function serves(view: View, { status, desiredState, nodeId }: Task): bool
   return node !== undefined && node.status?.state !== NodeState.DOWN;
 }
 
-function* kernelLines({ networks, firewall, hasUplink, balancer, gateways, isolation, wrongSysctls }: Tables): Iterable<string> {
+function* kernelLines({
+  networks,
+  firewall,
+  hasUplink,
+  balancer,
+  gateways,
+  isolation,
+  wrongSysctls,
+}: Tables): Iterable<string> {
   yield* each("wrong sysctl", wrongSysctls);
   for (const [vni, { port, remote }] of networks) {
     yield `port ${vni} ${port.local}:${port.udpPort} mtu ${port.mtu}${port.isAttached ? "" : " detached"}`;
