@@ -3,7 +3,8 @@
 
 import { join, resolve } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { type Host, type Hosts, startHosts } from "./support/index.js";
+import { Hosts } from "./support/hosts.js";
+import { type Host, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { inside, type Place, placeOf, untilClean } from "./support/overlay.js";
 import { addressOf, docker, lookUp, soon, taskOn } from "./support/plain-containers.js";
@@ -32,7 +33,7 @@ onRealHosts("a host with overlay networks", () => {
       await sh(host, `ip addr add fd30::${host.number}/64 dev eth0 nodad; sysctl -w net.ipv4.conf.all.rp_filter=1`);
       await sh(host, `ip route add default via ${router.address}; ip route add default via fd30::3`);
     }
-    await startSwarm({ all: [h1, h2], host: (number) => hosts.host(number) } as Hosts);
+    await startSwarm(new Hosts(hosts.run, [h1, h2]));
     await setHeartbeat(h1, "4s");
     const overlay = "network create -d overlay --ipv6 --subnet";
     await docker(h1, `${overlay} 10.0.1.0/24 --subnet fd00:1::/64 front`);
