@@ -27,10 +27,10 @@ const loads = [
 
 /** A path, the path to compare it with, and the lowest ratio for each load. */
 const ratios = [
-  ["overlay", "host to host", [0.7, 0.7]],
-  ["bare VXLAN", "host to host", []],
-  ["Docker's overlay", "host to host", []],
+  ["overlay", "Docker's overlay", [0.95, 0.95]],
   ["virtual address", "overlay", [0.9, 0.6]],
+  ["outbound", "outbound from a plain bridge", [0.8, 0.8]],
+  ["host port", "plain published port", []],
   ["mesh, task on the asked node", "plain published port", [0.75, 0.75]],
   ["mesh, task on another node", "plain published port", []],
 ] as const;
@@ -48,15 +48,18 @@ export async function measureTraffic(rounds: number): Promise<readonly Figure[]>
   ]);
   const client = await create(h1, "client", h1, []);
   const server = await create(h1, "server", h2, ports);
-  for (const enter of [[], server.enter]) await serve(h2, enter);
+  const plainClient = await plainContainer(h1, "--name client");
+  const plainServer = await plainContainer(h2, "-p 7080:80 -p 7081:81");
+  for (const enter of [[], server.enter, plainServer]) await serve(h2, enter);
   const vip = /"(10\.0\.1\.\d+)\/24"/.exec(await skep(h1, "service inspect server"))?.[1] ?? "";
   const paths = new Map<string, Path>([
-    ["host to host", { from: h1, enter: [], ip: h2.address, offset: 0 }],
-    ["overlay", { from: h1, enter: client.enter, ip: server.ip, offset: 0 }],
-    ["bare VXLAN", await bareVxlan(h1, h2)],
     ["Docker's overlay", await dockersOverlay(others)],
+    ["overlay", { from: h1, enter: client.enter, ip: server.ip, offset: 0 }],
     ["virtual address", { from: h1, enter: client.enter, ip: vip, offset: 0 }],
-    ["plain published port", { from: h1, enter: [], ip: h2.address, offset: 9000 }],
+    ["outbound from a plain bridge", { from: h1, enter: plainClient, ip: h2.address, offset: 0 }],
+    ["outbound", { from: h1, enter: client.enter, ip: h2.address, offset: 0 }],
+    ["host port", { from: h1, enter: [], ip: h2.address, offset: 9000 }],
+    ["plain published port", { from: h1, enter: [], ip: h2.address, offset: 7000 }],
     ["mesh, task on the asked node", { from: h1, enter: [], ip: h2.address, offset: 8000 }],
     ["mesh, task on another node", { from: h1, enter: [], ip: h3.address, offset: 8000 }],
   ]);
@@ -78,14 +81,10 @@ async function serve(host: Host, enter: readonly string[]): Promise<void> {
   await host.start([...enter, "iperf3", "-s", "-p", "81"], join(host.folder, "iperf.log"));
 }
 
-/** A tunnel without containers and bridges. No overlay network can be faster. */
-async function bareVxlan(from: Host, to: Host): Promise<Path> {
-  for (const host of [from, to]) {
-    const remote = (host === from ? to : from).address;
-    await host.exec(`ip link add bare up type vxlan id 9 dstport 4789 dev eth0 remote ${remote}`.split(" "));
-    await host.exec(`ip addr add 10.77.0.${host.number}/24 dev bare`.split(" "));
-  }
-  return { from, enter: [], ip: `10.77.0.${to.number}`, offset: 0 };
+/** A container on the engine's default bridge. Returns the words that enter its network. */
+async function plainContainer(host: Host, flags: string): Promise<readonly string[]> {
+  const { stdout } = await host.docker(`run -d ${flags} busybox sleep 3600`.split(" "), { to: "engine" });
+  return (await inspected(host, stdout.trim())).enter;
 }
 
 async function dockersOverlay(hosts: Hosts): Promise<Path> {
@@ -109,10 +108,12 @@ async function compare(paths: ReadonlyMap<string, Path>, rounds: number): Promis
     for (let turn = 0; turn < rounds * turnsPerRound; turn += 1) {
       for (const [name, path] of paths) values.get(name)?.push(await measure(path));
     }
-    const of = (name: string): number => median(values.get(name) ?? []);
-    for (const what of paths.keys()) figures.push({ what, value: of(what), unit });
+    const of = (name: string): readonly number[] => values.get(name) ?? [];
+    for (const what of paths.keys()) figures.push({ what, value: median(of(what)), unit });
     for (const [path, base, least] of ratios) {
-      figures.push({ what: `  ${path} / ${base}`, value: of(path) / of(base), unit: "×", atLeast: least[at] });
+      // A path is compared with the other path's value of the same turn.
+      const value = median(of(path).map((each, turn) => each / (of(base)[turn] ?? Number.NaN)));
+      figures.push({ what: `  ${path} / ${base}`, value, unit: "×", atLeast: least[at] });
     }
   }
   return figures;
@@ -161,7 +162,11 @@ async function create(manager: Host, name: string, on: Host, more: readonly stri
 async function taskOn(host: Host, service: string) {
   const find = async () => (await host.containers([`com.docker.swarm.service.name=${service}`]))[0];
   const { value } = await eventually(find, { what: `${service} runs`, withinMs: 60_000, everyMs: 5 });
-  const { State, NetworkSettings } = (await host.engine.http.ok("GET", `/containers/${value.id}/json`)).json as {
+  return await inspected(host, value.id);
+}
+
+async function inspected(host: Host, id: string) {
+  const { State, NetworkSettings } = (await host.engine.http.ok("GET", `/containers/${id}/json`)).json as {
     readonly State: { readonly Pid: number; readonly StartedAt: string };
     readonly NetworkSettings: { readonly Networks: Readonly<Record<string, { readonly IPAddress: string }>> };
   };
