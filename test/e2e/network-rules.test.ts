@@ -57,5 +57,12 @@ async function listedAfterEach(transactions: readonly string[]): Promise<readonl
 }
 
 function read(listing: string): BalancerRules | undefined {
-  return balancerOf({ links: [], forwarding: new Map(), devices: [], routes: [], ruleset: parseListed(listing) }).rules;
+  return balancerOf({
+    links: [],
+    forwarding: new Map(),
+    devices: [],
+    routes: [],
+    routing: [],
+    ruleset: parseListed(listing),
+  }).rules;
 }

@@ -60,6 +60,9 @@ export class SimBalancer {
         return undefined;
       case "set outbound":
         return this.#setOutbound(change.vni, change.isOutbound);
+      case "add sender":
+      case "remove sender":
+        return this.#changeSender(change);
       case "add gateway6":
       case "remove gateway6":
         return "Operation not supported";
@@ -73,6 +76,15 @@ export class SimBalancer {
     if (!iface) return "Cannot find device";
     const { isOutbound: _, ...rest } = iface;
     this.#interfaces.set(vni, { ...rest, ...(isOutbound && { isOutbound }) });
+    return undefined;
+  }
+
+  #changeSender({ kind, vni, ip }: Extract<BalancerChange, { readonly ip: string }>): string | undefined {
+    const iface = this.#interfaces.get(vni);
+    if (!iface) return kind === "add sender" ? "Cannot find device" : undefined;
+    const { senders: before = [], ...rest } = iface;
+    const senders = new Set(kind === "add sender" ? [...before, ip] : [...before].filter((each) => each !== ip));
+    this.#interfaces.set(vni, { ...rest, ...(senders.size > 0 && { senders }) });
     return undefined;
   }
 

@@ -195,10 +195,11 @@ export class SimKernel {
         this.#firewall &&= { ...this.#firewall, ports: change.to };
         return this.#firewall ? undefined : "No such file or directory";
       case "tunnel":
+      case "host ports":
       case "park":
       case "unpark":
       case "neighbour":
-        // This kernel has no WireGuard, IPv6 or legacy bridges.
+        // This kernel has no WireGuard, IPv6 or legacy bridges. Its engine serves host ports by itself.
         return "Operation not supported";
       case "set sysctls":
         this.#hasWrongSysctl = false;
@@ -260,7 +261,7 @@ function textOf(change: Change): string {
 function stageOf({ kind }: Change): number {
   if (kind === "set bridge") return -1;
   if (kind === "set routing" || kind === "remove bridge") return 4;
-  if (/(balance|outbound|interface|vip|proxy address)$/.test(kind)) return 3;
+  if (/(balance|outbound|interface|vip|sender|proxy address)$/.test(kind)) return 3;
   if (kind.endsWith("port")) return 1;
   return kind.endsWith("endpoint") ? 2 : 0;
 }

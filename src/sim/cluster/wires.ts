@@ -26,6 +26,8 @@ interface Packet {
   readonly target: string;
   /** The number of balancers that it has passed. */
   readonly passed: number;
+  /** Set when the packet has the address of a real client. Its answer then needs a route to the balancer `source`. */
+  readonly isKept?: boolean;
 }
 
 export class Wires {
@@ -58,6 +60,7 @@ export class Wires {
     const to = this.#carry(from, vni, target);
     if (!to || this.#carry(to, vni, source) !== from || isIsolated(from, packet) || isIsolated(to, packet)) return lost;
     const iface = to.tables.balancer.interfaces.get(vni);
+    if (packet.isKept && to !== from && !(iface?.senders?.has(source) && to.tables.isolation?.detour)) return lost;
     const isForBalancer = iface?.link.isAttached && (iface.vips.has(target) || iface.proxyAddresses.has(target));
     if (isForBalancer) return this.#balance(to, `ip/${vni}/${target}`, passed);
     return [to.containers.find(({ places }) => places.some((place) => place.vni === vni && place.ip === target))];
@@ -78,11 +81,13 @@ export class Wires {
     const { interfaces, rules } = at.tables.balancer;
     const backends = rules?.frontends.get(frontend);
     if (!backends || passed >= balancersMax) return lost;
+    const isKept = rules?.clients?.kept.has(frontend.replace("/", " . ")) ?? false;
     return backends.flatMap((backend) => {
       const [target = ""] = backend.split(":");
       const [vni = 0, iface] = [...interfaces].find(([, each]) => leadsTo(each, target)) ?? [];
       const source = iface?.link.address.split("/")[0];
-      return source && !rules?.lost.has(target) ? this.#send(at, { vni, source, target, passed: passed + 1 }) : lost;
+      if (!source || rules?.lost.has(target)) return lost;
+      return this.#send(at, { vni, source, target, passed: passed + 1, isKept });
     });
   }
 }

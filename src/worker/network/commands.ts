@@ -7,6 +7,7 @@ import { type Batch, lines, nft, type Plan, parallel } from "./batch.js";
 import { without } from "./collections.js";
 import { acceptBatches, firewallText, isolationText, peersText, portsText, removeFirewall } from "./firewall.js";
 import { gatewayPlans } from "./gateway/commands.js";
+import { hostPortsPlan } from "./host-ports/rules.js";
 import { bridgeName, type Change, portName } from "./kernel.js";
 import { parkingPlan } from "./legacy/parking.js";
 import { setSysctls } from "./sysctls.js";
@@ -54,9 +55,10 @@ export function planOf(changes: readonly Change[]): Plan {
     .flatMap(({ udpPort }) => acceptBatches(udpPort));
   const { early, late } = balancerPlans(changes);
   const { before, after } = gatewayPlans(changes);
+  const hostPorts = changes.filter((each) => each.kind === "host ports").flatMap(hostPortsPlan);
   // The firewall comes before a port takes frames.
   const main = parallel([...rules, ...lines("ip", ports), ...parallel(entries, accepts)], early);
-  return [...before, ...parkingPlan(changes), ...main, ...late, ...after];
+  return [...before, ...parkingPlan(changes), ...main, ...late, ...after, ...hostPorts];
 }
 
 function portLines({ vni, port }: Of<"add port">): readonly string[] {

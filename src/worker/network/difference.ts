@@ -1,9 +1,11 @@
 // Compares two tables and returns the changes that turn the first into the second.
 
+import { deepEqual } from "../../model/index.js";
 import { balancerChanges } from "./balancer/difference.js";
 import { noBalancer } from "./balancer/tables.js";
 import { isSameSet, without } from "./collections.js";
 import { gatewayChanges } from "./gateway/tables.js";
+import { hostPortChanges } from "./host-ports/tables.js";
 import type { Change, FirewallRules, IngressIsolation, NetworkTable, Tables, VxlanPort } from "./kernel.js";
 import { isSameTunnel } from "./tunnel/tables.js";
 
@@ -26,6 +28,7 @@ export function changesBetween(have: Tables, want: Tables): readonly Change[] {
     ...(have.hasUplink ? [] : balancerChanges(have.balancer, noBalancer)),
     ...balancerChanges(kept, want.balancer),
     ...gatewayChanges(have.gateways, want.gateways, have.hasUplink),
+    ...hostPortChanges(have.hostPorts, want.hostPorts, have.hasUplink),
   ];
 }
 
@@ -37,7 +40,9 @@ function sysctlChanges({ wrongSysctls = [] }: Tables, want: Tables): readonly Ch
 }
 
 function isSameIsolation(a: IngressIsolation | undefined, b: IngressIsolation | undefined): boolean {
-  return a && b ? a.subnet === b.subnet && isSameSet(a.balancers, b.balancers) : a === b;
+  return a && b
+    ? a.subnet === b.subnet && isSameSet(a.balancers, b.balancers) && deepEqual(a.detour, b.detour)
+    : a === b;
 }
 
 function firewallChanges(have: FirewallRules | undefined, want: FirewallRules | undefined): readonly Change[] {

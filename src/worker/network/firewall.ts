@@ -1,6 +1,6 @@
 // Skep's rules in the host's firewall. The rules never change, only their sets do.
 
-import { macRangeOf } from "./address.js";
+import { macOf, macRangeOf } from "./address.js";
 import { type Batch, nft, optional } from "./batch.js";
 import { grouped } from "./collections.js";
 import { hostGatewayChains } from "./gateway/rules.js";
@@ -128,13 +128,31 @@ export function isolationChains(subnet: string): readonly BaseChain[] {
     (end) =>
       `ip daddr ${subnet} ether ${end} & ${mask} == ${first} iifname != "skl*" ip saddr != @balancers ip daddr != @balancers drop`,
   );
-  return [{ name: "c_fence", hook: "filter hook forward priority -200", rules }];
+  const ofClient = `ip saddr != ${subnet}`;
+  return [
+    {
+      // The balancer must see a real client's packets, or it could not return the task's replies to their sender.
+      name: "c_detour",
+      hook: "filter hook prerouting priority -300",
+      rules: [`${ofClient} ether daddr set iifname map @detours`],
+    },
+    {
+      name: "c_fence",
+      hook: "filter hook forward priority -200",
+      rules: [`${ofClient} iifname "skx*" oifname "skl*" accept`, ...rules],
+    },
+  ];
 }
 
 export function isolationText(isolation: IngressIsolation | undefined): string {
   if (!isolation) return noTableText("bridge skep");
-  const table = tableText("bridge skep", ["set balancers { type ipv4_addr; }"], isolationChains(isolation.subnet));
-  return table + elementsText("add", "bridge skep balancers", isolation.balancers);
+  const { subnet, balancers, detour } = isolation;
+  const sets = ["set balancers { type ipv4_addr; }", "map detours { type ifname : ether_addr; }"];
+  return [
+    tableText("bridge skep", sets, isolationChains(subnet)),
+    elementsText("add", "bridge skep balancers", balancers),
+    elementsText("add", "bridge skep detours", detour ? [`"${detour.port}" : ${macOf(detour.balancer)}`] : []),
+  ].join("");
 }
 
 export function iptables(words: string): Batch {

@@ -29,6 +29,7 @@ export interface Neighbour {
 export interface Route {
   readonly dst: string;
   readonly dev?: string;
+  readonly gateway?: string;
   readonly protocol?: string;
   /** Absent: the main table. */
   readonly table?: string;

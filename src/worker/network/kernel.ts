@@ -4,6 +4,7 @@
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import type { Balancer, BalancerChange } from "./balancer/tables.js";
 import type { GatewayChange, GatewayTables } from "./gateway/tables.js";
+import type { HostPorts, HostPortsChange } from "./host-ports/tables.js";
 import type { ParkingChange } from "./legacy/parking.js";
 import type { SysctlGroup } from "./sysctls.js";
 import type { Tunnel } from "./tunnel/tables.js";
@@ -22,6 +23,8 @@ export interface Tables {
   readonly gateways: GatewayTables;
   /** Undefined: the node takes no part in the ingress network. */
   readonly isolation: IngressIsolation | undefined;
+  /** Absent: no container has a published port behind the balancer. */
+  readonly hostPorts?: HostPorts | undefined;
   /** Absent: no network is encrypted. */
   readonly tunnel?: Tunnel | undefined;
   /** The groups in which a kernel parameter has a wrong value. Absent: none. */
@@ -69,11 +72,14 @@ export interface IngressIsolation {
   readonly subnet: string;
   /** The addresses of all balancers, with the gateway. */
   readonly balancers: ReadonlySet<string>;
+  /** Packets of real clients that come through this VXLAN port pass the balancer with this address first. */
+  readonly detour?: { readonly port: string; readonly balancer: string };
 }
 
 export type Change =
   | BalancerChange
   | GatewayChange
+  | HostPortsChange
   | ParkingChange
   /** Adds a port that does not exist yet. */
   | { readonly kind: "add port"; readonly vni: number; readonly port: VxlanPort }

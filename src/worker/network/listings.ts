@@ -6,6 +6,7 @@ import { type Batch, listInBalancer, listTable } from "./batch.js";
 import { grouped, isSameSet } from "./collections.js";
 import { acceptRules, firewallChains, iptables, isolationChains, jumps } from "./firewall.js";
 import { gatewaysOf } from "./gateway/listings.js";
+import { hostPortListCommands, hostPortsIn } from "./host-ports/rules.js";
 import {
   type Device,
   type Forwarding,
@@ -24,7 +25,7 @@ import {
   type VxlanPort,
 } from "./kernel.js";
 import { isBridgeOf } from "./legacy/parking.js";
-import { areRulesOf, elementsIn, parseListed, rulesIn } from "./nft.js";
+import { areRulesOf, elementsIn, elementText, parseListed, rulesIn } from "./nft.js";
 import { tunnelName } from "./tunnel/tables.js";
 import { balancerAddress, balancerUplink, uplinkAddress, uplinkName } from "./uplink.js";
 import { listAliases, parseVxlanSettings, type VxlanSettings } from "./vxlan-settings.js";
@@ -41,6 +42,7 @@ export const listCommands = {
   balancerRoutes: listInBalancer("ip", "-j", "-4", "route", "show", "table", "all"),
   balancerRouting: listInBalancer("ip", "-j", "-4", "rule", "show"),
   balancerRules: listInBalancer("nft", "-j", "list", "ruleset"),
+  ...hostPortListCommands,
 } as const satisfies Readonly<Record<string, Batch>>;
 
 /** The standard output of each command; "" where there is nothing to list. */
@@ -58,6 +60,8 @@ export function tablesOf(listings: Listings): Tables {
   });
   const devices = parseList<Device>(listings.balancerDevices);
   const routes = parseList<Route>(listings.balancerRoutes);
+  const routing = parseList<RoutingRule>(listings.balancerRouting);
+  const hostPorts = hostPortsIn(listings);
   return {
     networks: new Map(networks),
     firewall: firewallOf(listings),
@@ -65,9 +69,10 @@ export function tablesOf(listings: Listings): Tables {
       hasAddress(links, uplinkName, uplinkAddress) &&
       hasAddress(devices, balancerUplink, balancerAddress) &&
       routes.some(({ dst, table }) => dst === "default" && table === undefined),
-    balancer: balancerOf({ links, forwarding, devices, routes, ruleset: parseListed(listings.balancerRules) }),
-    gateways: gatewaysOf(links, routes, parseList<RoutingRule>(listings.balancerRouting)),
+    balancer: balancerOf({ links, forwarding, devices, routes, routing, ruleset: parseListed(listings.balancerRules) }),
+    gateways: gatewaysOf(links, routes, routing),
     isolation: isolationOf(listings.isolation),
+    ...(hostPorts && { hostPorts }),
   };
 }
 
@@ -125,21 +130,12 @@ function firewallOf({ firewall, filter }: Listings): FirewallRules | undefined {
     areRulesOf(firewallChains(udpPort), rules) &&
     isSameSet(accepts, new Set(acceptRules(udpPort))) &&
     Object.values(jumps).every((jump) => lines.includes(`-A ${jump}`));
-  const ports = ["ports", "bound"].flatMap((set) => elementsIn<ListedPort>(listed, set)).map(publishedOf);
+  const ports = ["ports", "bound"]
+    .flatMap((set) => elementsIn(listed, set))
+    .map((port) => elementText(port).replaceAll(" . ", "/"));
   const engineBridges = new Set(elementsIn<string>(listed, "engine_bridges"));
   const peers = new Set(elementsIn<string>(listed, "peers"));
   return { udpPort, peers, ports: new Set(ports), ...(engineBridges.size > 0 && { engineBridges }), isIntact };
-}
-
-interface ListedPort {
-  readonly concat: readonly [protocol: string | number, port: number, address?: string];
-}
-
-/** On a host without /etc/protocols, nft lists protocols by number. */
-const protocols: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp", 132: "sctp" };
-
-function publishedOf({ concat: [protocol, ...rest] }: ListedPort): string {
-  return [protocols[protocol] ?? protocol, ...rest].join("/");
 }
 
 function isolationOf(listing: string): IngressIsolation | undefined {
@@ -149,5 +145,7 @@ function isolationOf(listing: string): IngressIsolation | undefined {
   const { prefix } = (rules[0]?.expr?.[0]?.match?.right ?? {}) as { readonly prefix?: { addr: string; len: number } };
   const subnet =
     prefix && areRulesOf(isolationChains(`${prefix.addr}/${prefix.len}`), rules) ? `${prefix.addr}/${prefix.len}` : "";
-  return { subnet, balancers: new Set(elementsIn<string>(listed, "balancers")) };
+  const [[port, mac] = []] = elementsIn<readonly [string, string]>(listed, "detours");
+  const detour = port && { port, balancer: ipOf(mac ?? "") ?? "" };
+  return { subnet, balancers: new Set(elementsIn<string>(listed, "balancers")), ...(detour && { detour }) };
 }

@@ -77,3 +77,14 @@ export function areRulesOf(chains: readonly BaseChain[], rules: readonly ListedR
   const count = chains.flatMap((chain) => chain.rules).length;
   return rules.length === count && rules.every(({ comment }) => comment === ruleMark);
 }
+
+/** On a host without /etc/protocols, nft lists protocols by number. */
+const protocols: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp", 132: "sctp" };
+
+/** A listed element as nft takes it, such as `tcp . 80 : 10.0.0.1`. */
+export function elementText(element: unknown): string {
+  if (Array.isArray(element)) return element.map(elementText).join(" : ");
+  if (typeof element !== "object") return String(element);
+  const [first, ...others] = (element as { readonly concat?: readonly unknown[] }).concat ?? [];
+  return [protocols[String(first)] ?? first, ...others].join(" . ");
+}

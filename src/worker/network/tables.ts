@@ -4,7 +4,7 @@ import { ipv6Of, isEncrypted } from "../../model/index.js";
 import { type Balancer, noBalancer, parseFrontend } from "./balancer/tables.js";
 import { isBalancer, portFrontend, wantedBalancer } from "./balancer/wanted.js";
 import { noGateways } from "./gateway/tables.js";
-import type { IngressIsolation, NetworkTable, Tables } from "./kernel.js";
+import { type IngressIsolation, type NetworkTable, portName, type Tables } from "./kernel.js";
 import type { KnownNetwork } from "./rows.js";
 import { wantedTunnel } from "./tunnel/tables.js";
 
@@ -41,13 +41,14 @@ export function wantedTables(networks: readonly KnownNetwork[], local: string): 
     tables.set(vni, { port, remote, ...remote6Of(network, remote) });
   }
   const ingress = networks.filter(({ head }) => head.ingress);
+  const balancer = wantedBalancer(networks, local);
   return {
     networks: tables,
     firewall: { udpPort, peers, ports: new Set(ingress.flatMap(portsOf)), isIntact: true },
     hasUplink: true,
-    balancer: wantedBalancer(networks, local),
+    balancer,
     gateways: noGateways,
-    isolation: ingress.map(isolationOf).at(-1),
+    isolation: ingress.map((network) => isolationOf(network, balancer)).at(-1),
     tunnel: wantedTunnel(networks, local, udpPort),
   };
 }
@@ -64,9 +65,15 @@ function portsOf(ingress: KnownNetwork): readonly string[] {
     );
 }
 
-function isolationOf(ingress: KnownNetwork): IngressIsolation {
+function isolationOf(ingress: KnownNetwork, { interfaces }: Balancer): IngressIsolation {
   const balancers = [...ingress.endpoints()].filter(isBalancer).map(({ ip }) => ip);
-  return { subnet: ingress.head.subnet, balancers: new Set([...balancers, ingress.head.gateway]) };
+  const { subnet, gateway, vni } = ingress.head;
+  const [balancer] = interfaces.get(vni)?.link.address.split("/") ?? [];
+  return {
+    subnet,
+    balancers: new Set([...balancers, gateway]),
+    ...(balancer && { detour: { port: portName(vni), balancer } }),
+  };
 }
 
 /**
@@ -111,6 +118,7 @@ function withUnknownFrontends({ networks, balancer, isolation }: Tables, have: B
       ...balancer.rules,
       frontends: new Map([...unknown, ...balancer.rules.frontends]),
       ...(gateways.size > 0 && { gateways }),
+      ...(!isolation && have.rules?.clients && { clients: have.rules.clients }),
     },
   };
 }

@@ -112,6 +112,7 @@ export class FakeKernel implements Kernel {
       case "set ipv6":
       case "remove ipv6":
         return this.gateways.make(change, this.hasUplink) === undefined;
+      case "host ports":
       case "park":
       case "unpark":
         return true;

@@ -226,6 +226,8 @@ describe("what the kernel lists", () => {
     filter: ["-P INPUT DROP", "-A INPUT -j SKEP-INPUT", "-A FORWARD -j SKEP-FORWARD", ...acceptRules(4789)].join("\n"),
     balancerRules: "",
     balancerRouting: "",
+    hostPorts: "",
+    hostPortRoutes: "",
     balancerRoutes: JSON.stringify([{ dst: "default", dev: "host0" }]),
     balancerDevices: JSON.stringify([
       { ifname: "lo", flags: ["UP"], addr_info: [{ local: "127.0.0.1" }] },
@@ -266,6 +268,8 @@ describe("what the kernel lists", () => {
       balancerDevices: "",
       balancerRoutes: "",
       balancerRouting: "",
+      hostPorts: "",
+      hostPortRoutes: "",
       balancerRules: "",
     };
     expect(tablesOf(none)).toEqual(nothing);

@@ -9,7 +9,7 @@ import {
   type Task,
   TaskState,
 } from "../../../gen/skep/v1/objects.js";
-import type { View } from "../../../store/index.js";
+import { specOf, type View } from "../../../store/index.js";
 import type { Balancer, Tables } from "../../../worker/index.js";
 import type { SimHost } from "../host.js";
 
@@ -63,19 +63,22 @@ function* kernelLines({
   yield* each("open", firewall?.ports);
   if (isolation) yield `isolation ${isolation.subnet}`;
   yield* each("gate", isolation?.balancers);
+  if (isolation?.detour) yield `detour ${isolation.detour.port} to ${isolation.detour.balancer}`;
   yield* balancerLines(balancer);
 }
 
 function* balancerLines({ interfaces, rules }: Balancer): Iterable<string> {
-  for (const [vni, { link, vips, proxyAddresses, isOutbound }] of interfaces) {
+  for (const [vni, { link, vips, proxyAddresses, isOutbound, senders }] of interfaces) {
     if (isOutbound) yield `outbound ${vni}`;
     yield `interface ${vni} ${link.address} mtu ${link.mtu}${link.isAttached ? "" : " detached"}`;
     yield* each(`vip ${vni}`, vips);
+    yield* each("sender", senders);
     yield* each(`proxy address ${vni}`, proxyAddresses);
   }
   if (rules) yield "rules";
   for (const [frontend, backends] of rules?.frontends ?? []) yield* each(`${frontend} to`, backends);
   yield* each("gateway", rules?.gateways);
+  yield* each("kept", rules?.clients?.kept);
   yield* each("lost", rules?.lost);
 }
 
@@ -112,7 +115,10 @@ function* endpointLines(site: Site, address: Address): Iterable<string> {
   const { view, vni } = site;
   const [node, ip, isTask] = [nodeWith(view, address), ipOf(address), address.owner?.$case === "taskId"];
   if (node === undefined) return;
-  if (site.isIngress && !isTask) yield `gate ${ip}`;
+  if (site.isIngress && !isTask) {
+    yield `gate ${ip}`;
+    if (!address.endedAt) yield node.id === site.nodeId ? `detour skx${vni} to ${ip}` : `sender ${ip}`;
+  }
   if (node.id !== site.nodeId) {
     yield* [`remote ${vni} ${ip} on ${hostOf(node)}`, `peer ${hostOf(node)}`];
     if (isTask && !address.endedAt && node.status?.state === NodeState.DOWN) yield `lost ${ip}`;
@@ -131,19 +137,22 @@ function* serviceLines(site: Site, serviceId: string, vip: string): Iterable<str
     return task?.serviceId === serviceId && serves(view, task) ? (relayOf(site, address) ?? ipOf(address)) : [];
   });
   if (!site.isIngress) return yield* [`vip ${vni} ${vip}`, ...each(`ip/${vni}/${vip} to`, backends)];
-  for (const { publishedPort, targetPort } of view.table("service").get(serviceId)?.endpoint?.ports ?? []) {
+  const service = view.table("service").get(serviceId);
+  const isKept = service && specOf(view, service).annotations?.labels["skep.client-address"] === "keep";
+  for (const { publishedPort, targetPort } of service?.endpoint?.ports ?? []) {
+    if (isKept) yield `kept tcp . ${publishedPort}`;
     yield `open tcp/${publishedPort}`;
     for (const ip of backends) yield `tcp/${publishedPort} to ${ip}:${targetPort}`;
   }
 }
 
-/** For the ingress address of a local task with other networks: its address in the network with the lowest id. */
+/** For the ingress address of a local task with other networks: its address in the first network by name. */
 function relayOf({ view, nodeId, isIngress }: Site, address: Address): string | undefined {
   const task = isIngress ? taskWith(view, address) : undefined;
   if (task?.nodeId !== nodeId) return undefined;
-  const vniOf = ({ networkId }: Address): number => view.table("network").get(networkId)?.allocation?.vni ?? 0;
+  const nameOf = ({ networkId }: Address): string => view.table("network").get(networkId)?.name ?? "";
   const others = [...view.table("address").by("owner", task.id)].filter(({ id }) => id !== address.id);
-  return others.sort((a, b) => vniOf(a) - vniOf(b)).map(ipOf)[0];
+  return others.sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1)).map(ipOf)[0];
 }
 
 function taskWith(view: View, { owner, endedAt }: Address): Task | undefined {

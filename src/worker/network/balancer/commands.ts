@@ -2,6 +2,7 @@
 
 import { macOf } from "../address.js";
 import { type Batch, inBalancer, lines, nft, optional, type Plan, parallel } from "../batch.js";
+import { senderLines } from "../client-address/rules.js";
 import { outboundGroup } from "../gateway/tables.js";
 import { bridgeName, type Change } from "../kernel.js";
 import { noTableText } from "../nft.js";
@@ -45,6 +46,8 @@ interface Steps {
   readonly oldLinks?: string;
   readonly newLinks?: string;
   readonly oldEntries?: string;
+  /** Lines in the balancer that fail when their work is done already. */
+  readonly routing?: string | readonly string[];
   readonly inside?: string | readonly string[];
   readonly rules?: string;
   readonly attach?: string;
@@ -70,6 +73,7 @@ export function balancerPlans(changes: readonly Change[]): { readonly early: Pla
     ...lines("ip", all("oldLinks")).map(optional),
     ...lines("ip", all("newLinks")),
     ...lines("bridge", all("oldEntries")).map(optional),
+    ...lines("ip", all("routing")).map(optional).map(inBalancer),
     ...lines("ip", all("inside")).map(inBalancer),
   ];
   // An interface joins its bridge last, because a balancer without rules would route between networks.
@@ -112,6 +116,14 @@ function stepsOf(change: Change): Steps | undefined {
       return { inside: `addr replace ${change.address} dev ${iface} nodad` };
     case "remove gateway6":
       return { inside: `addr del ${change.address} dev ${iface}` };
+    case "add sender": {
+      const { rule, route } = senderLines(change.ip, iface);
+      return { routing: `rule add ${rule}`, inside: `route replace ${route}` };
+    }
+    case "remove sender": {
+      const { rule, route } = senderLines(change.ip, iface);
+      return { routing: [`route del ${route}`, `rule del ${rule}`] };
+    }
     case "add vip":
       return { inside: `addr replace ${change.ip}/32 dev ${iface}` };
     case "remove vip":

@@ -1,12 +1,13 @@
 // Compares two tables of a balancer and returns the changes that turn the first into the second.
 
+import { clientSetNames } from "../client-address/rules.js";
 import { isSameSet, without } from "../collections.js";
 import type { Balancer, BalancerChange, BalancerInterface, BalancerRules, Frontends, InterfaceLink } from "./tables.js";
 
 export function balancerChanges(have: Balancer, want: Balancer): readonly BalancerChange[] {
   return [
     ...ruleChanges(have.rules, want.rules),
-    ...without(have.interfaces.keys(), want.interfaces).map((vni) => ({ kind: "remove interface", vni }) as const),
+    ...[...have.interfaces].flatMap(([vni, iface]) => (want.interfaces.has(vni) ? [] : removal(vni, iface))),
     ...[...want.interfaces].flatMap(([vni, iface]) => interfaceChanges(vni, have.interfaces.get(vni), iface)),
   ];
 }
@@ -31,6 +32,7 @@ function isSameRules(a: BalancerRules, b: BalancerRules): boolean {
   return (
     isSameSet(a.lost, b.lost) &&
     isSameSet(a.gateways ?? new Set(), b.gateways ?? new Set()) &&
+    clientSetNames.every((name) => isSameSet(a.clients?.[name] ?? new Set(), b.clients?.[name] ?? new Set())) &&
     changedFrontends(a.frontends, b.frontends).length === 0
   );
 }
@@ -42,9 +44,17 @@ function interfaceChanges(
 ): readonly BalancerChange[] {
   if (have && isSameLink(have.link, want.link)) return addressChanges(vni, have, want);
   return [
-    ...(have ? [{ kind: "remove interface", vni } as const] : []),
+    ...(have ? removal(vni, have) : []),
     { kind: "add interface", vni, link: want.link },
     ...addressChanges(vni, { link: want.link, vips: new Set(), proxyAddresses: new Set() }, want),
+  ];
+}
+
+/** The routing rules of the senders would outlive the interface. */
+function removal(vni: number, { senders = new Set() }: BalancerInterface): readonly BalancerChange[] {
+  return [
+    ...[...senders].map((ip) => ({ kind: "remove sender", vni, ip }) as const),
+    { kind: "remove interface", vni },
   ];
 }
 
@@ -60,6 +70,10 @@ function addressChanges(vni: number, have: BalancerInterface, want: BalancerInte
     ),
     ...without(want.vips, have.vips).map((ip) => ({ kind: "add vip", vni, ip }) as const),
     ...without(want.proxyAddresses, have.proxyAddresses).map((ip) => ({ kind: "add proxy address", vni, ip }) as const),
+    ...without(have.senders ?? [], want.senders ?? new Set()).map(
+      (ip) => ({ kind: "remove sender", vni, ip }) as const,
+    ),
+    ...without(want.senders ?? [], have.senders ?? new Set()).map((ip) => ({ kind: "add sender", vni, ip }) as const),
     ...routerChanges(vni, have, want),
   ];
 }

@@ -6,8 +6,9 @@
 
 import { without } from "../collections.js";
 import { elementsText } from "../nft.js";
+import { balancerUplink } from "../uplink.js";
 import { changedFrontends } from "./difference.js";
-import { type Frontends, interfaceName, parseFrontend } from "./tables.js";
+import { type Frontends, interfaceName, parseFrontend, uplinkVni } from "./tables.js";
 
 /**
  * Frontends with neighbouring addresses or ports share a map of backends. The kernel's work grows with the square of
@@ -57,7 +58,12 @@ function frontendText(
   const at = parseFrontend(frontend);
   const [jumps, key, match, dnat] =
     "ip" in at
-      ? [`${table} addresses`, `"${interfaceName(at.vni)}" . ${at.ip}`, "", "dnat"]
+      ? [
+          `${table} addresses`,
+          `"${at.vni === uplinkVni ? balancerUplink : interfaceName(at.vni)}" . ${at.ip}`,
+          "",
+          "dnat",
+        ]
       : [`${table} ports`, `${at.protocol} . ${at.port}`, `meta l4proto ${at.protocol} `, "dnat ip addr . port"];
   const { map, offset } = backendKeysOf(frontend);
   const chain = `${table} ${frontend}`;

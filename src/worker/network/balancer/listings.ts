@@ -1,9 +1,10 @@
 // Reads the kernel's lists into the balancer's tables.
 
 import { ipOf } from "../address.js";
+import { clientSetsIn, sendersIn } from "../client-address/rules.js";
 import { grouped, without } from "../collections.js";
 import { outboundGroup } from "../gateway/tables.js";
-import { type Device, type Forwarding, isUp, type Route } from "../iproute.js";
+import { type Device, type Forwarding, isUp, type Route, type RoutingRule } from "../iproute.js";
 import { isBridgeOf } from "../legacy/parking.js";
 import { areRulesOf, elementsIn, type Listed, type ListedRule, rulesIn } from "../nft.js";
 import { backendKeysOf } from "./frontends.js";
@@ -17,6 +18,7 @@ export interface BalancerLists {
   /** The lists of the balancer's namespace. */
   readonly devices: readonly Device[];
   readonly routes: readonly Route[];
+  readonly routing: readonly RoutingRule[];
   readonly ruleset: readonly Listed[];
 }
 
@@ -32,7 +34,7 @@ export function balancerOf(lists: BalancerLists): Balancer {
 function interfaceOf(
   vni: number,
   port: Device,
-  { devices, routes, forwarding, ruleset }: BalancerLists,
+  { devices, routes, routing, forwarding, ruleset }: BalancerLists,
 ): BalancerInterface {
   const name = interfaceName(vni);
   const device = devices.find(({ ifname }) => ifname === name);
@@ -46,12 +48,14 @@ function interfaceOf(
     isBridgeOf(vni, port.master) && isUp(port) && isUp(device) && ruleset.some(({ rule }) => rule?.table === name);
   const partialProxyAddresses = [...without(routed, new Set(bridged)), ...without(bridged, new Set(routed))];
   const gateway6 = device?.addr_info?.find(({ family, local }) => family === "inet6" && !local?.startsWith("fe80:"));
+  const senders = sendersIn(name, routes, routing);
   return {
     link: { address: own ? `${own.local}/${own.prefixlen}` : "", mtu: port.mtu, isAttached },
     vips: new Set(addresses.filter(({ prefixlen }) => prefixlen === 32).flatMap(({ local }) => local ?? [])),
     proxyAddresses: new Set(without(routed, new Set(partialProxyAddresses))),
     ...(partialProxyAddresses.length > 0 && { partialProxyAddresses }),
     ...(device?.group === String(outboundGroup) && { isOutbound: true }),
+    ...(senders.size > 0 && { senders }),
     ...(gateway6 && { gateway6: `${gateway6.local}/${gateway6.prefixlen}` }),
   };
 }
@@ -73,7 +77,13 @@ function rulesOf(ruleset: readonly Listed[]): BalancerRules | undefined {
   const isIntact = !backends.includes("") && backends.length === entries + frontends.size;
   if (!isIntact || !areRulesOf(balancerChains, fixed)) return undefined;
   const gateways = new Set(elementsIn<string>(ruleset, "gateways"));
-  return { frontends, lost: new Set(elementsIn<string>(ruleset, "lost")), ...(gateways.size > 0 && { gateways }) };
+  const clients = clientSetsIn(ruleset);
+  return {
+    frontends,
+    lost: new Set(elementsIn<string>(ruleset, "lost")),
+    ...(gateways.size > 0 && { gateways }),
+    ...(clients && { clients }),
+  };
 }
 
 type BackendEntry = readonly [key: number, to: string | { readonly concat: readonly unknown[] }];

@@ -1,5 +1,6 @@
 // The nft rules in the balancer's namespace. frontends.ts has the rules that change with the services.
 
+import { clientChains, clientRules, clientSetNames, clientSetTypes } from "../client-address/rules.js";
 import { without } from "../collections.js";
 import { gatewayTranslations, outboundRule, routingChains } from "../gateway/rules.js";
 import { type BaseChain, elementsText, tableText } from "../nft.js";
@@ -19,6 +20,7 @@ const sets = [
   "map ports { type inet_proto . inet_service : verdict; }",
   "set lost { type ipv4_addr; }",
   "set gateways { type ipv4_addr; }",
+  ...clientSetTypes,
 ];
 
 export const balancerChains: readonly BaseChain[] = [
@@ -36,7 +38,9 @@ export const balancerChains: readonly BaseChain[] = [
     hook: "nat hook postrouting priority 100",
     rules: [
       `meta l4proto udp ct status dnat add @${udpSeen.name} { ct original ip daddr }`,
+      clientRules.keep,
       "ct status dnat masquerade",
+      clientRules.masquerade,
       `oifname "${balancerUplink}" masquerade`,
     ],
   },
@@ -49,6 +53,7 @@ export const balancerChains: readonly BaseChain[] = [
       "ct status dnat accept",
       "ct direction reply accept",
       outboundRule,
+      clientRules.forward,
       "drop",
     ],
   },
@@ -64,6 +69,7 @@ export const balancerChains: readonly BaseChain[] = [
     ],
   },
   ...routingChains,
+  ...clientChains,
 ];
 
 const noRules: BalancerRules = { frontends: new Map(), lost: new Set() };
@@ -75,6 +81,7 @@ export function balanceText(from: BalancerRules | undefined, to: BalancerRules):
     frontendsText(table, from.frontends, to.frontends),
     setText("lost", from.lost, to.lost),
     setText("gateways", from.gateways, to.gateways),
+    ...clientSetNames.map((name) => setText(name, from.clients?.[name], to.clients?.[name])),
   ].join("");
 }
 

@@ -2,6 +2,8 @@
 // and an uplink to the host. It treats virtual addresses and published ports alike: both are frontends that lead to
 // backends.
 
+import type { ClientSets } from "../client-address/rules.js";
+
 export interface Balancer {
   /** By VXLAN network id. */
   readonly interfaces: ReadonlyMap<number, BalancerInterface>;
@@ -25,6 +27,8 @@ export interface BalancerInterface {
   readonly partialProxyAddresses?: readonly string[];
   /** Set when the network's tasks may leave through the uplink. */
   readonly isOutbound?: true;
+  /** The other balancers of the ingress network, each with a route for the replies to its clients. Absent: none. */
+  readonly senders?: ReadonlySet<string>;
   /** The IPv6 gateway with its prefix. */
   readonly gateway6?: string;
 }
@@ -43,6 +47,8 @@ export interface BalancerRules {
   readonly lost: ReadonlySet<string>;
   /** The addresses among `vips` that are gateways. Absent: none. */
   readonly gateways?: ReadonlySet<string>;
+  /** Absent: the balancer is not in the ingress network. */
+  readonly clients?: ClientSets;
 }
 
 /**
@@ -59,7 +65,13 @@ export type BalancerChange =
   /** Removes the interface with its addresses. */
   | { readonly kind: "remove interface"; readonly vni: number }
   | {
-      readonly kind: "add vip" | "remove vip" | "add proxy address" | "remove proxy address";
+      readonly kind:
+        | "add vip"
+        | "remove vip"
+        | "add sender"
+        | "remove sender"
+        | "add proxy address"
+        | "remove proxy address";
       readonly vni: number;
       readonly ip: string;
     }
@@ -68,6 +80,9 @@ export type BalancerChange =
    * Without `from` it replaces all rules.
    */
   | { readonly kind: "balance"; readonly from: BalancerRules | undefined; readonly to: BalancerRules };
+
+/** Stands for the uplink in the frontend of an alias. No network has this VXLAN id. */
+export const uplinkVni = 0;
 
 /** The frontend for an address in one network. */
 export function addressFrontend(vni: number, ip: string): string {

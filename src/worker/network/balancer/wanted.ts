@@ -6,8 +6,11 @@
 
 import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
 import { PortProtocol } from "../../../gen/skep/v1/specs.js";
+import { byDefaultRoute } from "../../../model/index.js";
+import { type ClientSets, senderElement } from "../client-address/rules.js";
+import { type KeptClients, keptClients } from "../client-address/wanted.js";
 import type { KnownNetwork } from "../rows.js";
-import { addressFrontend, type Balancer, type BalancerInterface } from "./tables.js";
+import { addressFrontend, type Balancer, type BalancerInterface, interfaceName } from "./tables.js";
 
 const protocolNames = { [PortProtocol.TCP]: "tcp", [PortProtocol.UDP]: "udp", [PortProtocol.SCTP]: "sctp" } as const;
 
@@ -18,16 +21,27 @@ export function wantedBalancer(networks: readonly KnownNetwork[], local: string)
   const interfaces = new Map<number, BalancerInterface>();
   const frontends = new Map<string, readonly string[]>();
   const lost = new Set<string>();
+  let clients: ClientSets | undefined;
   for (const network of networks) {
     const own = [...network.index.on(local)];
     const relays = network.head.ingress ? relaysOf(own, networks, local) : new Map<string, string>();
     const iface = interfaceOf(network, own, relays);
     if (!iface) continue;
-    interfaces.set(network.head.vni, iface);
+    const kept = network.head.ingress ? keptClients(network, local) : undefined;
+    interfaces.set(network.head.vni, kept?.senders.size ? { ...iface, senders: kept.senders } : iface);
+    if (kept) clients = clientSetsOf(kept, network.head.vni);
     for (const [frontend, backends] of frontendsOf(network, relays)) frontends.set(frontend, backends);
     for (const each of network.index.lost) if (each.host !== local && !isBalancer(each)) lost.add(each.ip);
   }
-  return { interfaces, rules: { frontends, lost } };
+  return { interfaces, rules: { frontends, lost, ...(clients && { clients }) } };
+}
+
+function clientSetsOf({ ports, senders }: KeptClients, vni: number): ClientSets {
+  return {
+    kept: new Set(ports.map((port) => portFrontend(port).replace("/", " . "))),
+    senders: new Set([...senders].map(senderElement)),
+    ingress: new Set([`"${interfaceName(vni)}"`]),
+  };
 }
 
 /** The frontend for a published port, such as `tcp/8080`. */
@@ -43,7 +57,7 @@ function isLiveTask(endpoint: NetworkEndpoint): boolean {
   return !isBalancer(endpoint) && endpoint.state !== EndpointState.ENDED;
 }
 
-/** Ingress address → the address of the same task in its network with the lowest VXLAN id. */
+/** Ingress address → the address of the same task in the network of its default route, where its replies leave. */
 function relaysOf(
   own: readonly NetworkEndpoint[],
   networks: readonly KnownNetwork[],
@@ -51,7 +65,7 @@ function relaysOf(
 ): ReadonlyMap<string, string> {
   const ingress = new Map(own.filter(isLiveTask).map(({ taskId, ip }) => [taskId, ip]));
   const relays = new Map<string, string>();
-  for (const network of networks.filter(({ head }) => !head.ingress).sort((a, b) => a.head.vni - b.head.vni)) {
+  for (const network of networks.filter(({ head }) => !head.ingress).sort((a, b) => byDefaultRoute(a.head, b.head))) {
     for (const endpoint of network.index.on(local)) {
       const ip = ingress.get(endpoint.taskId);
       if (ip !== undefined && isLiveTask(endpoint) && !relays.has(ip)) relays.set(ip, endpoint.ip);

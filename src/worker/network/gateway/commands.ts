@@ -1,6 +1,7 @@
 // The command lines for the bridge devices and for the balancer's routing.
 
 import { inBalancer, lines, optional, type Plan } from "../batch.js";
+import { senderPriority } from "../client-address/rules.js";
 import { bridgeName, type Change } from "../kernel.js";
 import { writeSysctls } from "../sysctls.js";
 import { uplinkAddress } from "../uplink.js";
@@ -15,6 +16,7 @@ const setRouting: Plan = [
   ...lines("ip", [
     `rule add pref ${rulePriority.marked} fwmark ${uplinkMark} lookup ${uplinkMark}`,
     `rule add pref ${rulePriority.local} lookup local`,
+    `rule add pref ${senderPriority.skip} fwmark 0/0xffffffff goto ${rulePriority.local}`,
     "rule del pref 0 lookup local",
   ]).map(optional),
   ...lines("ip", [`route replace default via ${uplinkAddress} table ${uplinkMark}`]),

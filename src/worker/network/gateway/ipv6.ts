@@ -9,7 +9,9 @@ import { bridgeChains, outboundRule } from "./rules.js";
 import { uplinkMark } from "./tables.js";
 
 export const uplinkAddress6 = "fe80::202:1";
-const balancerAddress6 = "fd73:6b65:7000::2";
+export const balancerAddress6 = "fd73:6b65:7000::2";
+/** Containers see the host's own connections to their published ports as coming from this address. */
+export const hostSource6 = "fd73:6b65:7000::1";
 
 const hostTable = "ip6 skep";
 const hostChains: readonly BaseChain[] = [
@@ -24,7 +26,8 @@ const gatewayChains: readonly BaseChain[] = [
   {
     name: "c_forward",
     hook: "filter hook forward priority 0",
-    rules: ["ct direction reply accept", outboundRule, "drop"],
+    // The host sends only the clients of published ports (host-ports/rules.ts).
+    rules: ["ct direction reply accept", outboundRule, `iifname "${balancerUplink}" accept`, "drop"],
   },
 ];
 

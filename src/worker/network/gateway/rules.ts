@@ -1,5 +1,6 @@
 // The IPv4 rules that make the balancer a gateway. firewall.ts and balancer/rules.ts put them into their tables.
 
+import { clientRules } from "../client-address/rules.js";
 import type { BaseChain } from "../nft.js";
 import { balancerAddress, balancerUplink, namePort, uplinkAddress, uplinkName } from "../uplink.js";
 import { bridgeGroup, outboundGroup, uplinkMark } from "./tables.js";
@@ -50,7 +51,7 @@ export const routingChains: readonly BaseChain[] = [
   {
     name: "c_from",
     hook: "filter hook prerouting priority -150",
-    rules: [`ct state new iifname "${balancerUplink}" ct mark set ${uplinkMark}`],
+    rules: [`ct state new iifname "${balancerUplink}" ct mark set ${uplinkMark}`, ...clientRules.from],
   },
   {
     name: "c_way",
@@ -60,6 +61,7 @@ export const routingChains: readonly BaseChain[] = [
       "meta mark set 0",
       "ct direction reply meta mark set ct mark accept",
       `iifname "n*" ct mark 0 ct status ! dnat fib daddr . iif type != local meta mark set ${uplinkMark}`,
+      ...clientRules.way,
     ],
   },
   { name: "c_own", hook: "route hook output priority -90", rules: ["ct direction reply meta mark set ct mark"] },

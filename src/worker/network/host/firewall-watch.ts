@@ -14,7 +14,7 @@ export function watchFirewall(onAltered: () => void, signal: AbortSignal): Promi
     child.once("exit", () => resolve());
     if (child.pid === undefined) return;
     createInterface({ input: child.stdout }).on("line", (line) => {
-      if (/^delete rule (\w+ skep|ip filter (SKEP-\w+|INPUT|FORWARD)) /.test(line)) onAltered();
+      if (/^delete rule (\w+ skep\w*|ip filter (SKEP-\w+|INPUT|FORWARD)) /.test(line)) onAltered();
     });
   });
 }

@@ -6,6 +6,8 @@ import type { Frontends } from "../balancer/tables.js";
 import { type Batch, inBalancer, nft } from "../batch.js";
 import { without } from "../collections.js";
 import { type Flow, losingAddresses, parseFlows, staleInBalancer, staleOnHost } from "../flows.js";
+import { changesUdp, staleHostPortFlows } from "../host-ports/flows.js";
+import type { HostPorts } from "../host-ports/tables.js";
 import type { Change, Tables } from "../kernel.js";
 import { elementsText } from "../nft.js";
 import { execute } from "./programs.js";
@@ -22,13 +24,15 @@ export async function endStaleFlows(changes: readonly Change[], made: Promise<un
   for (const change of changes) {
     if (change.kind === "set firewall") await endOnHost(new Set(), change.ports);
     if (change.kind === "publish") await endOnHost(change.from, change.to);
+    if (change.kind === "host ports") await endOfHostPorts(change.from, change.to);
   }
 }
 
 /** Compares all flows with the kernel's tables, because an earlier daemon may have died in the middle of a change. */
-export async function endLeftoverFlows({ balancer: { rules }, firewall }: Tables): Promise<void> {
+export async function endLeftoverFlows({ balancer: { rules }, firewall, hostPorts }: Tables): Promise<void> {
   if (rules) await endInBalancer(undefined, rules.frontends, Promise.resolve());
   if (firewall) await endOnHost(new Set(), firewall.ports);
+  await endOfHostPorts(undefined, hostPorts);
 }
 
 /** Lists the flows only when it must, because the kernel then walks all connections of the host. */
@@ -52,8 +56,15 @@ async function mayHaveFlows(addresses: readonly string[], made: Promise<unknown>
 
 async function endOnHost(from: ReadonlySet<string>, to: ReadonlySet<string>): Promise<void> {
   if (![...without(from, to), ...without(to, from)].some((port) => port.startsWith("udp/"))) return;
-  const own = new Set(Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address)));
-  await endFlows((flows) => staleOnHost(flows, to, own));
+  await endFlows((flows) => staleOnHost(flows, to, ownAddresses()));
+}
+
+async function endOfHostPorts(from: HostPorts | undefined, to: HostPorts | undefined): Promise<void> {
+  if (changesUdp(from, to)) await endFlows((flows) => staleHostPortFlows(flows, to, ownAddresses()));
+}
+
+function ownAddresses(): ReadonlySet<string> {
+  return new Set(Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address)));
 }
 
 /** Returns all flows that it found. */

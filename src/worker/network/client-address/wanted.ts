@@ -1,0 +1,35 @@
+// Decides which published ports keep the address of their clients.
+//
+// The balancer that a client reaches does not masquerade such a connection. If the task is on another node, that node's
+// balancer notes the sender by its MAC address, and routes the replies back to it. A task sends its replies to its
+// gateway, so they always pass the balancer of its own node.
+
+import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
+import type { KnownNetwork } from "../rows.js";
+
+export interface KeptClients {
+  /** The ports whose clients this node does not masquerade. */
+  readonly ports: readonly MeshPort[];
+  /**
+   * The addresses of the other balancers. They are known even while no port is kept, because another node may learn of
+   * a new label first.
+   */
+  readonly senders: ReadonlySet<string>;
+}
+
+/** `local`: this host's data-path address. */
+export function keptClients(ingress: KnownNetwork, local: string): KeptClients {
+  const balancers: NetworkEndpoint[] = [];
+  const misrouted = new Set<string>();
+  for (const endpoint of ingress.endpoints()) {
+    if (endpoint.state === EndpointState.ENDED) continue;
+    if (endpoint.taskId === "") balancers.push(endpoint);
+    else if (endpoint.hasLocalNetwork && endpoint.state === EndpointState.SERVING) misrouted.add(endpoint.serviceId);
+  }
+  const isPossible = balancers.every(({ returnsReplies, state }) => returnsReplies || state === EndpointState.LOST);
+  const kept = [...ingress.services()].filter(({ id, keepsClientAddress }) => keepsClientAddress && !misrouted.has(id));
+  return {
+    ports: isPossible ? kept.flatMap(({ ports }) => ports) : [],
+    senders: new Set(balancers.filter(({ host }) => host !== local).map(({ ip }) => ip)),
+  };
+}

@@ -1,0 +1,31 @@
+// Finds the host's UDP flows that began before a host port opened, or that lead to a container that no longer has it.
+
+import { without } from "../collections.js";
+import type { Flow } from "../flows.js";
+import { isAlias } from "./rules.js";
+import type { HostPorts } from "./tables.js";
+
+export function changesUdp(from: HostPorts | undefined, to: HostPorts | undefined): boolean {
+  const [before, after] = [udpPortsOf(from), udpPortsOf(to)];
+  return without(before, after).length + without(after, before).length > 0;
+}
+
+/** Filters for `conntrack -D`. `own`: the host's addresses. */
+export function staleHostPortFlows(
+  flows: readonly Flow[],
+  ports: HostPorts | undefined,
+  own: ReadonlySet<string>,
+): readonly string[] {
+  const targets = new Map([...udpPortsOf(ports)].map((element) => element.split(" : ") as [string, string]));
+  const isStale = ({ ip, port, target, targetPort }: Flow): boolean => {
+    const wanted = targets.get(`udp . ${port} . ${ip}`) ?? targets.get(`udp . ${port}`);
+    return wanted === undefined ? isAlias(target) : wanted !== `${target} . ${targetPort}`;
+  };
+  return flows
+    .filter((flow) => own.has(flow.ip) && isStale(flow))
+    .map(({ ip, port, target }) => `-d ${ip} --dport ${port} -r ${target}`);
+}
+
+function udpPortsOf(ports: HostPorts | undefined): ReadonlySet<string> {
+  return new Set([...(ports?.ports ?? []), ...(ports?.bound ?? [])].filter((element) => element.startsWith("udp ")));
+}

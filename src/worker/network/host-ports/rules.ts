@@ -1,0 +1,149 @@
+// Writes the host's rules and routes for host ports, and reads them back.
+
+import { isInSubnet, parseIpv4, parseSubnet } from "../../../model/index.js";
+import { type Batch, lines, listTable, nft, optional, type Plan } from "../batch.js";
+import { without } from "../collections.js";
+import { balancerAddress6, hostSource6 } from "../gateway/ipv6.js";
+import {
+  areRulesOf,
+  type BaseChain,
+  elementsIn,
+  elementsText,
+  elementText,
+  noTableText,
+  parseListed,
+  rulesIn,
+  tableText,
+} from "../nft.js";
+import { balancerAddress, uplinkName } from "../uplink.js";
+import { aliasSubnet, elementSets, type HostPorts, type HostPortsChange } from "./tables.js";
+
+const table = "inet skep_ports";
+/** Marks Skep's routes among the routes of the uplink. */
+const routeProtocol = "202";
+
+const [port, addressAndPort] = ["inet_proto . inet_service", "ipv4_addr . inet_service"];
+const sets = [
+  `map ports { type ${port} : ${addressAndPort}; }`,
+  `map bound { type ${port} . ipv4_addr : ${addressAndPort}; }`,
+  `set proxied { type ${port}; }`,
+  `set targets { type ${port} . ipv4_addr; }`,
+  `set targets6 { type ${port} . ipv6_addr; }`,
+  "map aliases { type ipv4_addr : ipv4_addr; }",
+  "set proxying { type inet_proto; flags dynamic, timeout; timeout 3s; size 8; }",
+];
+
+const key = "meta l4proto . th dport";
+const publish = [`${key} . ip daddr map @bound`, `${key} map @ports`].map(
+  (lookUp) => `meta nfproto ipv4 fib daddr type local dnat ip addr . port to ${lookUp}`,
+);
+const toBalancer = `oifname "${uplinkName}" ct direction original`;
+
+const chains: readonly BaseChain[] = [
+  { name: "c_guard", hook: "filter hook prerouting priority -300", rules: [`ip daddr ${aliasSubnet} drop`] },
+  {
+    name: "c_pre",
+    hook: "nat hook prerouting priority -102",
+    rules: publish.map((rule) => `ip daddr != 127.0.0.0/8 ${rule}`),
+  },
+  {
+    // A client that gets here, such as an IPv6 client, has reached the engine's proxy.
+    name: "c_proxy",
+    hook: "filter hook input priority 10",
+    rules: ["ct state new", "meta l4proto udp"].map(
+      (match) => `${match} ${key} @proxied update @proxying { meta l4proto }`,
+    ),
+  },
+  {
+    // The proxy's connections look like those of other programs, which want the real host with the container's address.
+    // So only root's connections go to the container, and only just after the proxy got a client.
+    name: "c_out",
+    hook: "nat hook output priority -102",
+    rules: [
+      ...publish,
+      `${key} . ip daddr @targets meta l4proto @proxying meta skuid 0 dnat ip to ip daddr map @aliases`,
+    ],
+  },
+  {
+    name: "c_stray",
+    hook: "filter hook postrouting priority 0",
+    rules: [
+      // The engine's rule acts until Skep knows that the container runs. The client tries again.
+      `ct status dnat ct direction original ${key} . ip daddr @targets drop`,
+      // The routes to containers serve only their published ports.
+      `${toBalancer} ip daddr != { ${balancerAddress}, ${aliasSubnet} } drop`,
+      `${toBalancer} ct status dnat ${key} . ip6 daddr @targets6 accept`,
+      `${toBalancer} fib saddr type local ${key} . ip6 daddr @targets6 accept`,
+      `${toBalancer} ct state new ip6 daddr != ${balancerAddress6} drop`,
+    ],
+  },
+  {
+    // The proxy may have only a link-local address.
+    name: "c_post",
+    hook: "nat hook postrouting priority 97",
+    rules: [`${toBalancer} fib saddr type local ${key} . ip6 daddr @targets6 snat ip6 to ${hostSource6}`],
+  },
+];
+
+export function hostPortsPlan({ from, to }: HostPortsChange): Plan {
+  const [before, after] = [from?.routes ?? new Set<string>(), to?.routes ?? new Set<string>()];
+  const routes = (verb: string, ips: readonly string[]) =>
+    lines(
+      "ip",
+      ips.map((ip) => `route ${verb} ${routeText(ip)} dev ${uplinkName} proto ${routeProtocol}`),
+    );
+  // A route without its rules would be open, and a rule without its route would lead to the default gateway.
+  return [
+    ...routes("del", without(before, after)).map(optional),
+    ...(to && !from?.isIntact ? [nft(tableText(table, sets, chains))] : []),
+    ...routes("replace", without(after, before)),
+    nft(to ? elementsOf(to) : noTableText(table)),
+  ];
+}
+
+function elementsOf(to: HostPorts): string {
+  const textOf = (set: (typeof elementSets)[number]): string => {
+    const kind = sets.some((each) => each.startsWith(`map ${set} `)) ? "map" : "set";
+    return `flush ${kind} ${table} ${set}\n${elementsText("add", `${table} ${set}`, to[set])}`;
+  };
+  return elementSets.map(textOf).join("");
+}
+
+/**
+ * The proxy needs some route to the container's IPv4 address before the rules can act. The kernel uses the table
+ * `default` only when the host has no other route. For IPv6 it has no such table.
+ */
+function routeText(ip: string): string {
+  if (ip.includes(":")) return `${ip} via ${balancerAddress6} onlink`;
+  return `${ip} via ${balancerAddress}${isAlias(ip) ? "" : " table default"}`;
+}
+
+export function isAlias(ip: string): boolean {
+  const subnet = parseSubnet(aliasSubnet);
+  return subnet !== undefined && isInSubnet(parseIpv4(ip) ?? 0, subnet);
+}
+
+export const hostPortListCommands = {
+  hostPorts: listTable(table),
+  // With `table all`, ip lists both families.
+  hostPortRoutes: { command: ["ip", "route", "show", "table", "all", "proto", routeProtocol] },
+} as const satisfies Readonly<Record<string, Batch>>;
+
+export function hostPortsIn(
+  listings: Readonly<Record<keyof typeof hostPortListCommands, string>>,
+): HostPorts | undefined {
+  const listed = parseListed(listings.hostPorts);
+  const ours = listings.hostPortRoutes.split("\n").filter((line) => line.includes(` dev ${uplinkName} `));
+  if (listed.length === 0 && ours.length === 0) return undefined;
+  const elements = (set: string) => new Set(elementsIn(listed, set).map(elementText));
+  return {
+    ports: elements("ports"),
+    bound: elements("bound"),
+    proxied: elements("proxied"),
+    targets: elements("targets"),
+    targets6: elements("targets6"),
+    aliases: elements("aliases"),
+    routes: new Set(ours.map((line) => line.slice(0, line.indexOf(" ")))),
+    isIntact: areRulesOf(chains, rulesIn(listed)),
+  };
+}
