@@ -1,4 +1,4 @@
-// Builds dist/: cli.js, daemon.js with its native part, the files of `skep ui`, and the licence notices of all packages.
+// Builds dist/: cli.js, daemon.js with its native part, names.cjs, the files of `skep ui`, and the licence notices.
 // Usage: npm run build. npm also runs it as `prepare`: after `npm ci`, and for a package from a git repository.
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import process from "node:process";
@@ -51,6 +51,18 @@ const daemon = await buildBundle("daemon", {
   external: ["@grpc/proto-loader"],
 });
 
+// The name server is a process of its own, and loads nothing of the daemon.
+const names = await build({
+  absWorkingDir: root,
+  bundle: true,
+  logLevel: "warning",
+  metafile: true,
+  platform: "node",
+  target: "node20",
+  entryPoints: ["src/worker/network/host/name-server/main.ts"],
+  outfile: "dist/names.cjs",
+});
+
 // The package needs no others, and so no install script. The native part of classic-level looks in these folders beside
 // daemon.js. `build` exists only if npm had to compile it.
 const native = "node_modules/classic-level";
@@ -59,7 +71,7 @@ for (const name of ["build/Release", "prebuilds"]) {
     cpSync(`${root}${native}/${name}`, `${root}dist/${name}`, { recursive: true, filter: isForHosts });
 }
 
-const inputs = [...cli, ...daemon, ...Object.keys(ui.metafile.inputs)];
+const inputs = [...cli, ...daemon, ...[ui, names].flatMap(({ metafile }) => Object.keys(metafile.inputs))];
 writeFileSync(`${root}dist/THIRD-PARTY-NOTICES.txt`, noticesOf(root, inputs, [native]));
 // stage-image.mjs finds the packages that a build needs in this list.
 writeFileSync(`${root}dist/inputs.json`, JSON.stringify(inputs));

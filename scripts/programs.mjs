@@ -31,6 +31,7 @@ export const programs = {
   etcd: { debian: "etcd-server", units: ["etcd.service"] },
   etcdctl: { debian: "etcd-client" },
   fish: { debian: "fish" },
+  gcc: { debian: "gcc" },
   getfacl: { debian: "acl" },
   getfattr: { debian: "attr" },
   git: { debian: "git" },

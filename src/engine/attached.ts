@@ -14,6 +14,8 @@ export interface AttachedContainer {
   readonly resolvConf: string | undefined;
   /** The path of the container's network namespace. */
   readonly namespace: string;
+  /** The number of all its networks. */
+  readonly networkCount: number;
   /** Only the marked endpoints. */
   readonly endpoints: readonly AttachedEndpoint[];
 }

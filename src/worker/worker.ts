@@ -120,7 +120,7 @@ export class Worker {
         setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
         joining: async (task, signal) => {
           if (task.nodeLocalNetworks.length > 0) await this.#nodeLocal.ensure(task.nodeLocalNetworks, signal);
-          return this.#networks.joining(task.addresses, signal);
+          return this.#networks.joining(task.addresses, signal, task.nodeLocalNetworks.length > 0);
         },
       },
     );
@@ -129,6 +129,11 @@ export class Worker {
       ...modules,
       kernel: modules.kernel,
       names: modules.names,
+      dnsClients: {
+        tasks: () => this.#tasks.assignments,
+        plain: () => this.#attachments.containers,
+        engineVersion: () => this.#engineWatch.info?.version,
+      },
       journal: this.#tasks.journal,
       dataPath,
       rowsChanged: () => this.#listeners.rowsChanged(),

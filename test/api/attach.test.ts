@@ -40,7 +40,7 @@ test("the overlay network gets its address, and other networks and fields stay",
   };
   expect(JSON.parse(rewritten(body))).toEqual({
     Image: "a",
-    HostConfig: { NetworkMode: "app", Dns: ["10.0.1.1", "10.1.1.1"], DnsSearch: [] },
+    HostConfig: { NetworkMode: "app", Dns: ["10.0.1.1", "10.1.1.1"], DnsSearch: [], DnsOptions: [] },
     NetworkingConfig: { EndpointsConfig: { app, local: null } },
   });
 });

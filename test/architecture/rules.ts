@@ -55,7 +55,6 @@ const purePackages: Readonly<Record<string, readonly string[]>> = {
   long: ["gen"],
   "protobufjs/minimal.js": ["gen"],
   yaml: ["*"],
-  "dns-packet": ["*"],
 };
 
 /** Globals that read a clock, wait, draw random values or reach the outside without an import. */

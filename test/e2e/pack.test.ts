@@ -40,6 +40,7 @@ describe("the package that npm pack makes", () => {
         "dist/THIRD-PARTY-NOTICES.txt",
         "dist/cli.js",
         "dist/daemon.js",
+        "dist/names.cjs",
       ],
       ...["package.json", ...readdirSync("packaging").map((name) => `packaging/${name}`)],
     ]);

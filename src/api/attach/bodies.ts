@@ -76,7 +76,7 @@ function withDns(host: JsonObject, [address]: readonly ReservedAddress[]): JsonO
     search: fields.texts("DnsSearch"),
     options: fields.texts("DnsOptions"),
   });
-  return withFields(host, { Dns: dns?.nameservers, DnsSearch: dns?.search });
+  return withFields(host, { Dns: dns?.nameservers, DnsSearch: dns?.search, DnsOptions: dns?.options });
 }
 
 function modeOf(body: JsonObject): string {

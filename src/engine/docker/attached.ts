@@ -26,6 +26,7 @@ export function attachedOf(value: unknown): AttachedContainer {
     nameservers: items(object(json["HostConfig"])["Dns"]).map(text),
     resolvConf: resolvConf.endsWith(`/${id}/resolv.conf`) ? resolvConf : undefined,
     namespace: text(object(json["NetworkSettings"])["SandboxKey"]),
+    networkCount: endpointsIn(json).length,
     endpoints: endpointsIn(json).flatMap(endpointOf),
   };
 }

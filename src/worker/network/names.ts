@@ -1,27 +1,45 @@
-// Runs the name server of overlay networks while this node has any: one socket at the host's end of the uplink.
+// Keeps the name server of this node running and current while the node has overlay networks. The server is a process of
+// its own, so names resolve while the daemon is stopped, killed or frozen.
 
-import { backoffMs, type Clock, LastingTrouble, type Log, messageOf, type Random, sleep } from "../../base/index.js";
+import {
+  backoffMs,
+  type Counter,
+  type Gauge,
+  LastingTrouble,
+  type Metrics,
+  messageOf,
+  type Random,
+  sleep,
+  Wake,
+} from "../../base/index.js";
+import type { AttachedContainer } from "../../engine/index.js";
+import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { deepEqual } from "../../model/index.js";
 import type { CountConnections } from "../drain/drain.js";
 import type { ContainerHost } from "./attach/adapt.js";
-import { type HostResolvers, NameServer, type NameServerModules } from "./dns/server.js";
+import type { HostDns } from "./dns/host-settings.js";
+import type { NameReport, NameUpdate, OutsideNames } from "./dns/protocol.js";
 import type { DnsOffer } from "./dns/settings.js";
+import { Shadowing, type ShadowingModules } from "./dns/shadowing.js";
+import { ZoneFeed } from "./dns/zone-feed.js";
 import type { Kernel } from "./kernel.js";
 import type { SendProbes } from "./path-probe.js";
 import type { Listen } from "./port-listeners.js";
-import { namePort, uplinkAddress } from "./uplink.js";
 
-/** Serves until the signal is aborted; rejects when it cannot start or go on. */
-export type NameSocket = (
-  at: { readonly address: string; readonly port: number },
-  answer: (query: Uint8Array, from: string, isTcp: boolean) => Promise<Uint8Array | undefined>,
-  signal: AbortSignal,
-) => Promise<void>;
+/** A connection to the name server's process. */
+export interface NameLink {
+  /** Resolves when the server answers with these names. Rejects when the process has ended or hangs. */
+  send(update: NameUpdate): Promise<NameReport>;
+  /** The process keeps running. */
+  close(): void;
+}
 
 /** The host's part in serving names. */
 export interface NameHost {
-  readonly serve: NameSocket;
-  /** The resolvers in the host's present resolv.conf. */
-  readonly resolvers: () => Promise<HostResolvers>;
+  /** Starts the process, or replaces the process of another release. `onEnd`: the connection has ended. */
+  readonly connect: (onEnd: () => void, signal: AbortSignal) => Promise<NameLink>;
+  /** Reads the present settings. Never rejects. */
+  readonly settings: () => Promise<HostDns>;
 }
 
 /** The host's part in overlay networks. */
@@ -34,59 +52,167 @@ export interface HostNetwork {
   readonly listen: Listen;
 }
 
-const retry = { firstMs: 200, maxMs: 10_000 };
-const noResolvers: HostResolvers = { reachable: [], ask: () => Promise.resolve(undefined) };
-
-export interface NamesModules extends Omit<NameServerModules, "resolvers"> {
-  readonly host: NameHost | undefined;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
+/** The containers of this node, as far as their DNS settings matter. */
+export interface DnsClients {
+  readonly tasks: () => readonly TaskAssignment[];
+  /** Undefined: the engine has not listed them yet. */
+  readonly plain: () => readonly AttachedContainer[] | undefined;
+  readonly engineVersion: () => string | undefined;
 }
+
+export interface NamesModules extends ShadowingModules {
+  readonly host: NameHost | undefined;
+  readonly dnsClients?: DnsClients | undefined;
+  readonly random: Random;
+  readonly metrics: Metrics;
+}
+
+const retry = { firstMs: 100, maxMs: 10_000 };
+/** Without a change, the daemon checks the server and reads the host's settings after this time. */
+const checkMs = 2_000;
+/** The least time between two updates. */
+const gatherMs = 5;
+/** The longest wait of a new container for the name server. */
+const currentMs = 10_000;
+/** From this major version on, every NXDOMAIN is final for the engine's resolver. */
+const finalNxDomainFrom = 24;
 
 export class Names {
   readonly #modules: NamesModules;
-  #resolvers = noResolvers;
+  readonly #shadowing: Shadowing;
+  readonly #wake = new Wake();
+  readonly #trouble: LastingTrouble;
+  readonly #queries: Counter;
+  readonly #isFailing: Gauge;
+  /** Each is called when the server has the next update, or cannot get it. */
+  readonly #waiting = new Set<() => void>();
+  #settings: { readonly dns: HostDns; readonly readAtMs: number } | undefined;
+  #error: string | undefined;
 
   constructor(modules: NamesModules) {
     this.#modules = modules;
-  }
-
-  /** The name servers for a container whose networks have these gateways; empty: names are not served here. */
-  async offer(gateways: readonly string[], isInternal: boolean): Promise<DnsOffer> {
-    const { host } = this.#modules;
-    const [gateway] = gateways;
-    if (!host || gateway === undefined) return { nameservers: [] };
-    this.#resolvers = await host.resolvers();
-    const { reachable, inherited } = this.#resolvers;
-    return { nameservers: [gateway, ...(isInternal ? [] : reachable)], inherited };
-  }
-
-  /** Serves names once the uplink exists, until the signal is aborted. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { host, clock, random, log } = this.#modules;
-    if (!host) return;
+    this.#shadowing = new Shadowing(modules);
     const texts = {
       began: "names of overlay networks are not served",
       over: "names of overlay networks are served again",
     };
-    const trouble = new LastingTrouble(texts, log);
-    const server = new NameServer({ ...this.#modules, resolvers: () => this.#resolvers });
-    this.#resolvers = await host.resolvers();
-    for (let failures = 1; ; failures += 1) {
+    this.#trouble = new LastingTrouble(texts, modules.log);
+    const help = "DNS queries of containers, by what became of them.";
+    this.#queries = modules.metrics.counter("skep_worker_dns_queries_total", help, ["result"]);
+    this.#isFailing = modules.metrics.gauge("skep_worker_dns_failing", "1 while this node's name server does not run.");
+  }
+
+  /** The rows or the containers have changed. */
+  changed(): void {
+    this.#wake.ring();
+    this.#shadowing.rowsChanged();
+  }
+
+  /** Resolves when the server has all changes so far. It does not wait for a server that is known to fail. */
+  current(): Promise<void> {
+    const { host, networks, clock } = this.#modules;
+    if (!host || this.#error !== undefined || networks().length === 0) return Promise.resolve();
+    return new Promise((resolve) => {
+      const done = (): void => {
+        timer.cancel();
+        this.#waiting.delete(done);
+        resolve();
+      };
+      const timer = clock.after(currentMs, done);
+      this.#waiting.add(done);
+      this.#wake.ring();
+    });
+  }
+
+  /**
+   * The name servers for a container with this gateway; empty: names are not served here. Only a container that needs
+   * the host's servers gets them, because the engine sends them every name that Skep's server misses.
+   */
+  async offer(gateway: string | undefined, needsFallback: boolean): Promise<DnsOffer> {
+    const { host } = this.#modules;
+    if (!host || gateway === undefined) return { nameservers: [] };
+    const { upstreams, fallback, ...inherited } = await this.#read(host);
+    await this.current();
+    return { nameservers: [gateway, ...(needsFallback || upstreams.length === 0 ? fallback : [])], inherited };
+  }
+
+  /** Call it once the uplink exists. Aborting leaves the server running. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { host } = this.#modules;
+    if (host) await Promise.all([this.#supervise(host, signal), this.#shadowing.run(signal)]);
+  }
+
+  async #supervise(host: NameHost, signal: AbortSignal): Promise<void> {
+    const { networks, clock, random } = this.#modules;
+    for (let failures = 0; ; ) {
+      while (networks().length === 0) await this.#wake.wait(signal);
       const beganMs = clock.monotonic();
       try {
-        const at = { address: uplinkAddress, port: namePort };
-        await host.serve(at, (query, from, isTcp) => server.answer(query, from, isTcp), signal);
+        await this.#feed(host, signal);
       } catch (error) {
         signal.throwIfAborted();
-        if (clock.monotonic() - beganMs > retry.maxMs) {
-          failures = 1;
-          trouble.over();
-        }
-        trouble.happened({ error: messageOf(error) });
+        this.#setError(messageOf(error));
+        for (const done of [...this.#waiting]) done();
+        failures = clock.monotonic() - beganMs > retry.maxMs ? 1 : failures + 1;
+        await sleep(clock, backoffMs(retry, failures, random), signal);
       }
-      await sleep(clock, backoffMs(retry, failures, random), signal);
     }
+  }
+
+  /** Sends one update after the other. Resolves when the node has no networks left. */
+  async #feed(host: NameHost, signal: AbortSignal): Promise<void> {
+    const { networks, clock } = this.#modules;
+    const link = await host.connect(() => this.#wake.ring(), signal);
+    const feed = new ZoneFeed();
+    try {
+      for (;;) {
+        const known = this.#settings;
+        const dns = known && clock.monotonic() - known.readAtMs < checkMs ? known.dns : await this.#read(host);
+        const waiting = [...this.#waiting];
+        const zones = feed.next(networks());
+        const { queries, error } = await link.send({ zones, ...this.#outsideNames(this.#settings?.dns ?? dns) });
+        for (const [result, count] of Object.entries(queries)) this.#queries.add(count, { result });
+        this.#setError(error);
+        for (const done of waiting) done();
+        if (zones.length === 0) return;
+        await sleep(clock, gatherMs, signal);
+        await this.#wake.waitAtMost(clock, checkMs, signal);
+      }
+    } finally {
+      link.close();
+    }
+  }
+
+  #outsideNames({ upstreams, fallback }: HostDns): Omit<NameUpdate, "zones"> {
+    const { dnsClients, networks } = this.#modules;
+    const tasks: Record<string, OutsideNames> = {};
+    for (const { id, spec, nodeLocalNetworks } of dnsClients?.tasks() ?? []) {
+      if (spec?.container?.dns?.nameservers.length) tasks[id] = "always";
+      else if (nodeLocalNetworks.length > 0) tasks[id] = "if internal";
+    }
+    const gateways = new Set(networks().map(({ head }) => head.gateway));
+    // A container from `network connect` has no gateway in the engine's list. See attach/adapt.ts.
+    const hasOwnServers = ({ nameservers: [first = "", ...others] }: AttachedContainer): boolean =>
+      !gateways.has(first) || (others.length > 0 && !deepEqual(others, fallback));
+    const plain = dnsClients?.plain()?.filter(hasOwnServers);
+    const doubtsNxDomain = Number.parseInt(dnsClients?.engineVersion() ?? "", 10) < finalNxDomainFrom;
+    return {
+      tasks,
+      containers: plain && Object.fromEntries(plain.map(({ id }) => [id, "always"])),
+      upstreams: { servers: upstreams, doubtsNxDomain },
+    };
+  }
+
+  async #read(host: NameHost): Promise<HostDns> {
+    const dns = await host.settings();
+    this.#settings = { dns, readAtMs: this.#modules.clock.monotonic() };
+    return dns;
+  }
+
+  #setError(error: string | undefined): void {
+    this.#error = error;
+    this.#isFailing.set(error === undefined ? 0 : 1);
+    if (error === undefined) this.#trouble.over();
+    else this.#trouble.happened({ error });
   }
 }

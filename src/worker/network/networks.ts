@@ -10,7 +10,7 @@ import type { LocalNetwork } from "../state.js";
 import { unable } from "./ability.js";
 import type { DnsOffer } from "./dns/settings.js";
 import type { DataPath } from "./kernel.js";
-import { type NameHost, Names } from "./names.js";
+import { type DnsClients, type NameHost, Names } from "./names.js";
 import { NetworkSet } from "./network-set.js";
 import { Reconciler, type ReconcilerModules } from "./reconciler.js";
 import type { NetworkRows } from "./rows.js";
@@ -18,6 +18,7 @@ import type { NetworkRows } from "./rows.js";
 export interface NetworksModules extends Omit<ReconcilerModules, "networks" | "local"> {
   /** Absent: names are not served. */
   readonly names: NameHost | undefined;
+  readonly dnsClients?: DnsClients;
   readonly journal: Journal;
   readonly rowsChanged?: () => void;
   readonly dataPath: () => DataPath;
@@ -57,6 +58,7 @@ export class Networks {
     this.#names = new Names({
       ...modules,
       host: modules.names,
+      local: () => this.#ability.dataPathAddr,
       networks: () => [...this.rows.values()].filter(({ head }) => !head.ingress),
     });
   }
@@ -85,24 +87,33 @@ export class Networks {
   }
 
   /**
-   * Applies a change, and calls `done` once the kernel has the change. @throws SwarmError when the rows differ from the
+   * Applies a change, and calls `done` once kernel and name server have it. @throws SwarmError when the rows differ from the
    * manager's afterwards: the next session then gets them whole.
    */
   apply(change: NetworkChange, done: () => void): void {
     const unequal = this.#set.apply(change.parts);
     this.#modules.rowsChanged?.();
+    this.#names.changed();
     this.#reconciler.schedule(change.wantsAnswer);
     if (unequal.length > 0) {
       throw new SwarmError("Aborted", `the rows of network ${unequal.join(", ")} are not those of the manager`);
     }
     if (!change.wantsAnswer) return;
     // A leader that gets no answer goes on by itself.
-    void this.#reconciler.progress.waitFor("programmed", new AbortController().signal).then(done, () => undefined);
+    const programmed = this.#reconciler.progress.waitFor("programmed", new AbortController().signal);
+    void Promise.all([programmed, this.#names.current()]).then(done, () => undefined);
   }
 
   /** Takes a task of this node out of the balancer and the names, or puts it back. This needs no leader. */
   setIdle(task: TaskAssignment, isIdle: boolean): void {
-    if (this.#set.setIdle(task, isIdle)) this.#reconciler.schedule();
+    if (!this.#set.setIdle(task, isIdle)) return;
+    this.#names.changed();
+    this.#reconciler.schedule();
+  }
+
+  /** Resolves when the name server knows the present rows and containers. */
+  namesCurrent(): Promise<void> {
+    return this.#names.current();
   }
 
   /** A leader has sent all networks of this node. */
@@ -119,7 +130,7 @@ export class Networks {
    * Resolves with the task's network settings, once all changes from the leader so far are programmed. @throws
    * SwarmError with the error of the engine or kernel, when this node cannot provide the networks.
    */
-  async joining(addresses: readonly TaskAddress[], signal: AbortSignal): Promise<Joining> {
+  async joining(addresses: readonly TaskAddress[], signal: AbortSignal, hasLocalNetworks = false): Promise<Joining> {
     if (addresses.length === 0) return notJoining;
     await this.probed;
     const { missing } = this.#ability;
@@ -135,13 +146,12 @@ export class Networks {
     const heads = joined.flatMap(({ networkId }) => this.rows.get(networkId)?.head ?? []);
     const gateways = heads.filter(({ ingress }) => !ingress).map(({ gateway }) => gateway);
     const isInternal = heads.every(({ internal }) => internal);
-    return { places, ...(await this.#names.offer(gateways, isInternal)) };
+    return { places, ...(await this.#names.offer(gateways[0], isInternal && hasLocalNetworks)) };
   }
 
-  /** Includes the host's servers even for an internal network, because a plain container may get more networks. */
+  /** Includes the host's servers, because a plain container may get other networks and leave this network. */
   dnsForPlain(networkId: string): Promise<DnsOffer> {
-    const gateway = this.rows.get(networkId)?.head.gateway;
-    return this.#names.offer(gateway ? [gateway] : [], false);
+    return this.#names.offer(this.rows.get(networkId)?.head.gateway, true);
   }
 
   /** Keeps the networks up until the signal is aborted. Aborting removes nothing, so traffic goes on. */
@@ -155,6 +165,7 @@ export class Networks {
   /** Removes all networks because the node left the swarm. Call it once its containers are gone. */
   async removeAll(signal: AbortSignal): Promise<void> {
     this.#set.clear();
+    this.#names.changed();
     this.#modules.rowsChanged?.();
     if (this.#ability.missing === "") await this.#reconciler.cleanUp(signal);
   }

@@ -12,8 +12,6 @@ import {
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import { withNameserver } from "../../../src/worker/network/attach/adapt.js";
 import { Attachments } from "../../../src/worker/network/attach/attachments.js";
-import { findName } from "../../../src/worker/network/dns/names.js";
-import { dnsOf } from "../../../src/worker/network/dns/settings.js";
 import { type Answered, probePaths } from "../../../src/worker/network/path-probe.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
 import { wantedTunnel } from "../../../src/worker/network/tunnel/tables.js";
@@ -46,31 +44,6 @@ test("the tunnel has one key for each host, and takes no other text from a node"
 });
 
 describe("names", () => {
-  test.each([
-    [{}, [], []],
-    [{ options: ["ndots:2"] }, [], ["skep.internal", "host.test"]],
-    [{ search: ["."] }, ["ndots:5"], ["skep.internal"]],
-    [{ options: ["rotate"], search: ["a.test"] }, ["ndots:5"], ["a.test"]],
-  ])("%j on a host with %j searches %j", (asked, options, search) => {
-    const offer = { nameservers: ["10.0.1.1"], inherited: { search: ["host.test"], options } };
-    expect(dnsOf({ nameservers: [], search: [], options: [], ...asked }, offer).search).toEqual(search);
-  });
-
-  test.each([
-    ["db.skep.internal", { ips: ["10.0.1.10", "10.0.1.11"] }],
-    ["other.test.skep.internal", { kind: "foreign", isAlone: true }],
-    ["other.test", { kind: "foreign", isAlone: false }],
-    ["other", { kind: "local" }],
-    [`b.${"0.".repeat(29)}d.f.ip6.arpa`, { name: "two.app" }],
-  ])("a plain container asks for %s", (name, found) => {
-    const rows = network(
-      { name: "app", subnet6: "fd00::/64" },
-      { taskId: "a", names: ["one", "db"] },
-      { taskId: "b", names: ["two", "db"] },
-    );
-    expect(findName([rows], "10.0.1.10", name)).toMatchObject(found);
-  });
-
   test("resolv.conf gets one added server, and is the same again without it", () => {
     const text = "nameserver 127.0.0.11\noptions ndots:0\n";
     const changed = withNameserver(withNameserver(text, "10.0.1.1"), "10.0.2.1");
@@ -105,7 +78,13 @@ describe("the report of plain containers", () => {
     const world = { clock: new VirtualClock(), random: new SeededRandom(1), log: silentLog };
     const engine = Object.assign(new EmbeddedEngine({}, world), { attached });
     const unused = (): Promise<never> => Promise.reject(new Error("no address was given"));
-    const networks = { rows: new Map(), bridges: new Map(), joining: unused, dnsForPlain: unused };
+    const networks = {
+      rows: new Map(),
+      bridges: new Map(),
+      joining: unused,
+      dnsForPlain: unused,
+      namesCurrent: unused,
+    };
     const attachments = new Attachments({ nodeId: "w1" }, { ...world, engine, networks, reportChanged: () => {} });
     void attachments.run(signal);
     return { ...world, attachments };

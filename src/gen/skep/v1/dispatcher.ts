@@ -488,6 +488,10 @@ export interface NetworkService {
   readonly vip: string;
   /** Ports of the routing mesh; only in the ingress network. */
   readonly ports: readonly MeshPort[];
+  /** The stack of the service, whose containers find it first. Absent: it has none, or the leader is older. */
+  readonly stack?:
+    | string
+    | undefined;
   /** Set when the tasks should see the real address of the ports' clients. */
   readonly keepsClientAddress?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -3857,7 +3861,15 @@ export const NetworkEndpoint = {
 };
 
 function createBaseNetworkService(): NetworkService {
-  return { id: "", name: "", aliases: [], vip: "", ports: [], keepsClientAddress: undefined };
+  return {
+    id: "",
+    name: "",
+    aliases: [],
+    vip: "",
+    ports: [],
+    stack: undefined,
+    keepsClientAddress: undefined,
+  };
 }
 
 export const NetworkService = {
@@ -3876,6 +3888,9 @@ export const NetworkService = {
     }
     for (const v of message.ports) {
       MeshPort.encode(v!, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.stack !== undefined) {
+      writer.uint32(50).string(message.stack);
     }
     if (message.keepsClientAddress !== undefined) {
       writer.uint32(240).bool(message.keepsClientAddress);
@@ -3926,6 +3941,13 @@ export const NetworkService = {
 
           message.ports.push(MeshPort.decode(reader, reader.uint32()));
           continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.stack = reader.string();
+          continue;
         case 30:
           if (tag !== 240) {
             break;
@@ -3953,6 +3975,7 @@ export const NetworkService = {
     message.aliases = object.aliases?.map((e) => e) || [];
     message.vip = object.vip ?? "";
     message.ports = object.ports?.map((e) => MeshPort.fromPartial(e)) || [];
+    message.stack = object.stack ?? undefined;
     message.keepsClientAddress = object.keepsClientAddress ?? undefined;
     return message;
   },

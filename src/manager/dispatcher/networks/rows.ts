@@ -36,7 +36,8 @@ export function serviceRow(view: View, serviceId: string, networkId: string): Ne
   if (service === undefined || joined.length === 0) return undefined;
   const aliases = [...new Set(joined.flatMap((attachment) => attachment.aliases))];
   const vip = spec?.endpoint?.mode === EndpointMode.DNSRR ? "" : virtualAddress(view, serviceId, networkId);
-  return { row: { $case: "service", value: { id: serviceId, name: service.name, aliases, vip, ports: [] } } };
+  const stack = spec?.annotations?.labels["com.docker.stack.namespace"];
+  return { row: { $case: "service", value: { id: serviceId, name: service.name, aliases, vip, ports: [], stack } } };
 }
 
 function meshRow(view: View, service: Service, networkId: string): NetworkRow | undefined {

@@ -3,6 +3,7 @@
 
 import type { AttachedContainer } from "../../../engine/index.js";
 import { macOf } from "../address.js";
+import { withoutSearchDomain } from "../dns/settings.js";
 
 export interface ContainerHost {
   /** Changes a small file in place, so that its mount in the container stays. */
@@ -14,13 +15,16 @@ export interface ContainerHost {
 /** `gateways`: of the container's overlay networks. */
 export async function adapt(
   host: ContainerHost,
-  { isRunning, endpoints, namespace, nameservers, resolvConf }: AttachedContainer,
+  { isRunning, endpoints, namespace, nameservers, networkCount, resolvConf }: AttachedContainer,
   gateways: readonly string[],
 ): Promise<void> {
   if (!isRunning) return;
   for (const { ip, mac } of endpoints) if (mac !== macOf(ip)) await host.changeMac(namespace, mac, macOf(ip));
   const missing = gateways.some((gateway) => nameservers.includes(gateway)) ? undefined : gateways[0];
-  if (resolvConf !== undefined) await host.edit(resolvConf, (text) => withNameserver(text, missing));
+  if (resolvConf === undefined) return;
+  // dns/shadowing.ts adds the search domain, but only while all networks of the container are overlay networks.
+  const keepsDomain = endpoints.length > 0 && endpoints.length === networkCount;
+  await host.edit(resolvConf, (text) => withNameserver(keepsDomain ? text : withoutSearchDomain(text), missing));
 }
 
 const mark = "# Skep: names of overlay networks";

@@ -39,7 +39,7 @@ const pollMs = 10;
 
 export interface AttachmentsModules {
   readonly engine: Engine;
-  readonly networks: Pick<Networks, "rows" | "bridges" | "joining" | "dnsForPlain">;
+  readonly networks: Pick<Networks, "rows" | "bridges" | "joining" | "dnsForPlain" | "namesCurrent">;
   readonly containers?: ContainerHost;
   readonly clock: Clock;
   readonly random: Random;
@@ -74,6 +74,11 @@ export class Attachments implements NetworkAttacher {
   /** Undefined until the engine has listed its containers: an empty report would end their addresses. */
   get report(): AttachmentReport | undefined {
     return this.#report;
+  }
+
+  /** Undefined until the engine has listed them. */
+  get containers(): readonly AttachedContainer[] | undefined {
+    return this.#containers.all;
   }
 
   get bridges(): ReadonlyMap<string, string> {
@@ -137,6 +142,7 @@ export class Attachments implements NetworkAttacher {
       return !spec || this.#modules.networks.rows.get(spec.network)?.endpointsOf(spec.containerId) !== 0;
     };
     if (container) await this.#until(() => container.endpoints.every(isKnown) || undefined, knownMs, signal);
+    await this.#modules.networks.namesCurrent();
   }
 
   /** Compose creates the next container with a fixed address before it removes the last container. */

@@ -1,65 +1,135 @@
 // Answers the DNS queries of containers in overlay networks. It knows a container by its address.
 
-import type { Counter, Metrics, Random } from "../../../base/index.js";
-import type { NetworkRows } from "../rows.js";
-import { answerTo, type Code, parseQuery, recordsOf } from "./message.js";
-import { findName } from "./names.js";
-import type { DnsOffer } from "./settings.js";
+import type { Random } from "../../../base/index.js";
+import { type ForwardModules, forward } from "./forward.js";
+import { type Client, clientAt, type Found, findName } from "./lookup.js";
+import {
+  answerTo,
+  encodeName,
+  noRecords,
+  parseQuery,
+  type Query,
+  type Records,
+  type ResponseCode,
+  recordTypes,
+} from "./message.js";
+import type { NameReport, NameUpdate, QueryResult, Upstreams } from "./protocol.js";
+import { Zone } from "./zone.js";
 
-/** A host's resolvers, and a way to ask the resolvers that only the host itself can reach. */
-export interface HostResolvers {
-  /** Resolvers that containers can reach by themselves. */
-  readonly reachable: readonly string[];
-  readonly inherited?: DnsOffer["inherited"];
-  /** Asks a resolver on the host's loopback; undefined: there is none, or it does not answer. */
-  ask(query: Uint8Array, isTcp: boolean): Promise<Uint8Array | undefined>;
-}
+/** Seconds for which an answer may be cached. Tasks come and go, but a service's own address stays. */
+const taskSeconds = 1;
+const steadySeconds = 600;
+/** The maximum number of queries that wait for the host's servers: of one container, and of all containers. */
+const clientForwardsMax = 1_024;
+const forwardsMax = 4_096;
 
-export interface NameServerModules {
-  readonly networks: () => readonly NetworkRows[];
-  readonly resolvers: () => HostResolvers;
-  readonly random: Random;
-  readonly metrics: Metrics;
+export interface NameServerModules extends ForwardModules {
+  readonly random: Pick<Random, "next">;
 }
 
 export class NameServer {
   readonly #modules: NameServerModules;
-  readonly #queries: Counter;
+  #zonesById: ReadonlyMap<string, Zone> = new Map();
+  #zones: readonly Zone[] = [];
+  #tasks: NameUpdate["tasks"] = {};
+  #containers: NameUpdate["tasks"] = {};
+  #upstreams: Upstreams = { servers: [], doubtsNxDomain: false };
+  #queries: Partial<Record<QueryResult, number>> = {};
+  readonly #forwardsByClient = new Map<string, number>();
+  #forwards = 0;
 
   constructor(modules: NameServerModules) {
     this.#modules = modules;
-    const help = "DNS queries of containers, by what became of them.";
-    this.#queries = modules.metrics.counter("skep_worker_dns_queries_total", help, ["result"]);
   }
 
-  /** Undefined: the query gets no answer. */
-  async answer(message: Uint8Array, from: string, isTcp: boolean): Promise<Uint8Array | undefined> {
-    const { networks, resolvers, random } = this.#modules;
-    const query = parseQuery(message);
-    if (!query) return undefined;
-    const say = (code: Code): Uint8Array => answerTo(query, code, [], isTcp);
-    const found = findName(networks(), from, query.question.name);
-    switch (found.kind) {
-      case "addresses":
-      case "name":
-        this.#queries.add(1, { result: "answered" });
-        return answerTo(query, "ok", recordsOf(query, found, random), isTcp);
-      case "stranger":
-        this.#queries.add(1, { result: "refused" });
-        return say("refused");
-      case "local":
-        this.#queries.add(1, { result: "foreign" });
-        return say("refused");
-      case "foreign": {
-        this.#queries.add(1, { result: "foreign" });
-        // "absent" would be final for the engine's resolver. If the container can reach other resolvers, it must try
-        // the next resolver.
-        if (found.isAlone) return say("absent");
-        if (resolvers().reachable.length > 0) return say("refused");
-        return (await resolvers().ask(message, isTcp)) ?? say("refused");
-      }
-      default:
-        return found satisfies never;
-    }
+  /** Whether no query waits for the host's servers. */
+  get isIdle(): boolean {
+    return this.#forwards === 0;
   }
+
+  /** Returns the queries since the last update. */
+  update({ zones, tasks, containers, upstreams }: NameUpdate): NameReport["queries"] {
+    this.#zonesById = new Map(zones.map((zone) => [zone.id, (this.#zonesById.get(zone.id) ?? new Zone()).apply(zone)]));
+    this.#zones = [...this.#zonesById.values()];
+    this.#tasks = tasks;
+    this.#containers = containers ?? this.#containers;
+    this.#upstreams = upstreams;
+    const queries = this.#queries;
+    this.#queries = {};
+    return queries;
+  }
+
+  /** Undefined: the message gets no answer. Only an outside name is answered later. */
+  answer(message: Uint8Array, from: string, isTcp: boolean): Uint8Array | Promise<Uint8Array> | undefined {
+    const query = parseQuery(message);
+    const say = (result: QueryResult, code: ResponseCode, records = noRecords): Uint8Array | undefined => {
+      this.#count(result);
+      return query && answerTo(query, code, records, isTcp);
+    };
+    if (!query?.question) return say("malformed", "formErr");
+    const client = clientAt(this.#zones, from);
+    if (!client) return say("refused", "refused");
+    const { name, type, isLookup } = query.question;
+    const found: Found = isLookup ? findName(client, name) : { kind: "outside" };
+    if (found.kind === "absent") return say("foreign", "nxDomain");
+    if (found.kind === "outside") {
+      const code = this.#codeForOutside(client);
+      return code ? say("foreign", code) : this.#forward(query, from, isTcp);
+    }
+    if (query.edns && query.edns.version > 0) return say("malformed", "badVers");
+    return say("answered", "ok", recordsOf(found, type, this.#modules.random));
+  }
+
+  /** After REFUSED, the engine asks the container's next server. Undefined: the host's servers get the query. */
+  #codeForOutside({ endpoint: { owner, serviceId }, zones }: Client): ResponseCode | undefined {
+    const left = serviceId === "" ? (this.#containers[owner] ?? "if internal") : this.#tasks[owner];
+    if (zones.every(({ isInternal }) => isInternal)) return left ? "refused" : "nxDomain";
+    return left === "always" || this.#upstreams.servers.length === 0 ? "refused" : undefined;
+  }
+
+  async #forward(query: Query, from: string, isTcp: boolean): Promise<Uint8Array> {
+    let answer: Uint8Array | undefined;
+    if (this.#forwards < forwardsMax && (this.#forwardsByClient.get(from) ?? 0) < clientForwardsMax) {
+      this.#countForwards(from, 1);
+      answer = await forward(query.message, { ...this.#upstreams, isTcp }, this.#modules);
+      this.#countForwards(from, -1);
+    }
+    this.#count(answer ? "foreign" : "failed");
+    return answer ?? answerTo(query, "servFail", noRecords, isTcp);
+  }
+
+  #countForwards(from: string, by: number): void {
+    this.#forwards += by;
+    const count = (this.#forwardsByClient.get(from) ?? 0) + by;
+    if (count > 0) this.#forwardsByClient.set(from, count);
+    else this.#forwardsByClient.delete(from);
+  }
+
+  #count(result: QueryResult): void {
+    this.#queries[result] = (this.#queries[result] ?? 0) + 1;
+  }
+}
+
+/** A known name has no records of other types. Addresses get a new order each time, because clients take the first. */
+function recordsOf(found: Found, type: number, random: NameServerModules["random"]): Records {
+  if (found.kind === "name" && type === recordTypes.ptr) {
+    const name = encodeName(found.name);
+    return name ? { type, seconds: taskSeconds, data: [name] } : noRecords;
+  }
+  if (found.kind !== "addresses") return noRecords;
+  if (type === recordTypes.aaaa) {
+    const data = found.addresses.flatMap(({ ip6 }) => (ip6 ? [Buffer.from(ip6, "hex")] : []));
+    return { type, seconds: taskSeconds, data: shuffle(data, random) };
+  }
+  if (type !== recordTypes.a && type !== recordTypes.any) return noRecords;
+  const data = found.addresses.map(({ ip }) => new Uint8Array(ip.split(".").map(Number)));
+  return { type: recordTypes.a, seconds: found.isSteady ? steadySeconds : taskSeconds, data: shuffle(data, random) };
+}
+
+function shuffle<T>(items: T[], random: NameServerModules["random"]): readonly T[] {
+  for (let last = items.length - 1; last > 0; last -= 1) {
+    const at = Math.floor(random.next() * (last + 1));
+    [items[at], items[last]] = [items[last] as T, items[at] as T];
+  }
+  return items;
 }

@@ -1,30 +1,51 @@
 // Decides the DNS settings of a container in overlay networks. Pure.
 
 import type { DnsSettings } from "../../../model/index.js";
-
-/**
- * With the option `ndots`, the engine's resolver forwards no name without a dot. This search domain adds the dot, and
- * Skep's name server removes the domain again.
- */
-export const searchDomain = "skep.internal";
+import { firstGiven, parseResolvConf } from "./host-settings.js";
+import { searchDomain } from "./lookup.js";
 
 export interface DnsOffer {
-  /** Skep's name server first, then the host's servers; empty: the engine's defaults. */
+  /** Skep's name server first, then the servers that the container asks itself; empty: the engine's defaults. */
   readonly nameservers: readonly string[];
-  /** The settings that a container inherits from its host. */
+  /** The settings that a container inherits from its engine or its host. */
   readonly inherited?: Omit<DnsSettings, "nameservers"> | undefined;
 }
 
+/**
+ * With the option `ndots`, the engine's resolver forwards no name without a dot. The search domain adds the dot. musl
+ * uses no search domain with `ndots:0`, so that option becomes `ndots:1`.
+ */
 export function dnsOf(asked: DnsSettings, { nameservers: [own, ...others], inherited }: DnsOffer): DnsSettings {
   if (own === undefined) return asked;
   const nameservers = [...new Set([own, ...firstGiven(asked.nameservers, others)])];
-  const hasNdots = firstGiven(asked.options, inherited?.options).some((option) => option.startsWith("ndots:"));
-  if (!hasNdots) return { ...asked, nameservers };
+  const given = firstGiven(asked.options, inherited?.options);
+  if (!given.some(isNdots)) return { ...asked, nameservers };
   // "." is Docker's word for an empty list.
   const domains = firstGiven(asked.search, inherited?.search).filter((domain) => domain !== ".");
-  return { ...asked, nameservers, search: [...new Set([searchDomain, ...domains])] };
+  const options = given.includes("ndots:0")
+    ? given.map((each) => (each === "ndots:0" ? "ndots:1" : each))
+    : asked.options;
+  return { nameservers, search: [...new Set([searchDomain, ...domains])], options };
 }
 
-function firstGiven(asked: readonly string[], otherwise: readonly string[] = []): readonly string[] {
-  return asked.length > 0 ? asked : otherwise;
+const mark = "# Skep: names of services before host names";
+const added = new RegExp(`^${mark}\\nsearch .*\\noptions ndots:1\\n`, "gm");
+
+/**
+ * A resolv.conf whose clients ask for `NAME.skep.internal` first. The engine knows no such name, so it cannot answer with
+ * its local containers. It does not read this file again, and still forwards names without a dot. Later lines win.
+ */
+export function withSearchDomain(text: string): string {
+  const { search } = parseResolvConf(text);
+  if (search.includes(searchDomain)) return text;
+  const domains = [searchDomain, ...search.filter((domain) => domain !== ".")].join(" ");
+  return `${text}${text.endsWith("\n") ? "" : "\n"}${mark}\nsearch ${domains}\noptions ndots:1\n`;
+}
+
+export function withoutSearchDomain(text: string): string {
+  return text.replace(added, "");
+}
+
+function isNdots(option: string): boolean {
+  return option.startsWith("ndots:");
 }

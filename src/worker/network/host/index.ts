@@ -3,20 +3,21 @@ import type { HostNetwork } from "../names.js";
 import { balancerAddress, uplinkAddress } from "../uplink.js";
 import { containerHost } from "./containers.js";
 import { HostKernel } from "./kernel.js";
-import { serveNames } from "./name-socket.js";
+import { connectToNameServer } from "./name-server/link.js";
 import { sendProbes } from "./probes.js";
 import { Relay } from "./relay.js";
-import { openResolvers } from "./resolvers.js";
+import { Resolvers } from "./resolvers.js";
 
 /** The network of the host on which this process runs. Opening it changes nothing. */
 export function openHostNetwork(): HostNetwork {
   const relay = new Relay({ target: balancerAddress, source: uplinkAddress });
+  const resolvers = new Resolvers();
   return {
     connections: countConnections,
     kernel: new HostKernel(),
     containers: containerHost,
     sendProbes,
     listen: (at) => relay.listen(at),
-    names: { serve: serveNames, resolvers: openResolvers },
+    names: { connect: connectToNameServer, settings: () => resolvers.read() },
   };
 }

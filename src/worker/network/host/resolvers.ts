@@ -1,85 +1,85 @@
-// The resolvers of this host, from its resolv.conf.
+// Reads the DNS settings of this host and of its engine. The engine's API does not tell them.
 
-import { createSocket } from "node:dgram";
-import { readFile } from "node:fs/promises";
-import { connect } from "node:net";
-import type { HostResolvers } from "../dns/server.js";
-import { framed, messagesOf } from "./frames.js";
+import { readdir, readFile, readlink, stat } from "node:fs/promises";
+import { isAbsolute } from "node:path";
+import type { DnsSettings } from "../../../model/index.js";
+import { engineSettingsOf, flagValues, type HostDns, hostDnsOf, parseResolvConf } from "../dns/host-settings.js";
 
-const path = "/etc/resolv.conf";
+const resolvConfPath = "/etc/resolv.conf";
 /** With systemd-resolved, /etc/resolv.conf names only its stub on the loopback. This file names the real resolvers. */
-const systemdPath = "/run/systemd/resolve/resolv.conf";
-/** The maximum number of resolvers that a container's resolv.conf may have besides Skep's. */
-const reachableMax = 2;
-const dnsPort = 53;
-/** How long to wait for an answer; the container's own resolver gives up after 5 s. */
-const answerMs = 2_000;
+const resolvedPath = "/run/systemd/resolve/resolv.conf";
+const daemonJsonPath = "/etc/docker/daemon.json";
+const fileBytesMax = 1024 * 1024;
+/** If no engine was ever found, the processes are searched at most once in this time. */
+const searchMs = 30_000;
 
-export async function openResolvers(): Promise<HostResolvers> {
-  const text = await textOf(path);
-  const first = nameservers(text);
-  const all = first.every(isLoopback) ? [...nameservers(await textOf(systemdPath)), ...first] : first;
-  const reachable = all.filter((address) => !isLoopback(address)).slice(0, reachableMax);
-  const own = all.find(isLoopback);
-  return {
-    reachable,
-    inherited: { search: wordsAfter("search", text).at(-1) ?? [], options: wordsAfter("options", text).flat() },
-    ask: (query, isTcp) => {
-      if (own === undefined) return Promise.resolve(undefined);
-      return isTcp ? askOverTcp(query, own) : askOverUdp(query, own);
-    },
-  };
+interface EngineProcess {
+  readonly pid: string;
+  readonly startedAt: number;
 }
 
-function textOf(file: string): Promise<string> {
-  return readFile(file, "utf8").catch(() => "");
+export class Resolvers {
+  /** An engine reads its settings only when it starts, so a later edit of daemon.json does not count. */
+  #engine: { readonly process: EngineProcess; readonly settings: DnsSettings } | undefined;
+  /** The last file that named a server. The file is empty for a moment while a DHCP client writes it. */
+  #resolvConf: DnsSettings | undefined;
+  #search: Promise<void> | undefined;
+  #searchedAtMs = Number.NEGATIVE_INFINITY;
+
+  async read(): Promise<HostDns> {
+    const [engine, resolvConf, resolved] = await Promise.all([
+      this.#engineSettings(),
+      resolvConfAt(resolvConfPath),
+      resolvConfAt(resolvedPath),
+    ]);
+    if (resolvConf.nameservers.length > 0 || !this.#resolvConf) this.#resolvConf = resolvConf;
+    return hostDnsOf({ engine, resolvConf: this.#resolvConf, resolved: resolved.nameservers });
+  }
+
+  /** The settings of the last engine stay while no engine runs. */
+  async #engineSettings(): Promise<DnsSettings> {
+    const known = this.#engine?.process;
+    const isSame = known && (await engineProcess(known.pid))?.startedAt === known.startedAt;
+    if (!isSame && (known || performance.now() - this.#searchedAtMs > searchMs)) this.#search ??= this.#findEngine();
+    await this.#search;
+    return this.#engine?.settings ?? engineSettingsOf([], await bytesAt(daemonJsonPath));
+  }
+
+  /** The oldest `dockerd` in this network namespace. Engines in containers have other namespaces. */
+  async #findEngine(): Promise<void> {
+    const pids = (await readdir("/proc").catch(() => [])).filter((name) => /^\d+$/.test(name));
+    let oldest: EngineProcess | undefined;
+    for (const pid of pids) {
+      const found = await engineProcess(pid);
+      if (found && found.startedAt < (oldest?.startedAt ?? Number.POSITIVE_INFINITY)) oldest = found;
+    }
+    if (oldest) this.#engine = { process: oldest, settings: await settingsOf(oldest.pid) };
+    this.#searchedAtMs = performance.now();
+    this.#search = undefined;
+  }
 }
 
-/** The other words of each line that starts with the keyword. */
-function wordsAfter(keyword: string, text: string): readonly (readonly string[])[] {
-  const lines = text.split("\n").map((line) =>
-    line
-      .replace(/[#;].*/, "")
-      .trim()
-      .split(/\s+/),
-  );
-  return lines.filter(([first]) => first === keyword).map((words) => words.slice(1));
+async function engineProcess(pid: string): Promise<EngineProcess | undefined> {
+  const fields = (await readFile(`/proc/${pid}/stat`, "latin1").catch(() => "")).split(" ");
+  if (fields[1] !== "(dockerd)") return undefined;
+  const [its, own] = await Promise.all([pid, "self"].map((each) => readlink(`/proc/${each}/ns/net`).catch(() => each)));
+  return its === own ? { pid, startedAt: Number(fields[21]) } : undefined;
 }
 
-function nameservers(text: string): readonly string[] {
-  return [...text.matchAll(/^nameserver\s+([\d.]+)\s*$/gm)].map(([, address = ""]) => address);
+/** The engine may see other files than the daemon, as in a snap. */
+async function settingsOf(pid: string): Promise<DnsSettings> {
+  const words = (await bytesAt(`/proc/${pid}/cmdline`)).toString().split("\0");
+  const path = flagValues(words, "--config-file").at(-1) ?? daemonJsonPath;
+  return engineSettingsOf(words, await bytesAt(`/proc/${pid}/${isAbsolute(path) ? "root" : "cwd"}/${path}`));
 }
 
-function isLoopback(address: string): boolean {
-  return address.startsWith("127.");
+async function resolvConfAt(path: string): Promise<DnsSettings> {
+  return parseResolvConf((await bytesAt(path)).toString());
 }
 
-function askOverUdp(query: Uint8Array, server: string): Promise<Uint8Array | undefined> {
-  return new Promise((resolve) => {
-    const socket = createSocket("udp4");
-    const end = (answer: Uint8Array | undefined): void => {
-      clearTimeout(timer);
-      socket.close();
-      resolve(answer);
-    };
-    const timer = setTimeout(() => end(undefined), answerMs);
-    socket.once("error", () => end(undefined));
-    socket.once("message", end);
-    socket.connect(dnsPort, server, () => socket.send(query));
-  });
-}
-
-function askOverTcp(query: Uint8Array, server: string): Promise<Uint8Array | undefined> {
-  return new Promise((resolve) => {
-    const socket = connect({ host: server, port: dnsPort, timeout: answerMs });
-    const end = (answer: Uint8Array | undefined): void => {
-      socket.destroy();
-      resolve(answer);
-    };
-    socket.once("error", () => end(undefined));
-    socket.once("timeout", () => end(undefined));
-    socket.once("close", () => end(undefined));
-    messagesOf(socket, end);
-    socket.write(framed(query));
-  });
+/** Empty for anything but a small, readable file. */
+async function bytesAt(path: string): Promise<Buffer> {
+  const found = await stat(path).catch(() => undefined);
+  const none = Buffer.alloc(0);
+  return found?.isFile() && found.size <= fileBytesMax ? readFile(path).catch(() => none) : none;
 }

@@ -13,7 +13,7 @@ export function messagesOf(socket: Socket, onMessage: (message: Uint8Array) => v
   let held = Buffer.alloc(0);
   socket.on("data", (chunk: Buffer) => {
     held = Buffer.concat([held, chunk]);
-    while (held.length >= 2 && held.length >= 2 + held.readUInt16BE()) {
+    while (!socket.destroyed && held.length >= 2 && held.length >= 2 + held.readUInt16BE()) {
       const end = 2 + held.readUInt16BE();
       onMessage(held.subarray(2, end));
       held = held.subarray(end);

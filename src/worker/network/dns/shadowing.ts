@@ -1,0 +1,119 @@
+// The engine answers a container's host name itself, with the containers of this node. That shadows a service or other
+// containers with the same name. In such a network, this loop gives each container Skep's search domain.
+
+import { type Clock, childController, type Log, messageOf, sleep, ToldOnce, Wake } from "../../../base/index.js";
+import type { Engine } from "../../../engine/index.js";
+import type { ContainerHost } from "../attach/adapt.js";
+import type { NetworkRows } from "../rows.js";
+import { withSearchDomain } from "./settings.js";
+
+const retryMs = 1_000;
+/** Changes that come within this time are handled together. */
+const gatherMs = 20;
+
+export interface ShadowingModules {
+  readonly engine: Engine;
+  readonly containers?: ContainerHost | undefined;
+  readonly networks: () => readonly NetworkRows[];
+  /** This host's data-path address. */
+  readonly local: () => string;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export class Shadowing {
+  readonly #modules: ShadowingModules;
+  readonly #wake = new Wake();
+  readonly #warnings: ToldOnce;
+  readonly #known = new WeakMap<NetworkRows, { readonly version: number; readonly isShadowed: boolean }>();
+
+  constructor(modules: ShadowingModules) {
+    this.#modules = modules;
+    this.#warnings = new ToldOnce(modules);
+  }
+
+  rowsChanged(): void {
+    this.#wake.ring();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#modules;
+    for (;;) {
+      while (this.#affected().size === 0) await this.#nextChange(signal);
+      const following = childController(signal);
+      try {
+        await Promise.race([this.#followStarts(following.signal), this.#followRows(following.signal)]);
+      } catch (error) {
+        log.debug("events of containers with shadowed names ended", { error: messageOf(error) });
+      } finally {
+        following.abort();
+      }
+      await sleep(clock, retryMs, signal);
+    }
+  }
+
+  /** The engine writes resolv.conf again at each start. */
+  async #followStarts(signal: AbortSignal): Promise<void> {
+    for await (const { containerId, action } of this.#modules.engine.events({}, signal)) {
+      if (action === "start") await this.#edit(containerId, this.#affected(), signal);
+    }
+  }
+
+  /** Resolves when no container is affected. */
+  async #followRows(signal: AbortSignal): Promise<void> {
+    let done: ReadonlySet<string> = new Set();
+    for (let affected = this.#affected(); affected.size > 0; affected = this.#affected()) {
+      for (const container of affected) if (!done.has(container)) await this.#edit(container, affected, signal);
+      done = affected;
+      await this.#nextChange(signal);
+    }
+  }
+
+  async #nextChange(signal: AbortSignal): Promise<void> {
+    await this.#wake.wait(signal);
+    await sleep(this.#modules.clock, gatherMs, signal);
+  }
+
+  async #edit(idOrName: string, affected: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+    const { engine, containers } = this.#modules;
+    const [container] = (await engine.attached?.(idOrName, signal)) ?? [];
+    if (!container?.isRunning || container.resolvConf === undefined) return;
+    const { id, name, resolvConf, networkCount, endpoints } = container;
+    // In a plain container's own networks of the engine, the engine's names must stay first.
+    if (!affected.has(name) && !(affected.has(id) && networkCount === endpoints.length)) return;
+    await containers?.edit(resolvConf, withSearchDomain).catch((error: unknown) => {
+      const fields = { container: name, error: messageOf(error) };
+      this.#warnings.warn("a container cannot be set up for its overlay networks", fields);
+    });
+  }
+
+  /** The names of tasks, and the ids of plain containers. */
+  #affected(): ReadonlySet<string> {
+    const { networks, local } = this.#modules;
+    const endpoints = networks().flatMap((network) =>
+      this.#isShadowed(network) ? [...network.index.on(local())] : [],
+    );
+    const containers = endpoints.map(({ serviceId, taskId, names }) => (serviceId === "" ? taskId : (names[0] ?? "")));
+    // An id with a slash is an attachment that has no container yet.
+    return new Set(containers.filter((container) => container !== "" && !container.includes("/")));
+  }
+
+  #isShadowed(network: NetworkRows): boolean {
+    const known = this.#known.get(network);
+    const isShadowed = known?.version === network.version ? known.isShadowed : hasShadowedName(network);
+    this.#known.set(network, { version: network.version, isShadowed });
+    return isShadowed;
+  }
+}
+
+/** Whether a container shares one of its names with a service or with another container. */
+export function hasShadowedName(network: NetworkRows): boolean {
+  const ofServices = [...network.services()].flatMap(({ name, aliases }) => [name, ...aliases]);
+  const taken = new Set(ofServices.map((name) => name.toLowerCase()));
+  for (const { names } of network.endpoints()) {
+    const own = names.map((name) => name.toLowerCase());
+    if (own.some((name) => taken.has(name))) return true;
+    for (const name of own) taken.add(name);
+  }
+  return false;
+}

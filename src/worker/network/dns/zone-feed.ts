@@ -1,0 +1,91 @@
+// Turns the rows of networks into updates for the name server. It remembers what one connection has sent.
+
+import {
+  EndpointState,
+  type NetworkEndpoint,
+  type NetworkHead,
+  type NetworkService,
+} from "../../../gen/skep/v1/dispatcher.js";
+import { ipv6Of } from "../../../model/index.js";
+import type { NetworkRows } from "../rows.js";
+import type { ZoneEndpoint, ZoneService, ZoneUpdate } from "./protocol.js";
+
+interface Sent {
+  readonly version: number;
+  readonly services: readonly NetworkService[];
+  readonly endpoints: ReadonlyMap<string, NetworkEndpoint>;
+  /** The addresses of the tasks that get connections from this node. */
+  readonly serving: ReadonlySet<string>;
+}
+
+export class ZoneFeed {
+  #sent = new Map<NetworkRows, Sent>();
+
+  next(networks: readonly NetworkRows[]): readonly ZoneUpdate[] {
+    const sent = this.#sent;
+    this.#sent = new Map();
+    return networks.map((network) => {
+      const before = sent.get(network);
+      const after = before?.version === network.version ? before : sentOf(network);
+      this.#sent.set(network, after);
+      const { id, head } = network;
+      const zone = { id, name: head.name, isInternal: head.internal, isWhole: !before };
+      return { ...zone, ...(before === after ? { put: [], removed: [] } : difference(head, before, after)) };
+    });
+  }
+}
+
+function sentOf(network: NetworkRows): Sent {
+  // An endpoint without a task is a node's balancer.
+  const endpoints = [...network.endpoints()].filter(({ taskId }) => taskId !== "");
+  const byIp = new Map(endpoints.map((endpoint) => [endpoint.ip, endpoint]));
+  const serviceIds = new Set(endpoints.map(({ serviceId }) => serviceId));
+  const serving = new Set([...serviceIds].flatMap((id) => network.index.serving(id) ?? []));
+  return { version: network.version, services: [...network.services()], endpoints: byIp, serving };
+}
+
+/** A changed row is a new object. */
+function difference(head: NetworkHead, before: Sent | undefined, { services, endpoints, serving }: Sent) {
+  const areSame = before?.services.length === services.length && services.every((s, at) => s === before.services[at]);
+  const changed = [...endpoints.values()].filter(
+    (row) => before?.endpoints.get(row.ip) !== row || before.serving.has(row.ip) !== serving.has(row.ip),
+  );
+  return {
+    services: areSame ? undefined : services.map(serviceOf),
+    put: changed.map((endpoint) => endpointOf(head, endpoint, serving.has(endpoint.ip))),
+    removed: [...(before?.endpoints.keys() ?? [])].filter((ip) => !endpoints.has(ip)),
+  };
+}
+
+function serviceOf({ id, name, aliases, vip, stack }: NetworkService): ZoneService {
+  return { id, names: [name, ...aliases], vip, stack: stack ?? stackInName(name, aliases) };
+}
+
+/** An older leader sends no stack. `stack deploy` names a service STACK_KEY, and gives it the alias KEY. */
+function stackInName(name: string, aliases: readonly string[]): string {
+  const keyLength = Math.max(0, ...aliases.map((alias) => (name.endsWith(`_${alias}`) ? alias.length : 0)));
+  return keyLength > 0 ? name.slice(0, -keyLength - 1) : "";
+}
+
+function endpointOf(
+  head: NetworkHead,
+  { ip, taskId, serviceId, names, state }: NetworkEndpoint,
+  isServing: boolean,
+): ZoneEndpoint {
+  const isGone = state === EndpointState.ENDED || state === EndpointState.LOST;
+  const ip6 = ipv6Of(head, ip);
+  return {
+    ip,
+    ip6: ip6 && digitsOf(ip6),
+    owner: taskId,
+    serviceId,
+    names,
+    state: isGone ? "gone" : isServing ? "serving" : "idle",
+  };
+}
+
+function digitsOf(ip6: string): string {
+  const digits = (groups: string): string => groups.replace(/([^:]+):?/g, (_, group: string) => group.padStart(4, "0"));
+  const [first = "", last = ""] = ip6.split("::").map(digits);
+  return first + last.padStart(32 - first.length, "0");
+}

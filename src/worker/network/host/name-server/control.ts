@@ -1,0 +1,24 @@
+// The control socket between the daemon and the name server's process. Each request and each reply is a line of JSON.
+// Every release must keep the paths, `hello` and `replace`, because it uses them to replace other releases.
+
+import type { NameUpdate } from "../../dns/protocol.js";
+
+/** Only root can enter this folder. */
+export const controlFolder = "/run/skep/names";
+export const controlPath = `${controlFolder}/control.sock`;
+export const pidPath = `${controlFolder}/pid`;
+/** The name of the process in `ps`. */
+export const processTitle = "skep-names";
+
+export type Request =
+  /** The reply is a `Hello`. */
+  | { readonly kind: "hello" }
+  /** The process starts this command as its successor. The reply comes when the successor has the control socket. */
+  | { readonly kind: "replace"; readonly command: readonly string[] }
+  /** The reply is a `NameReport`. */
+  | { readonly kind: "update"; readonly update: NameUpdate };
+
+export interface Hello {
+  /** The digest of the process's program, and the version of Node. */
+  readonly release: string;
+}

@@ -1,0 +1,127 @@
+// The name server's sockets. The firewall redirects queries for a container's gateway to them. The gateway is in the
+// balancer's namespace, or on the host for a bridge that has an address.
+
+import { type ChildProcess, spawn } from "node:child_process";
+import { createSocket, Socket as UdpSocket } from "node:dgram";
+import { once } from "node:events";
+import { statSync } from "node:fs";
+import { createServer, Server, type Socket } from "node:net";
+import type { NameServer } from "../../dns/server.js";
+import { balancerAddress, balancerNamespace, namePort, uplinkAddress } from "../../uplink.js";
+import { serveTcp, serveUdp } from "./serve.js";
+
+const namespacePath = `/run/netns/${balancerNamespace}`;
+const openMs = 20_000;
+/** The time between two tries to open sockets doubles up to this time. */
+const retryMsMax = 5_000;
+
+/** Node cannot enter a namespace. So a child opens the sockets there, and passes them to its parent. */
+const opener = `
+process.on("uncaughtException", (error) => { console.error(error.message); process.exit(1); });
+process.on("disconnect", () => process.exit());
+const udp = require("node:dgram").createSocket("udp4").bind(${namePort}, "${balancerAddress}", () => {
+  const tcp = require("node:net").createServer().listen(${namePort}, "${balancerAddress}", () => {
+    process.send("udp", udp, () => udp.close());
+    process.send("tcp", tcp);
+  });
+});`;
+
+/** "host", or the inode of the balancer's namespace. Later releases get this text with each socket. */
+type Place = string;
+type Handle = UdpSocket | Server;
+
+export class NameSockets {
+  readonly #server: NameServer;
+  readonly #open = new Map<Handle, { readonly place: Place; readonly clients?: ReadonlyMap<Socket, string> }>();
+  #opening: Promise<void> | undefined;
+  #retry = { atMs: 0, afterMs: 0 };
+  /** Why the last try to open a socket failed. */
+  error: string | undefined;
+
+  constructor(server: NameServer) {
+    this.#server = server;
+  }
+
+  get hasConnections(): boolean {
+    return [...this.#open.values()].some(({ clients }) => clients?.size);
+  }
+
+  /** Serves on a socket. */
+  add(place: Place, handle: unknown): void {
+    if (handle instanceof Server) this.#open.set(handle, { place, clients: serveTcp(handle, this.#server) });
+    if (!(handle instanceof UdpSocket)) return;
+    serveUdp(handle, this.#server);
+    this.#open.set(handle, { place });
+  }
+
+  /** Passes all sockets to a successor. Both processes serve until this process ends. */
+  async passTo(successor: ChildProcess): Promise<void> {
+    await this.#opening;
+    for (const [handle, { place }] of this.#open) await new Promise((sent) => successor.send(place, handle, sent));
+  }
+
+  /** Opens the missing sockets, and closes those of a former namespace, which they would keep alive. Never rejects. */
+  reconcile(): Promise<void> {
+    const namespace = namespaceId();
+    for (const [handle, { place, clients }] of this.#open) {
+      if (place === "host" || place === namespace) continue;
+      this.#open.delete(handle);
+      handle.close();
+      for (const socket of clients?.keys() ?? []) socket.destroy();
+    }
+    const served = new Set([...this.#open.values()].map(({ place }) => place));
+    const missing = namespace === undefined ? [] : [namespace, "host"].filter((place) => !served.has(place));
+    if (missing.length > 0 && performance.now() >= this.#retry.atMs) this.#opening ??= this.#openAll(missing);
+    return this.#opening ?? Promise.resolve();
+  }
+
+  async #openAll(places: readonly Place[]): Promise<void> {
+    const results = await Promise.allSettled(
+      places.map(async (place) => {
+        for (const handle of await (place === "host" ? openOnHost() : openInBalancer())) this.add(place, handle);
+      }),
+    );
+    const failure = results.find((result) => result.status === "rejected");
+    this.error = failure && `its socket cannot be opened: ${(failure.reason as Error).message}`;
+    const afterMs = failure ? Math.min(retryMsMax, 2 * this.#retry.afterMs + 100) : 0;
+    this.#retry = { atMs: performance.now() + afterMs, afterMs };
+    this.#opening = undefined;
+  }
+}
+
+/** Undefined: the balancer has no namespace. */
+export function namespaceId(): Place | undefined {
+  return statSync(namespacePath, { throwIfNoEntry: false })?.ino.toString();
+}
+
+async function openOnHost(): Promise<readonly Handle[]> {
+  const udp = createSocket("udp4").bind(namePort, uplinkAddress);
+  const tcp = createServer().listen(namePort, uplinkAddress);
+  const results = await Promise.allSettled([once(udp, "listening"), once(tcp, "listening")]);
+  const failure = results.find((result) => result.status === "rejected");
+  if (!failure) return [udp, tcp];
+  udp.close();
+  tcp.close();
+  throw failure.reason;
+}
+
+function openInBalancer(): Promise<readonly Handle[]> {
+  return new Promise((resolve, reject) => {
+    // This path leads to the running Node, also after an upgrade has replaced its file.
+    const words = [`--net=${namespacePath}`, `/proc/${process.pid}/exe`, "-e", opener];
+    const child = spawn("nsenter", words, { stdio: ["ignore", "ignore", "pipe", "ipc"], timeout: openMs });
+    const handles: Handle[] = [];
+    let stderr = "";
+    child.stderr?.on("data", (chunk) => (stderr += String(chunk)));
+    child.on("error", reject);
+    child.on("message", (_, handle) => {
+      if (handles.push(handle as Handle) < 2) return;
+      resolve(handles.splice(0));
+      child.kill();
+    });
+    child.on("close", () => {
+      for (const handle of handles) handle.close();
+      reject(new Error(stderr.trim().split("\n")[0] || `no socket within ${openMs / 1000} s`));
+    });
+  });
+}
