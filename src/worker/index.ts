@@ -35,6 +35,7 @@ export type {
   IngressIsolation,
   Kernel,
   NetworkTable,
+  SendProbes,
   Tables,
   VxlanPort,
 } from "./network/index.js";

@@ -21,7 +21,6 @@ import {
   Networks,
   NodeLocalNetworks,
   PortListeners,
-  probePaths,
   type SendProbes,
   Warnings,
 } from "./network/index.js";
@@ -125,8 +124,10 @@ export class Worker {
       },
     );
     const dataPath = modules.dataPath ?? (() => ({ address: options.advertiseAddr, towards: "" }));
+    this.#warnings = new Warnings({ ...modules, changed: () => this.factsChanged() });
     this.#networks = new Networks({
       ...modules,
+      warnings: this.#warnings,
       kernel: modules.kernel,
       names: modules.names,
       dnsClients: {
@@ -139,7 +140,6 @@ export class Worker {
       rowsChanged: () => this.#listeners.rowsChanged(),
     });
     this.#nodeLocal = new NodeLocalNetworks({ ...modules, tasks: () => this.#tasks.assignments });
-    this.#warnings = new Warnings({ ...modules, changed: () => this.factsChanged() });
     this.#listeners = new PortListeners(this.#watching);
     this.#attachments = new Attachments(options, {
       ...modules,
@@ -202,6 +202,11 @@ export class Worker {
     return this.#tasks.others.leftovers;
   }
 
+  /** The faults of this node's overlay networks. */
+  get networkWarnings(): readonly string[] {
+    return this.#warnings.shown?.texts ?? [];
+  }
+
   /** Asks the engine which of this node's tasks run. */
   standing(signal: AbortSignal): Promise<Standing> {
     return this.#tasks.standing(signal);
@@ -228,7 +233,6 @@ export class Worker {
       this.#nodeLocal.run(signal),
       this.#attachments.run(signal),
       this.#listeners.run(signal),
-      probePaths({ ...this.#watching, local: () => this.#networks.ability.dataPathAddr }, signal),
       this.#tasks.run(signal),
       this.#serve(signal),
       this.#usage.run(signal),

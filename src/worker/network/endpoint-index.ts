@@ -2,11 +2,14 @@
 // until their answer changes, so a comparison of two tables can skip it.
 
 import { EndpointState, type NetworkEndpoint } from "../../gen/skep/v1/dispatcher.js";
+import { isSameSet } from "./collections.js";
 
 export class EndpointIndex {
   readonly #byHost = new Groups();
   readonly #byService = new Groups();
   readonly #lost = new Set<NetworkEndpoint>();
+  readonly #balancers = new Set<NetworkEndpoint>();
+  #unreachable: ReadonlySet<string> = new Set();
   readonly #serving = new Map<string, readonly string[]>();
   #remote: { readonly local: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
 
@@ -18,12 +21,14 @@ export class EndpointIndex {
       this.#byService.delete(before.serviceId, before);
       this.#serving.delete(before.serviceId);
       this.#lost.delete(before);
+      this.#balancers.delete(before);
     }
     if (after) {
       this.#byHost.add(after.host, after);
       if (after.state === EndpointState.SERVING) this.#byService.add(after.serviceId, after);
       this.#serving.delete(after.serviceId);
       if (after.state === EndpointState.LOST) this.#lost.add(after);
+      if (after.state === EndpointState.SERVING && after.taskId === "") this.#balancers.add(after);
     }
   }
 
@@ -31,14 +36,33 @@ export class EndpointIndex {
     return this.#lost;
   }
 
+  /** The balancers of the nodes that are up. */
+  get balancers(): Iterable<NetworkEndpoint> {
+    return this.#balancers;
+  }
+
+  /** True if these hosts differ from the hosts before. */
+  setUnreachable(hosts: ReadonlySet<string>): boolean {
+    if (isSameSet(hosts, this.#unreachable)) return false;
+    this.#unreachable = hosts;
+    this.#serving.clear();
+    return true;
+  }
+
   on(host: string): Iterable<NetworkEndpoint> {
     return this.#byHost.get(host) ?? [];
   }
 
-  /** The sorted addresses of the service's serving tasks. Undefined: no task serves. */
+  /**
+   * The sorted addresses of the service's serving tasks. Undefined: no task serves. Tasks on unreachable hosts count only
+   * if the service has no others, so a wrong probe cannot take a service down.
+   */
   serving(serviceId: string): readonly string[] | undefined {
     const tasks = this.#byService.get(serviceId);
-    if (tasks && !this.#serving.has(serviceId)) this.#serving.set(serviceId, [...tasks].map(({ ip }) => ip).sort());
+    if (tasks && !this.#serving.has(serviceId)) {
+      const reachable = [...tasks].filter(({ host }) => !this.#unreachable.has(host));
+      this.#serving.set(serviceId, (reachable.length > 0 ? reachable : [...tasks]).map(({ ip }) => ip).sort());
+    }
     return this.#serving.get(serviceId);
   }
 

@@ -14,6 +14,7 @@
  * - The leader gets its answer to a change only after the kernel has that change.
  * - The firewall rules exist before a VXLAN port takes frames, and a balancer has its rules before it joins a bridge.
  * - The host has no address, route or mark for an overlay network, except on a legacy bridge.
+ * - A fault that lasts becomes a warning of the node (warnings.ts), and the warning ends with the fault.
  * - Frames of an encrypted network never leave in plain text.
  * - Names in the kernel outlive a release. A new release recognises or removes the objects of earlier releases.
  *
@@ -53,6 +54,6 @@ export { bridgeName } from "./kernel.js";
 export type { HostNetwork, NameHost } from "./names.js";
 export { type Joining, Networks, notJoining, type Place } from "./networks.js";
 export { NodeLocalNetworks } from "./node-local.js";
-export { probePaths, type SendProbes } from "./path-probe.js";
+export type { SendProbes } from "./path-probe.js";
 export { type Listen, PortListeners } from "./port-listeners.js";
 export { Warnings } from "./warnings.js";

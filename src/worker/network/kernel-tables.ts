@@ -1,17 +1,29 @@
 // Makes the kernel's tables match the wanted tables. It remembers the kernel's entries, so a change does not
 // have to read them.
 
-import { type Clock, type Counter, type Gauge, type Log, type Metrics, messageOf } from "../../base/index.js";
+import {
+  type Clock,
+  type Counter,
+  type Gauge,
+  type Log,
+  type Metrics,
+  messageOf,
+  type Timer,
+} from "../../base/index.js";
 import { changesBetween } from "./difference.js";
 import type { Kernel, Tables } from "./kernel.js";
 
 /** In one round the kernel may fail this often before it counts as refusing. */
 const triesMax = 2;
+/** Failures that last this long are a fault. So is a call that takes this long. */
+const faultMs = 7_000;
 
 interface KernelTablesModules {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
+  /** Called when `fault` has changed. */
+  readonly faultChanged: () => void;
 }
 
 export class KernelTables {
@@ -21,7 +33,14 @@ export class KernelTables {
   readonly #flowsMax: Gauge;
   /** The tables after the last round; undefined: the round failed, or there was none. */
   #applied: Tables | undefined;
+  /** As `#applied`, but `forget` keeps them. They stand in for a kernel that cannot be read. */
+  #assumed: Tables | undefined;
   #isCurrent = false;
+  /** What went wrong in the latest round. */
+  #error: string | undefined;
+  #faultTimer: Timer | undefined;
+  #isFaulty = false;
+  #interfaces: Tables["balancer"]["interfaces"] = new Map();
   #readAtMs = Number.NEGATIVE_INFINITY;
   #failed: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
 
@@ -42,6 +61,21 @@ export class KernelTables {
     return this.#applied?.hasUplink ?? false;
   }
 
+  /** A sentence for users, if reading or changing the kernel has not worked for a while. */
+  get fault(): string | undefined {
+    return this.#isFaulty ? (this.#error ?? "a command that reads or changes the kernel does not end") : undefined;
+  }
+
+  /** Whether the latest round could not read or change the kernel. */
+  get hasFailed(): boolean {
+    return this.#error !== undefined;
+  }
+
+  /** Whether the balancer has an interface in this network, as far as the daemon knows. */
+  hasInterface(vni: number): boolean {
+    return this.#interfaces.has(vni);
+  }
+
   /** The kernel's error, if it refuses the changes of this network. */
   errorOf(vni: number): string | undefined {
     return this.#failed?.vnis.has(vni) ? this.#failed.reason : undefined;
@@ -59,25 +93,61 @@ export class KernelTables {
 
   /** After a failure it reads the tables again, and makes the missing changes. Calls must not overlap. */
   async reconcile(kernel: Kernel, wanted: (have: Tables) => Tables): Promise<void> {
+    const before = this.#error;
+    this.#faultTimer ??= this.#modules.clock.after(faultMs, () => this.#setFaulty(true));
+    try {
+      await this.#reconcile(kernel, wanted);
+    } finally {
+      if (this.#error === undefined) {
+        this.#faultTimer.cancel();
+        this.#faultTimer = undefined;
+        if (this.#isFaulty) this.#setFaulty(false);
+      } else if (this.#isFaulty && this.#error !== before) this.#modules.faultChanged();
+    }
+  }
+
+  #setFaulty(isFaulty: boolean): void {
+    this.#isFaulty = isFaulty;
+    this.#modules.faultChanged();
+  }
+
+  async #reconcile(kernel: Kernel, wanted: (have: Tables) => Tables): Promise<void> {
     let failure: unknown;
     for (let tries = 0; ; tries += 1) {
-      const have = (this.#isCurrent && this.#applied) || (await this.#read(kernel));
+      const known = this.#isCurrent && this.#applied;
+      const { have, readError } = known ? { have: known, readError: undefined } : await this.#readOrAssume(kernel);
       const want = wanted(have);
       const changes = changesBetween(have, want);
       if (changes.length > 0 && tries === triesMax) {
         const vnis = new Set(changes.flatMap((change) => ("vni" in change ? change.vni : [])));
         this.#failed = { vnis, reason: messageOf(failure) };
+        this.#error = `cannot change the network settings of the kernel: ${messageOf(failure)}`;
         throw failure;
       }
       try {
         if (changes.length > 0) await kernel.run(changes);
-        this.#applied = want;
+        [this.#applied, this.#assumed, this.#interfaces] = [want, want, want.balancer.interfaces];
+        this.#error = readError;
         this.#failed = undefined;
         return;
       } catch (error) {
         failure = error;
-        this.#applied = undefined;
+        [this.#applied, this.#assumed] = [undefined, undefined];
       }
+    }
+  }
+
+  /** Changes go on while the kernel cannot be read, until one of them fails. */
+  async #readOrAssume(kernel: Kernel): Promise<{ readonly have: Tables; readonly readError?: string }> {
+    try {
+      const have = await this.#read(kernel);
+      this.#interfaces = have.balancer.interfaces;
+      return { have };
+    } catch (error) {
+      this.#isCurrent = false;
+      this.#error = `cannot read the network settings of the kernel: ${messageOf(error)}`;
+      if (!this.#assumed) throw error;
+      return { have: this.#assumed, readError: this.#error };
     }
   }
 

@@ -1,7 +1,7 @@
 // The overlay networks of this node, as the rest of the worker sees them. It connects the rows, the reconciler and the
 // name server.
 
-import { SwarmError } from "../../base/index.js";
+import { SwarmError, sleep } from "../../base/index.js";
 import type { HeldNetwork, NetworkChange, TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import { ipv6Of } from "../../model/index.js";
@@ -12,13 +12,19 @@ import type { DnsOffer } from "./dns/settings.js";
 import type { DataPath } from "./kernel.js";
 import { type DnsClients, type NameHost, Names } from "./names.js";
 import { NetworkSet } from "./network-set.js";
+import { PathProbe, type SendProbes } from "./path-probe.js";
 import { Reconciler, type ReconcilerModules } from "./reconciler.js";
 import type { NetworkRows } from "./rows.js";
+
+/** Time until a node that has networks and lacks a program for them checks again. */
+const probeAgainMs = 10_000;
 
 export interface NetworksModules extends Omit<ReconcilerModules, "networks" | "local"> {
   /** Absent: names are not served. */
   readonly names: NameHost | undefined;
   readonly dnsClients?: DnsClients;
+  /** Absent: paths to other nodes are not probed. */
+  readonly sendProbes?: SendProbes;
   readonly journal: Journal;
   readonly rowsChanged?: () => void;
   readonly dataPath: () => DataPath;
@@ -157,9 +163,10 @@ export class Networks {
   /** Keeps the networks up until the signal is aborted. Aborting removes nothing, so traffic goes on. */
   async run(signal: AbortSignal): Promise<void> {
     await this.#probe();
+    await this.#waitForRepair(signal);
     if (this.#ability.missing !== "") return;
     const served = this.#reconciler.uplinkReady.then(() => this.#names.run(signal));
-    await Promise.all([this.#reconciler.run(signal), served]);
+    await Promise.all([this.#reconciler.run(signal), this.#probePaths(signal), served]);
   }
 
   /** Removes all networks because the node left the swarm. Call it once its containers are gone. */
@@ -173,6 +180,32 @@ export class Networks {
   /** Resolves when all changes so far are saved. */
   flushed(): Promise<void> {
     return this.#modules.journal.flushed();
+  }
+
+  /** A node that has networks and cannot serve them is broken. It says so, and checks again. */
+  async #waitForRepair(signal: AbortSignal): Promise<void> {
+    const { kernel, dataPath, warnings, clock } = this.#modules;
+    if (!kernel || this.rows.size === 0) return;
+    while (this.#ability.missing !== "") {
+      warnings.set("kernel", [`cannot update overlay networks: ${this.#ability.missing}`]);
+      await sleep(clock, probeAgainMs, signal);
+      this.#ability = await kernel.probe(dataPath());
+    }
+    // That also sends the new ability to the leader.
+    warnings.set("kernel", []);
+  }
+
+  async #probePaths(signal: AbortSignal): Promise<void> {
+    const { sendProbes } = this.#modules;
+    if (!sendProbes) return;
+    await new PathProbe({
+      ...this.#modules,
+      sendProbes,
+      local: this.#ability.dataPathAddr,
+      networks: () => [...this.rows.values()].filter((network) => this.#reconciler.hasInterface(network)),
+      // The cause may be in this node's own kernel, so the round is a sweep.
+      changed: () => this.#reconciler.invalidate(),
+    }).run(signal);
   }
 
   async #probe(): Promise<void> {

@@ -1,102 +1,173 @@
 // Finds paths to other nodes that lose packets. Users would otherwise see only connections that hang. This node's
-// balancer sends a small and a full packet to other balancers, whose kernels answer without their daemons.
+// balancer sends packets to other balancers, whose kernels answer without their daemons. So the probe needs no leader,
+// and a daemon that restarts or is frozen raises no alarm.
 
 import { type Clock, type Log, messageOf, sleep } from "../../base/index.js";
-import { EndpointState } from "../../gen/skep/v1/dispatcher.js";
+import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
 import { isEncrypted } from "../../model/index.js";
-import { isBalancer } from "./balancer/wanted.js";
-import type { KnownNetwork } from "./rows.js";
+import type { NetworkRows } from "./rows.js";
 import { defaultUdpPort } from "./tables.js";
 import type { Warnings } from "./warnings.js";
 
-/** Time between two rounds. A round tries new paths, and paths whose result changed. */
-const roundMs = 3_000;
-/** Time until the next probe of a working path, and of a path with a warning. */
-const goodMs = 300_000;
-const badMs = 15_000;
+/** Time between two rounds while all paths work, and otherwise. */
+const idleMs = 5_000;
+const busyMs = 1_000;
+/** A working path is probed again in the first round after this time. */
+const goodMs = 9_000;
+/**
+ * The number of equal results in a row that change the state of a path. Results are counted and not timed, so a slow
+ * machine waits longer. A new path gets more, because the peer may still be setting up the network.
+ */
+const needed = { toFail: 3, toFailNew: 5, toRecover: 2 };
 /** The maximum number of paths in one round. */
 const pathsMax = 256;
+/** After this many rounds in which nothing could be sent, the results no longer count. */
+const errorsMax = 10;
 
 export interface ProbeTarget {
   /** The address of another node's balancer. */
   readonly ip: string;
   readonly mtu: number;
+  readonly vni: number;
 }
 
 /** The packets that got an answer. */
 export type Answered = "all" | "small" | "none";
+/** Each round calls it, also without targets. */
 export type SendProbes = (targets: readonly ProbeTarget[]) => Promise<readonly Answered[]>;
 
 export interface PathProbeModules {
-  readonly sendProbes?: SendProbes;
-  readonly networks: () => Iterable<KnownNetwork>;
-  /** This host's data-path address; empty: this node takes no part in overlay networks. */
-  readonly local: () => string;
+  readonly sendProbes: SendProbes;
+  /** The networks in which this node's balancer has an interface. */
+  readonly networks: () => readonly NetworkRows[];
+  /** This host's data-path address. */
+  readonly local: string;
+  /** The rows got other unreachable peers. */
+  readonly changed: () => void;
   readonly warnings: Pick<Warnings, "set">;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-interface Path extends ProbeTarget {
+/** The way to one UDP port of one peer. All networks on that port share it. */
+interface Path {
   readonly host: string;
   readonly udpPort: number;
+  /** The peer's balancer in each of those networks, the largest MTU first. */
+  readonly targets: ProbeTarget[];
 }
 
-interface Result {
-  readonly answered: Answered;
+interface Health {
+  /** Undefined: the path is new. */
+  readonly state: Answered | undefined;
+  /** The latest result, and how often it came in a row. */
+  readonly latest: Answered;
+  readonly streak: number;
+  /** The target that last gave an answer. */
+  readonly answeredBy: ProbeTarget | undefined;
   readonly dueMs: number;
-  readonly warning: string | undefined;
 }
 
-/** Runs until the signal is aborted. */
-export async function probePaths(modules: PathProbeModules, signal: AbortSignal): Promise<void> {
-  const { sendProbes, networks, local, warnings, clock, log } = modules;
-  if (!sendProbes) return;
-  const results = new Map<string, Result>();
-  const dueMsOf = ([key]: readonly [string, Path]): number => results.get(key)?.dueMs ?? 0;
-  for (;;) {
-    await sleep(clock, roundMs, signal);
-    const paths = pathsOf(local() === "" ? [] : networks(), local());
-    for (const key of results.keys()) if (!paths.has(key)) results.delete(key);
-    const waiting = [...paths].filter((entry) => dueMsOf(entry) <= clock.monotonic());
-    const due = waiting.sort((a, b) => dueMsOf(a) - dueMsOf(b)).slice(0, pathsMax);
-    try {
-      const answers = due.length > 0 ? await sendProbes(due.map(([, path]) => path)) : [];
-      due.forEach(([key, path], at) => {
-        results.set(key, resultOf(path, answers[at] ?? "none", results.get(key), clock.monotonic()));
-      });
-    } catch (error) {
-      log.debug("paths to other nodes were not tried", { error: messageOf(error) });
+export class PathProbe {
+  readonly #modules: PathProbeModules;
+  /** By `host:udpPort`. */
+  readonly #health = new Map<string, Health>();
+  #errors = 0;
+  #lastError = "";
+
+  constructor(modules: PathProbeModules) {
+    this.#modules = modules;
+  }
+
+  /** Runs until the signal is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { networks, local, clock } = this.#modules;
+    for (let isBusy = false; ; ) {
+      await sleep(clock, isBusy ? busyMs : idleMs, signal);
+      const paths = pathsOf(networks(), local);
+      for (const key of this.#health.keys()) if (!paths.has(key)) this.#health.delete(key);
+      await this.#probe(this.#due(paths).slice(0, pathsMax));
+      signal.throwIfAborted();
+      this.#report(paths);
+      isBusy = this.#due(paths).length > 0;
     }
-    warnings.set(
-      "path",
-      [...results.values()].flatMap(({ warning }) => warning ?? []),
-    );
+  }
+
+  /** The paths that have waited longest come first. */
+  #due(paths: ReadonlyMap<string, Path>): readonly (readonly [string, Path])[] {
+    const nowMs = this.#modules.clock.monotonic();
+    const dueMs = (key: string): number => this.#health.get(key)?.dueMs ?? 0;
+    return [...paths].filter(([key]) => dueMs(key) <= nowMs).sort(([a], [b]) => dueMs(a) - dueMs(b));
+  }
+
+  async #probe(due: readonly (readonly [string, Path])[]): Promise<void> {
+    const { sendProbes, clock, log } = this.#modules;
+    const probes = due.map(([key, path]) => ({ key, target: nextTarget(path, this.#health.get(key)) }));
+    try {
+      const answers = await sendProbes(probes.map(({ target }) => target));
+      for (const [at, { key, target }] of probes.entries()) {
+        this.#health.set(key, nextHealth(this.#health.get(key), target, answers[at] ?? "none", clock.monotonic()));
+      }
+      this.#errors = 0;
+    } catch (error) {
+      this.#lastError = messageOf(error);
+      log.debug("cannot probe the paths to other nodes", { error: this.#lastError });
+      this.#errors += 1;
+      if (this.#errors >= errorsMax) this.#health.clear();
+    }
+  }
+
+  #report(paths: ReadonlyMap<string, Path>): void {
+    const { networks, warnings, changed } = this.#modules;
+    const texts = this.#errors >= errorsMax ? [`cannot probe the paths to other nodes: ${this.#lastError}`] : [];
+    const lost: Path[] = [];
+    for (const [key, path] of paths) {
+      const { host, udpPort, targets } = path;
+      const state = this.#health.get(key)?.state;
+      if (state === "small") {
+        texts.push(`large packets to ${host} are lost: the path does not carry an overlay MTU of ${targets[0]?.mtu}`);
+      } else if (state === "none") {
+        texts.push(`all packets to ${host} are lost: check that UDP port ${udpPort} is open in both directions`);
+        lost.push(path);
+      }
+    }
+    warnings.set("path", texts);
+    const lostFor = ({ head }: NetworkRows): ReadonlySet<string> =>
+      new Set(lost.filter(({ udpPort }) => udpPort === udpPortOf(head)).map(({ host }) => host));
+    if (networks().filter((network) => network.setUnreachable(lostFor(network))).length > 0) changed();
   }
 }
 
-/** One path for each host and UDP port, in the network with the largest packets. */
-function pathsOf(networks: Iterable<KnownNetwork>, local: string): ReadonlyMap<string, Path> {
+function pathsOf(networks: readonly NetworkRows[], local: string): ReadonlyMap<string, Path> {
   const paths = new Map<string, Path>();
-  for (const network of [...networks].sort((a, b) => a.head.mtu - b.head.mtu)) {
-    const { head } = network;
-    const udpPort = (head.udpPort || defaultUdpPort) + Number(isEncrypted(head));
-    for (const endpoint of network.endpoints()) {
-      const { ip, host, state } = endpoint;
-      if (!isBalancer(endpoint) || state !== EndpointState.SERVING || host === local) continue;
-      paths.set(`${host}:${udpPort}`, { ip, mtu: head.mtu, host, udpPort });
+  for (const { head, index } of networks.toSorted((a, b) => b.head.mtu - a.head.mtu || a.head.vni - b.head.vni)) {
+    const udpPort = udpPortOf(head);
+    for (const { ip, host } of index.balancers) {
+      if (host === local) continue;
+      const path = paths.get(`${host}:${udpPort}`) ?? { host, udpPort, targets: [] };
+      path.targets.push({ ip, mtu: head.mtu, vni: head.vni });
+      paths.set(`${host}:${udpPort}`, path);
     }
   }
   return paths;
 }
 
-/** A loss counts only the second time, because the other node may still be setting up the network. */
-function resultOf({ host, udpPort, mtu }: Path, answered: Answered, last: Result | undefined, nowMs: number): Result {
-  if (answered === "all") return { answered, dueMs: nowMs + goodMs, warning: undefined };
-  if (answered !== last?.answered) return { answered, dueMs: nowMs, warning: last?.warning };
-  const warning =
-    answered === "small"
-      ? `large packets to ${host} are lost: the path does not carry an overlay MTU of ${mtu}`
-      : `all packets to ${host} are lost: check that UDP port ${udpPort} is open in both directions`;
-  return { answered, dueMs: nowMs + badMs, warning };
+function udpPortOf(head: NetworkHead): number {
+  return (head.udpPort || defaultUdpPort) + Number(isEncrypted(head));
+}
+
+/** After a loss it tries the other networks in turn, because a peer that lacks one network is still reachable. */
+function nextTarget({ targets }: Path, health: Health | undefined): ProbeTarget {
+  const losses = health?.latest === "none" ? health.streak : 0;
+  const answered = targets.find(({ ip, vni }) => ip === health?.answeredBy?.ip && vni === health.answeredBy.vni);
+  const isRecovering = health?.state === "none" && losses === 0;
+  return (((losses === 1 || isRecovering) && answered) || targets[losses % targets.length]) as ProbeTarget;
+}
+
+function nextHealth(before: Health | undefined, target: ProbeTarget, latest: Answered, nowMs: number): Health {
+  const streak = latest === before?.latest ? before.streak + 1 : 1;
+  const [toFail, toRecover] = before?.state ? [needed.toFail, needed.toRecover] : [needed.toFailNew, 1];
+  const state = streak >= (latest === "all" ? toRecover : toFail) ? latest : before?.state;
+  const answeredBy = latest === "none" ? before?.answeredBy : target;
+  return { state, latest, streak, answeredBy, dueMs: state === "all" && latest === "all" ? nowMs + goodMs : nowMs };
 }

@@ -20,10 +20,11 @@ import { ChangeOver } from "./legacy/change-over.js";
 import { Progress } from "./progress.js";
 import type { NetworkRows } from "./rows.js";
 import { wantedTables, withUnknown } from "./tables.js";
+import type { Warnings } from "./warnings.js";
 import { watchFirewall, watchNetworks } from "./watchers.js";
 
 /** Time between two sweeps. A sweep is a round that reads the engine and the kernel again. */
-const sweepMs = 30_000;
+const sweepMs = 20_000;
 /** Changes that come within this time are programmed together. */
 const gatherMs = 20;
 /** Time between two tries after a failure, such as a silent engine, or a bridge that still has a container. */
@@ -41,6 +42,7 @@ export interface ReconcilerModules {
   readonly networks: ReadonlyMap<string, NetworkRows>;
   /** This host's data-path address. */
   readonly local: () => string;
+  readonly warnings: Pick<Warnings, "set">;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -71,7 +73,7 @@ export class Reconciler {
     this.bridges = new Bridges(modules);
     this.#changeOver = new ChangeOver(modules, this.bridges);
     this.progress = new Progress(modules.clock);
-    this.#tables = new KernelTables(modules);
+    this.#tables = new KernelTables({ ...modules, faultChanged: () => this.#warn() });
     const texts = { began: "cannot update overlay networks", over: "overlay networks are up to date again" };
     this.#failureLog = new LastingTrouble(texts, modules.log);
   }
@@ -99,6 +101,11 @@ export class Reconciler {
   /** The error of the engine or the kernel, if one of them rejects this network. */
   errorOf({ id, head }: NetworkRows): string | undefined {
     return this.bridges.errorOf(id) ?? this.#tables.errorOf(head.vni);
+  }
+
+  /** Whether the balancer is in this network. */
+  hasInterface({ head }: NetworkRows): boolean {
+    return this.#tables.hasInterface(head.vni);
   }
 
   /** Runs until the signal is aborted. */
@@ -149,12 +156,24 @@ export class Reconciler {
     try {
       const isDone = await this.#queueRound(signal);
       this.#failureLog.over();
-      return isDone;
+      return isDone && !this.#tables.hasFailed;
     } catch (error) {
       signal.throwIfAborted();
       this.#failureLog.happened({ error: messageOf(error) });
       return false;
+    } finally {
+      this.#warn();
     }
+  }
+
+  #warn(): void {
+    const { networks, warnings } = this.#modules;
+    const ofBridges = [...networks.values()].flatMap(({ id, head }) => {
+      const error = this.bridges.errorOf(id);
+      return error === undefined ? [] : `cannot create the bridge of network ${head.name}: ${error}`;
+    });
+    const { fault } = this.#tables;
+    warnings.set("kernel", fault === undefined ? ofBridges : [fault, ...ofBridges]);
   }
 
   /** Starts a round when the previous round has ended. */

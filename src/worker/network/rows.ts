@@ -20,7 +20,7 @@ export interface RowsChange {
 /** A network, as far as the kernel's tables depend on it. */
 export interface KnownNetwork {
   readonly head: NetworkHead;
-  readonly index: Omit<EndpointIndex, "replace">;
+  readonly index: Omit<EndpointIndex, "replace" | "setUnreachable">;
   endpoints(): Iterable<NetworkEndpoint>;
   services(): Iterable<NetworkService>;
 }
@@ -108,6 +108,13 @@ export class NetworkRows {
     if (endpointOf(after)?.state === endpointOf(held)?.state) return false;
     this.#replace(ip, after);
     return true;
+  }
+
+  /** The peers to which this node's packets are lost. True if they changed. */
+  setUnreachable(hosts: ReadonlySet<string>): boolean {
+    const isChanged = this.index.setUnreachable(hosts);
+    if (isChanged) this.#version += 1;
+    return isChanged;
   }
 
   #used(sent: NetworkRow): NetworkRow {

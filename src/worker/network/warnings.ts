@@ -1,4 +1,5 @@
-// Faults of this node's networks that only a person can repair. They go to the log, a metric and `node inspect`.
+// Faults of this node's networks that only a person can repair. They go to the log, a metric and the node's
+// description, which `node ls`, `service explain` and `top` show.
 
 import type { Gauge, Log, Metrics } from "../../base/index.js";
 import type { OverlayWarnings } from "../../gen/skep/v1/objects.js";
@@ -6,8 +7,10 @@ import { deepEqual } from "../../model/index.js";
 
 /** The maximum number of warnings of one kind in the node's description. */
 const shownMax = 10;
+/** The maximum length of a warning, which may quote the error of a program. */
+const lengthMax = 400;
 
-type Kind = "path" | "port";
+type Kind = "kernel" | "path" | "port";
 
 interface WarningsModules {
   readonly log: Log;
@@ -18,11 +21,11 @@ interface WarningsModules {
 export class Warnings {
   readonly #modules: WarningsModules;
   readonly #count: Gauge;
-  readonly #shown: Record<Kind, readonly string[]> = { path: [], port: [] };
+  readonly #shown: Record<Kind, readonly string[]> = { kernel: [], path: [], port: [] };
 
   constructor(modules: WarningsModules) {
     this.#modules = modules;
-    const help = "Paths to other nodes that lose packets, and published ports that this node cannot hold.";
+    const help = "Faults of the overlay networks of this node.";
     this.#count = modules.metrics.gauge("skep_worker_network_warnings", help, ["kind"]);
   }
 
@@ -32,7 +35,8 @@ export class Warnings {
   }
 
   /** Replaces all warnings of this kind. */
-  set(kind: Kind, texts: readonly string[]): void {
+  set(kind: Kind, whole: readonly string[]): void {
+    const texts = whole.map((text) => text.slice(0, lengthMax));
     const { log, changed } = this.#modules;
     const [before, after] = [this.#shown[kind], [...texts].sort().slice(0, shownMax)];
     this.#count.set(texts.length, { kind });

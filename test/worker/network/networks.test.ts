@@ -24,6 +24,7 @@ class Node {
   readonly said: string[] = [];
   networks: Networks;
   #life = new AbortController();
+  warnings: readonly string[] = [];
   #number = 0;
 
   constructor() {
@@ -49,6 +50,7 @@ class Node {
       random: new SeededRandom(2),
       log: { ...silentLog, info: (message) => this.said.push(message) },
       metrics: silentMetrics,
+      warnings: { set: (_kind, texts) => void (this.warnings = texts) },
     });
   }
 

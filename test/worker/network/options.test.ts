@@ -12,7 +12,6 @@ import {
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import { withNameserver } from "../../../src/worker/network/attach/adapt.js";
 import { Attachments } from "../../../src/worker/network/attach/attachments.js";
-import { type Answered, probePaths } from "../../../src/worker/network/path-probe.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
 import { wantedTunnel } from "../../../src/worker/network/tunnel/tables.js";
 import { aHead, own } from "./support.js";
@@ -50,27 +49,6 @@ describe("names", () => {
     expect(changed.match(/(?<=nameserver ).*/g)).toEqual(["10.0.2.1", "127.0.0.11"]);
     expect(withNameserver(changed, undefined)).toBe(text);
   });
-});
-
-test("the probe warns of a path at its second loss, until the path works, and then rests", async () => {
-  const clock = new VirtualClock();
-  const rows = network({}, {}, { host: own }, { host: "10.30.0.3", state: EndpointState.LOST });
-  const answers: Answered[] = ["none", "none", "all", "all"];
-  let shown: readonly string[] = [];
-  const set = (_kind: string, texts: readonly string[]): void => {
-    shown = texts;
-  };
-  const sendProbes = async (): Promise<Answered[]> => answers.splice(0, 1);
-  void probePaths(
-    { clock, log: silentLog, networks: () => [rows], local: () => own, warnings: { set }, sendProbes },
-    signal,
-  );
-  await clock.advance(4_000);
-  expect(shown).toEqual([]);
-  await clock.advance(3_000);
-  expect(shown).toEqual([`all packets to ${peer} are lost: check that UDP port 4789 is open in both directions`]);
-  await clock.advance(60_000);
-  expect([shown, answers]).toEqual([[], ["all"]]);
 });
 
 describe("the report of plain containers", () => {

@@ -4,7 +4,7 @@ import { balancerAddress, uplinkAddress } from "../uplink.js";
 import { containerHost } from "./containers.js";
 import { HostKernel } from "./kernel.js";
 import { connectToNameServer } from "./name-server/link.js";
-import { sendProbes } from "./probes.js";
+import { ProbeSockets } from "./probes.js";
 import { Relay } from "./relay.js";
 import { Resolvers } from "./resolvers.js";
 
@@ -12,11 +12,12 @@ import { Resolvers } from "./resolvers.js";
 export function openHostNetwork(): HostNetwork {
   const relay = new Relay({ target: balancerAddress, source: uplinkAddress });
   const resolvers = new Resolvers();
+  const probes = new ProbeSockets();
   return {
     connections: countConnections,
     kernel: new HostKernel(),
     containers: containerHost,
-    sendProbes,
+    sendProbes: (targets) => probes.send(targets),
     listen: (at) => relay.listen(at),
     names: { connect: connectToNameServer, settings: () => resolvers.read() },
   };

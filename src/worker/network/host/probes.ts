@@ -1,32 +1,101 @@
-// Sends the packets of the path probe. Node opens no socket in another namespace, so a short-lived process sends them.
+// Sends the packets of the path probe. Node opens no socket in another namespace, so a short-lived process opens the
+// sockets in the balancer and hands them over. They are kept, so a round starts no process.
 
+import { spawn } from "node:child_process";
+import type { Socket } from "node:dgram";
+import { once } from "node:events";
+import { stat } from "node:fs/promises";
 import { inBalancer } from "../batch.js";
-import type { Answered, SendProbes } from "../path-probe.js";
-import { output } from "./programs.js";
+import type { Answered, ProbeTarget } from "../path-probe.js";
+import { balancerNamespace } from "../uplink.js";
 
-/**
- * A balancer answers a datagram with "port unreachable", which a connected socket reports as ECONNREFUSED. Each size
- * gets three tries, because a kernel sends at most six such answers at once. IP and UDP add 28 bytes.
- */
-const program = `
-const arrives = (ip, bytes) => new Promise((resolve) => {
+/** A balancer rejects datagrams to this port with "port unreachable". A connected socket reports ECONNREFUSED. */
+const discardPort = 9;
+/** The bytes of the IP and UDP headers. */
+const headerBytes = 28;
+/** Each size is sent twice, with this wait after each packet. Earlier releases give one answer a second. */
+const answerMs = 500;
+const openMs = 30_000;
+/** Sockets are opened in steps of this many, so that not every new peer starts a process. */
+const socketsStep = 8;
+
+const opener = `
+const open = (left) => {
+  if (left === 0) return process.exit();
   const socket = require("node:dgram").createSocket("udp4");
-  const answer = (error) => error?.code === "ECONNREFUSED" && resolve(true);
-  socket.on("error", answer);
-  const send = (left) => {
-    if (left === 0) return resolve(false);
-    socket.send(Buffer.alloc(bytes), answer);
-    setTimeout(send, 400, left - 1);
-  };
-  socket.connect(9, ip, (error) => send(error ? 0 : 3));
-});
-const probe = async ({ ip, mtu }) => (await arrives(ip, mtu - 28)) ? "all" : (await arrives(ip, 1)) ? "small" : "none";
-Promise.all(JSON.parse(process.argv[1]).map(probe)).then((answers) => {
-  process.stdout.write(JSON.stringify(answers), () => process.exit());
-});
+  socket.bind(0, () => process.send("socket", socket));
+  process.once("message", () => open(left - 1));
+};
+process.on("disconnect", () => process.exit(1));
+open(Number(process.argv[1]));
 `;
 
-export const sendProbes: SendProbes = async (targets) => {
-  const text = await output(inBalancer({ command: [process.execPath, "--eval", program, JSON.stringify(targets)] }));
-  return JSON.parse(text) as readonly Answered[];
-};
+export class ProbeSockets {
+  readonly #sockets: Socket[] = [];
+  /** The inode of the sockets' namespace. */
+  #namespace = 0;
+
+  /** Calls must not overlap. */
+  async send(targets: readonly ProbeTarget[]): Promise<readonly Answered[]> {
+    if (targets.length === 0 && this.#sockets.length === 0) return [];
+    // A socket keeps its namespace alive, so it must go when the balancer is removed or replaced.
+    const namespace = await stat(`/run/netns/${balancerNamespace}`).then(
+      ({ ino }) => ino,
+      () => 0,
+    );
+    if (namespace !== this.#namespace) for (const socket of this.#sockets.splice(0)) socket.close();
+    this.#namespace = namespace;
+    const missing = targets.length - this.#sockets.length;
+    if (missing > 0) await this.#open(Math.ceil(missing / socketsStep) * socketsStep);
+    return await Promise.all(targets.map((target, at) => probe(this.#sockets[at] as Socket, target)));
+  }
+
+  async #open(count: number): Promise<void> {
+    const [program, ...words] = inBalancer({ command: [process.execPath, "--eval", opener, String(count)] }).command;
+    const child = spawn(program, words, {
+      stdio: ["ignore", "ignore", "ignore", "ipc"],
+      timeout: openMs,
+      killSignal: "SIGKILL",
+    });
+    child.on("message", (_, handle) => {
+      const socket = handle as Socket | undefined;
+      if (!socket) return void child.kill("SIGKILL");
+      this.#sockets.push(socket.on("error", () => undefined).unref());
+      child.send("next", () => undefined);
+    });
+    const [code] = await once(child, "exit");
+    if (code !== 0) throw new Error(`no socket opens in the namespace ${balancerNamespace}`);
+  }
+}
+
+function probe(socket: Socket, { ip, mtu }: ProbeTarget): Promise<Answered> {
+  const tries = ["all", "all", "small", "small"] as const;
+  return new Promise((resolve) => {
+    let sent = 0;
+    let timer: NodeJS.Timeout | undefined;
+    let isOver = false;
+    const end = (answered: Answered): void => {
+      if (isOver) return;
+      isOver = true;
+      clearTimeout(timer);
+      socket.off("error", onError);
+      socket.disconnect();
+      resolve(answered);
+    };
+    const onError = (error: NodeJS.ErrnoException | null): void => {
+      if (error?.code === "ECONNREFUSED") end(tries[sent - 1] ?? "all");
+    };
+    const sendNext = (): void => {
+      if (isOver) return;
+      if (sent === tries.length) return end("none");
+      socket.send(Buffer.alloc(tries[sent++] === "all" ? mtu - headerBytes : 1), onError);
+      // After a pause of the process, timers run before sockets are read. An answer that waits must count.
+      timer = setTimeout(() => setImmediate(sendNext), answerMs).unref();
+    };
+    socket.connect(discardPort, ip, (error?: Error) => {
+      if (error) return resolve("none");
+      socket.on("error", onError);
+      sendNext();
+    });
+  });
+}
