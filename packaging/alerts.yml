@@ -82,6 +82,13 @@ groups:
         annotations:
           summary: "Nodes that are down: {{ $value }}. Run: skep node ls"
 
+      - alert: SkepNetworkWarning
+        expr: max without (instance) (skep_node_network_warnings) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The network of {{ $labels.node }} has a fault. Run: skep node inspect --pretty {{ $labels.node }}"
+
       - alert: SkepVolumeProblem
         expr: max without (instance) (skep_volume_problems) > 0
         for: 2m

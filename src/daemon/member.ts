@@ -121,6 +121,10 @@ export class Member {
     return this.#worker.isConnected;
   }
 
+  get networkWarnings(): readonly string[] {
+    return this.#worker.networkWarnings;
+  }
+
   get leftovers(): readonly Leftover[] {
     return this.#worker.leftovers;
   }

@@ -128,7 +128,7 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
 
 async function containerWarnings(member: Member | undefined): Promise<readonly string[]> {
   if (member === undefined) return [];
-  const leftovers = leftoverTexts(member.leftovers);
+  const leftovers = [...leftoverTexts(member.leftovers), ...member.networkWarnings];
   if (member.isConnected) return leftovers;
   return [noSessionText(await member.standing(AbortSignal.timeout(engineMs)).catch(() => undefined)), ...leftovers];
 }

@@ -28,12 +28,19 @@ export interface Explanation {
   readonly Data?: ExplainedData;
   /** Whether tasks see the real client, in whole sentences. Absent: the service does not ask for that. */
   readonly ClientAddress?: string;
+  /** Absent: no node in the overlay networks of the service has a warning. */
+  readonly NetworkWarnings?: readonly ExplainedNetworkWarning[];
   /** How much was left out of the lists above. */
   readonly LeftOut: { readonly Waits: number; readonly Failures: number };
   /** Commands and instructions, the most promising first. */
   readonly WouldHelp: readonly string[];
   /** Only with `?output=true`: the last output of a few tasks that fail or do not become healthy. */
   readonly Outputs?: readonly TaskOutput[];
+}
+
+export interface ExplainedNetworkWarning {
+  readonly Node: string;
+  readonly Warnings: readonly string[];
 }
 
 /** The values of the task's secrets are masked in all lines. */

@@ -47,6 +47,8 @@ export interface NodeOverview {
   readonly Labels: Labels;
   readonly Capacity: Capacity;
   readonly Reserved: Capacity;
+  /** Absent: none. */
+  readonly NetworkWarnings?: readonly string[];
 }
 
 export interface ServiceOverview {

@@ -1,8 +1,9 @@
-// Offers the task counts and the update state of each service to Prometheus. Only the leader offers them, so that a
-// sum over all managers counts each service once.
+// Offers the task counts and the update state of each service to Prometheus, and the network warnings of each node.
+// Only the leader offers them, so that a sum over all managers counts each once.
 
 import { type Collect, type Metrics, Wake } from "../base/index.js";
 import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
+import { networkWarnings, nodeName } from "../model/index.js";
 import { specOf, type View } from "../store/index.js";
 import { countTasks } from "./control/index.js";
 
@@ -39,6 +40,11 @@ export class ServiceMetrics {
       "skep_service_update_state",
       "1 for the state of a service's last update.",
       each(({ updateStatus }) => [[1, { state: stateWord(updateStatus?.state) }]]),
+    );
+    metrics.collected("skep_node_network_warnings", "Network warnings of a node that has any.", () =>
+      (signal.aborted ? [] : [...view.table("node").all()])
+        .map((node) => ({ labels: { node: nodeName(node), node_id: node.id }, value: networkWarnings(node).length }))
+        .filter(({ value }) => value > 0),
     );
     await new Wake().wait(signal);
   }

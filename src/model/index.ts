@@ -42,6 +42,7 @@ export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
+export { networkWarnings } from "./network-warnings.js";
 export { endedInOutage, isAnswering, isStranded } from "./outage.js";
 export { expandPayload, type PayloadSources } from "./payload-template.js";
 export * from "./payloads.js";

@@ -78,7 +78,7 @@ onRealHosts("the health of overlay networks", () => {
       for (const line of lines) expect(listed).toContain(line);
     });
     for (const line of lines) expect(await skep(manager, "service explain web")).toContain(line);
-    expect(await skep(manager, "top --once")).toContain("all packets to");
+    expect(await skep(manager, "top")).toContain("all packets to");
     expect(await metrics(manager)).toMatch(/^skep_node_network_warnings\{node="h2".*\} 1$/m);
     expect(await metrics(worker)).toContain('skep_worker_network_warnings{kind="path"} 1');
     for (const host of hosts.all)

@@ -164,3 +164,21 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations: { summary: "Unreachable managers: 1. Run: skep node ls" }
+
+  - name: a network warning lasts through a change of the leader, and a short one raises no alert
+    interval: 30s
+    input_series:
+      - series: 'skep_node_network_warnings{instance="m1",node="w1",node_id="a"}'
+        values: 2 2 stale
+      - series: 'skep_node_network_warnings{instance="m2",node="w1",node_id="a"}'
+        values: _ _ 2 2 stale
+      - series: 'skep_node_network_warnings{instance="m1",node="w2",node_id="b"}'
+        values: 1 1 stale
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: SkepNetworkWarning
+        exp_alerts:
+          - exp_labels: { severity: warning, node: w1, node_id: a }
+            exp_annotations: { summary: "The network of w1 has a fault. Run: skep node inspect --pretty w1" }
+      - eval_time: 2m
+        alertname: SkepNetworkWarning

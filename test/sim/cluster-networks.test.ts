@@ -64,6 +64,22 @@ async function published(): Promise<SimCluster> {
   return cluster;
 }
 
+test("a node that is cut off keeps connections on its own tasks without a leader, until the cut ends", async () => {
+  const cluster = await networked();
+  const host = cluster.host("w1");
+  const backends = () => [...(host.kernel.balancerRules?.frontends.values() ?? [])].flat();
+  const own = cluster.running("web").find((each) => each.host === "w1")?.places[0]?.ip;
+  const ends = ["m1", "w2"].map((other) => cluster.network.cut(other, "w1"));
+  await cluster.eventually("w1 avoids w2", () => backends().length === 1, 25_000);
+  expect([backends(), host.networkWarnings]).toEqual([[own], [expect.stringContaining("all packets to 10.0.0.3")]]);
+  for (const end of ends) end();
+  await cluster.eventually(
+    "w1 takes w2 back",
+    () => backends().length === 2 && host.networkWarnings.length === 0,
+    60_000,
+  );
+});
+
 describe("a bug in overlay networks is found", () => {
   test("no bug, nothing found", async () => {
     const cluster = await published();

@@ -21,11 +21,12 @@ const stuckAfterMs = 60_000;
 /** These waits for data end by themselves. */
 const passingCauses = ["asking", "moving", "unavailable"];
 
-export function nodeHealth({ State, Manager, Availability, Message, Since }: NodeOverview, nowMs: number): Health {
+export function nodeHealth(node: NodeOverview, nowMs: number): Health {
+  const { State, Manager, Availability, Message, Since, NetworkWarnings } = node;
   // A node is unknown from its join until its first session.
   if (State === "unknown" && nowMs - Since <= stuckAfterMs) return "busy";
   if (State === "down") return "failed";
-  if (State !== "ready" || Manager === "unreachable" || Message !== "") return "warning";
+  if (State !== "ready" || Manager === "unreachable" || Message !== "" || NetworkWarnings) return "warning";
   return Availability === "active" ? "ok" : "idle";
 }
 
@@ -96,6 +97,7 @@ export function nodeProblem(node: NodeOverview, nowMs: number): Problem {
     title: State === "ready" ? `${Name} works only in part.` : `${Name} is ${State}.`,
     reasons: [
       ...(Message === "" ? [] : [`Status: ${Message}.`]),
+      ...(node.NetworkWarnings ?? []).map((warning) => `Network: ${warning}.`),
       ...(Manager === "unreachable" ? ["The other managers cannot reach this manager."] : []),
     ],
     wouldHelp: [`'skep system status' on ${Name}`, ...(State === "down" ? [`${removal} if it is gone for good`] : [])],

@@ -13,6 +13,7 @@ import { failuresOf } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
 import { modeWord, timeText } from "./names.js";
+import { explainNetworkWarnings } from "./network-warnings.js";
 import { explainUpdate } from "./update.js";
 import { waitsOf } from "./waits.js";
 
@@ -28,6 +29,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const clientAddress = explainClientAddress(view, spec, tasks);
   const update = explainUpdate(service, spec, blocked);
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, slotsOf(tasks), nowMs);
+  const NetworkWarnings = explainNetworkWarnings(view, spec);
   return {
     At: timeText(nowMs),
     ID: service.id,
@@ -42,6 +44,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     Lacking: spec.mode?.$case === "global" ? lackingNodes(view, service, spec, tasks) : [],
     ...(data && { Data: data }),
     ...(clientAddress && { ClientAddress: clientAddress }),
+    ...(NetworkWarnings.length > 0 && { NetworkWarnings }),
     LeftOut: { Waits: leftOut, Failures: failuresLeftOut },
     WouldHelp: [
       ...new Set([...excessHints(service, spec), ...globalHints(view, service, spec), ...hints, ...dataHints]),

@@ -16,7 +16,16 @@ import {
   type TaskOverview,
 } from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
-import { isOnNode, isStranded, nodeName, shownSlot, stateOf, stateText, statusAtMs } from "../../model/index.js";
+import {
+  isOnNode,
+  isStranded,
+  networkWarnings,
+  nodeName,
+  shownSlot,
+  stateOf,
+  stateText,
+  statusAtMs,
+} from "../../model/index.js";
 import { networkIdsOf, revisionOf, taskSpecOf, type View } from "../../store/index.js";
 import type { ManagerStatus } from "../control/index.js";
 import { explain } from "./explain.js";
@@ -41,6 +50,7 @@ export function nodeOverview(view: View, node: Node, manager: ManagerStatus | un
     Labels: node.spec?.annotations?.labels ?? {},
     Capacity: { NanoCPUs: resources?.nanoCpus ?? 0, MemoryBytes: resources?.memoryBytes ?? 0 },
     Reserved: reservedOn(view, node),
+    ...(networkWarnings(node).length > 0 && { NetworkWarnings: networkWarnings(node) }),
   };
 }
 

@@ -36,6 +36,10 @@ export class SimBalancer {
   }
 
   /** The namespace ends. */
+  has(vni: number): boolean {
+    return this.#interfaces.has(vni);
+  }
+
   forget(): void {
     this.#interfaces.clear();
     this.flush();

@@ -11,6 +11,7 @@ import {
   MemoryFolder,
   MemoryState,
   memoryVolumeFiles,
+  type SendProbes,
   Worker,
 } from "../../worker/index.js";
 import { OwnClock } from "../own-clock.js";
@@ -65,6 +66,7 @@ export interface SimHostModules extends LinkEvents {
   /** Called with the cluster's state from the leader, which includes the node's own row. */
   readonly stateChanged?: (state: SessionState) => void;
   readonly onEngineCall: OnEngineCall;
+  readonly sendProbes?: SendProbes;
   readonly onKernelChange?: (what: string) => void;
   /** The daemon ended with an error, and was not killed. */
   readonly onBroken: (error: unknown) => void;
@@ -147,6 +149,10 @@ export class SimHost {
   /** The overlay networks it remembers, with their encoded rows. */
   async rememberedNetworks(): Promise<LocalContent["networks"]> {
     return (await this.#state.load()).networks;
+  }
+
+  get networkWarnings(): readonly string[] {
+    return this.#daemon?.worker.networkWarnings ?? [];
   }
 
   get isPowered(): boolean {
@@ -340,7 +346,7 @@ export class SimHost {
   }
 
   #makeWorker(program: SimProgram): Worker {
-    const { random, log, onEngineCall } = this.#modules;
+    const { random, log, onEngineCall, sendProbes } = this.#modules;
     const { nodeId, clusterId, address } = this.#options;
     const state = this.#state;
     return new Worker(
@@ -348,6 +354,7 @@ export class SimHost {
       {
         engine: engineSeenBy(program, this.engine, onEngineCall),
         kernel: this.kernel.seenBy(program, this.clock),
+        ...(sendProbes && { sendProbes: (targets) => program.call(() => sendProbes(targets)) }),
         connections: () => program.call(() => Promise.resolve(this.connections)),
         state: {
           load: () => program.call(() => state.load()),

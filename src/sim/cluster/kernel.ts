@@ -32,6 +32,8 @@ interface Port {
 export class SimKernel {
   /** The number of changes, so that frequent readers know whether to read again. */
   changes = 0;
+  /** Whether another firewall of the host drops incoming VXLAN packets. */
+  dropsVxlan = false;
   readonly #address: string;
   readonly #engine: EmbeddedEngine;
   readonly #ports = new Map<number, Port>();
@@ -88,6 +90,13 @@ export class SimKernel {
   /** Whether the daemon last found changes that were not its own. */
   get wasFoundAltered(): boolean {
     return this.#wasFoundAltered;
+  }
+
+  /** Whether the balancer gets the packets of this peer in this network. */
+  answers(vni: number, peer: string): boolean {
+    if (this.dropsVxlan || !this.#balancer.rules || this.#firewall?.peers.has(peer) === false) return false;
+    const bridge = this.#bridgeOf(vni);
+    return bridge !== undefined && this.#ports.get(vni)?.bridge === bridge && this.#balancer.has(vni);
   }
 
   /** Makes every change take longer. */

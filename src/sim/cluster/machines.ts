@@ -17,6 +17,7 @@ import { SimManagers } from "./managers.js";
 import { addressOf, firstManager, SimNetwork } from "./network.js";
 import { Observer } from "./observer.js";
 import { simPki } from "./pki.js";
+import { probesOf } from "./probes.js";
 import { RaftLines } from "./raft-lines.js";
 import type { Trace } from "./trace.js";
 
@@ -142,6 +143,7 @@ export class Machines {
           trace.say(`${name} engine`, `${verb} ${shown(host, what)}`);
           if (verb === "stop") checks.stops(host, what, this.hosts, this.instant);
         },
+        sendProbes: probesOf(name, this.#hosts, this.network),
         onKernelChange: (what) => {
           trace.say(`${name} kernel`, what);
           checks.kernelChanged(host, this.managers.store);

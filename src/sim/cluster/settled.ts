@@ -95,6 +95,9 @@ export function unsettledNetworks({ store, members }: SimCluster, { networks }: 
   for (const host of members) {
     const problem = unequalTables(host, store);
     if (problem !== undefined) return problem;
+    const stored = store.table("node").get(host.nodeId)?.description?.overlay?.warnings?.texts ?? [];
+    const [warning] = [...host.networkWarnings, ...stored];
+    if (warning !== undefined) return `${host.name} still warns: ${warning}`;
   }
   return leakedAddress(store);
 }

@@ -1,6 +1,6 @@
 // The networks of a node with an embedded engine and a kernel in memory: changes by the leader and by other programs.
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { silentLog, silentMetrics } from "../../../src/base/index.js";
 import { EmbeddedEngine } from "../../../src/engine/index.js";
 import type { NetworkPart } from "../../../src/gen/skep/v1/dispatcher.js";
@@ -336,6 +336,50 @@ describe("what fails", () => {
     node.kernel.refuses = undefined;
     await node.clock.advance(15_000);
     expect(await node.networks.joining(place, signal)).toMatchObject({ places: [{}] });
+  });
+
+  test("a kernel that cannot be read still gets changes, and the node warns until it can", async () => {
+    const node = await Node.start();
+    await node.tell(aWhole("n1", aHead(), rows));
+    const read = vi.spyOn(node.kernel, "read").mockRejectedValue(new Error("ip: ended by SIGSEGV"));
+    await node.clock.advance(28_000);
+    expect(node.warnings).toEqual(["cannot read the network settings of the kernel: ip: ended by SIGSEGV"]);
+    expect(await node.tell(aWhole("n1", aHead(), [...rows, aRow("10.0.1.13", "10.30.0.3")]))).toBe(true);
+    expect(Object.keys(node.remote)).toEqual(["10.0.1.12", "10.0.1.13"]);
+    read.mockRestore();
+    await node.clock.advance(15_000);
+    expect(node.warnings).toEqual([]);
+  });
+
+  test("a kernel that refuses a change is a warning only when that lasts", async () => {
+    const node = await Node.start();
+    node.kernel.refuses = 4097;
+    await node.tell(aWhole("n1", aHead(), rows));
+    expect(node.warnings).toEqual([]);
+    await node.clock.advance(7_000);
+    expect(node.warnings).toEqual([expect.stringMatching(/^cannot change .* kernel: ip: No buffer space available/)]);
+    node.kernel.refuses = undefined;
+    await node.clock.advance(15_000);
+    expect(node.warnings).toEqual([]);
+  });
+
+  test("a command that hangs is a warning", async () => {
+    const node = await Node.start();
+    await node.tell(aWhole("n1", aHead(), rows));
+    vi.spyOn(node.kernel, "read").mockReturnValue(new Promise(() => {}));
+    await node.clock.advance(28_000);
+    expect(node.warnings).toEqual(["a command that reads or changes the kernel does not end"]);
+  });
+
+  test("a node that restarts with networks and without a program warns, and goes on after the repair", async () => {
+    const node = await Node.start();
+    await node.tell(aWhole("n1", aHead(), rows));
+    node.kernel.missing = "the program nft does not work here: not installed";
+    await node.restart();
+    expect(node.warnings).toEqual([`cannot update overlay networks: ${node.kernel.missing}`]);
+    node.kernel.missing = "";
+    await node.clock.advance(11_000);
+    expect([node.warnings, await node.tell(aWhole("n1", aHead(), rows))]).toEqual([[], true]);
   });
 
   test("a node that cannot take part says why to its tasks", async () => {

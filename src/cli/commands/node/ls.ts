@@ -7,6 +7,7 @@ import { filter } from "../../flags/filter.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
 import { capital, compareNatural } from "../../words.js";
+import { networkWarningLine } from "./warnings.js";
 
 export const ls = verb({
   name: "ls",
@@ -21,6 +22,10 @@ export const ls = verb({
     const info = nodes.length > 0 && !quiet ? await client.get<Info>("/info") : undefined;
     const sorted = nodes.toSorted((a, b) => compareNatural(a.Description.Hostname ?? "", b.Description.Hostname ?? ""));
     world.stdout.write(renderListing(listing(info), sorted, { format: flags.format, quiet }));
+    for (const { ID, Status, Description } of quiet ? [] : sorted) {
+      const warnings = Status.State === "down" ? [] : (Description.Overlay?.Warnings ?? []);
+      if (warnings.length > 0) world.stderr.write(`${networkWarningLine(Description.Hostname ?? ID, warnings)}\n`);
+    }
     return undefined;
   },
 });

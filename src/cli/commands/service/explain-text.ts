@@ -10,6 +10,7 @@ import type {
 } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
 import { humanDuration, timeOf } from "../../words.js";
+import { networkWarningLine } from "../node/warnings.js";
 import { dataLines } from "./data-text.js";
 import { nodeTable } from "./node-table.js";
 
@@ -28,6 +29,7 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...explanation.Lacking.map(lackingLine),
     ...(explanation.Data === undefined ? [] : dataLines(explanation.Data)),
     ...(explanation.ClientAddress === undefined ? [] : [explanation.ClientAddress]),
+    ...(explanation.NetworkWarnings ?? []).map(({ Node, Warnings }) => networkWarningLine(Node, Warnings)),
     ...helpLines(WouldHelp),
   ];
   return `${lines.join("\n")}\n`;

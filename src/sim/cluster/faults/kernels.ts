@@ -6,12 +6,15 @@ import { type Fault, type Faults, onHost } from "./fault.js";
 
 /** The time that each change then takes. */
 const slowMs = 400;
+/** The time in which nodes notice a lost peer. */
+const noticedMs = 20_000;
 
 export const kernelFaults: Faults = {
   "slow kernel": [1, slowKernel],
   "kernel refuses": [2, refuse],
   "alter tables": [3, alterTables],
   "remove bridge": [1, removeBridge],
+  "block vxlan": [1, blockVxlan],
 };
 
 function slowKernel(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
@@ -32,6 +35,16 @@ function refuse(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
     host.disturb();
     host.kernel.refuse(count);
     return { what: `the kernel of ${host.name} refuses ${count} changes` };
+  });
+}
+
+function blockVxlan(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
+  return onHost(cluster, random, ({ name, kernel }) => {
+    kernel.dropsVxlan = true;
+    const end = (): void => {
+      kernel.dropsVxlan = false;
+    };
+    return { what: `a firewall drops the VXLAN packets to ${name}`, end, extraMs: noticedMs };
   });
 }
 

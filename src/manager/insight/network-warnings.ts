@@ -1,0 +1,23 @@
+// Finds the network warnings that concern a service: those of the nodes in its overlay networks.
+
+import type { ExplainedNetworkWarning } from "../../docker/index.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { networkWarnings, nodeName } from "../../model/index.js";
+import { networkIdsOf, type View } from "../../store/index.js";
+import { naturally } from "./names.js";
+
+/** The maximum number of nodes in one explanation. */
+const nodesMax = 10;
+
+/** The nodes with the most warnings come first, because a node that is cut off has a warning for each peer. */
+export function explainNetworkWarnings(view: View, spec: ServiceSpec): readonly ExplainedNetworkWarning[] {
+  const addresses = view.table("address");
+  const networkIds = new Set(networkIdsOf(view, spec));
+  if (networkIds.size === 0) return [];
+  return [...view.table("node").all()]
+    .filter((node) => networkWarnings(node).length > 0)
+    .filter(({ id }) => [...addresses.by("owner", id)].some(({ networkId }) => networkIds.has(networkId)))
+    .map((node) => ({ Node: nodeName(node), Warnings: networkWarnings(node) }))
+    .sort((a, b) => b.Warnings.length - a.Warnings.length || naturally(a.Node, b.Node))
+    .slice(0, nodesMax);
+}

@@ -1,0 +1,25 @@
+// The path probes of a simulated host. They follow the kernels' tables, the lines, and the hosts' own firewalls.
+
+import { sleep } from "../../base/index.js";
+import type { SendProbes } from "../../worker/index.js";
+import type { SimHost } from "./host.js";
+import { addressOf, type SimNetwork } from "./network.js";
+
+/** The time until a real probe gives up. */
+const lostMs = 2_000;
+
+export function probesOf(name: string, hosts: ReadonlyMap<string, SimHost>, network: SimNetwork): SendProbes {
+  const isAnswered = (from: SimHost, vni: number, ip: string): boolean => {
+    const address = from.kernel.networks.get(vni)?.remote.get(ip);
+    const to = [...hosts.values()].find((host) => addressOf(host.name) === address);
+    if (!to?.isPowered || !network.carries(name, to.name) || !network.carries(to.name, name)) return false;
+    return from.kernel.answers(vni, addressOf(to.name)) && to.kernel.answers(vni, addressOf(name));
+  };
+  return async (targets) => {
+    const from = hosts.get(name);
+    if (!from) return [];
+    const answers = () => targets.map(({ vni, ip }) => (isAnswered(from, vni, ip) ? "all" : "none"));
+    if (answers().includes("none")) await sleep(from.clock, lostMs);
+    return answers();
+  };
+}
