@@ -76,6 +76,7 @@ const overlay = table("skep.Overlay", {
   DataPathAddr: text("dataPathAddr"),
   EncryptionMissing: made("string", ({ encryptionMissing }: OverlayAbility) => encryptionMissing),
   Warnings: made("[]string", ({ warnings }: OverlayAbility) => warnings?.texts),
+  Notices: made("[]string", ({ warnings }: OverlayAbility) => warnings?.notices),
 });
 
 /** Its structs are always present, whatever the node left out. */

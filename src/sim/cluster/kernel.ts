@@ -95,7 +95,7 @@ export class SimKernel {
   /** Whether the balancer gets the packets of this peer in this network. */
   answers(vni: number, peer: string): boolean {
     if (this.dropsVxlan || !this.#balancer.rules || this.#firewall?.peers.has(peer) === false) return false;
-    const bridge = this.#bridgeOf(vni);
+    const bridge = this.#gateways.deviceOf(vni);
     return bridge !== undefined && this.#ports.get(vni)?.bridge === bridge && this.#balancer.has(vni);
   }
 

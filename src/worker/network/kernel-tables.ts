@@ -159,7 +159,8 @@ export class KernelTables {
     const [have, flows] = await Promise.all([kernel.read(), kernel.countFlows?.()]);
     this.#flows.set(flows?.count ?? 0);
     this.#flowsMax.set(flows?.max ?? 0);
-    const repairs = applied ? changesBetween(have, applied) : [];
+    // The device of a bridge is made before its network has tables.
+    const repairs = applied ? changesBetween(have, applied).filter(({ kind }) => kind !== "remove bridge") : [];
     if (repairs.length > 0) {
       this.#repairs.add();
       const kinds = [...new Set(repairs.map(({ kind }) => kind))].join(", ");

@@ -174,6 +174,7 @@ export class Reconciler {
     });
     const { fault } = this.#tables;
     warnings.set("kernel", fault === undefined ? ofBridges : [fault, ...ofBridges]);
+    warnings.set("bridge", this.#changeOver.warnings);
   }
 
   /** Starts a round when the previous round has ended. */

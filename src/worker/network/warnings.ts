@@ -10,7 +10,8 @@ const shownMax = 10;
 /** The maximum length of a warning, which may quote the error of a program. */
 const lengthMax = 400;
 
-type Kind = "kernel" | "path" | "port";
+/** `bridge` is about a network that works, so its texts are only notices. */
+type Kind = "bridge" | "kernel" | "path" | "port";
 
 interface WarningsModules {
   readonly log: Log;
@@ -21,7 +22,7 @@ interface WarningsModules {
 export class Warnings {
   readonly #modules: WarningsModules;
   readonly #count: Gauge;
-  readonly #shown: Record<Kind, readonly string[]> = { kernel: [], path: [], port: [] };
+  readonly #shown: Record<Kind, readonly string[]> = { bridge: [], kernel: [], path: [], port: [] };
 
   constructor(modules: WarningsModules) {
     this.#modules = modules;
@@ -30,8 +31,9 @@ export class Warnings {
   }
 
   get shown(): OverlayWarnings | undefined {
-    const texts = Object.values(this.#shown).flat();
-    return texts.length > 0 ? { texts } : undefined;
+    const { bridge: notices, ...faults } = this.#shown;
+    const texts = Object.values(faults).flat();
+    return texts.length + notices.length > 0 ? { texts, notices } : undefined;
   }
 
   /** Replaces all warnings of this kind. */

@@ -50,7 +50,7 @@ class Node {
       random: new SeededRandom(2),
       log: { ...silentLog, info: (message) => this.said.push(message) },
       metrics: silentMetrics,
-      warnings: { set: (_kind, texts) => void (this.warnings = texts) },
+      warnings: { set: (kind, texts) => void (kind === "kernel" && (this.warnings = texts)) },
     });
   }
 

@@ -77,6 +77,7 @@ function overlayLines({ Description: { Overlay } }: Node): string[] {
     ` Data Path:\t\t${Overlay.DataPathAddr ?? ""}`,
     ` Encryption:\t\t${Overlay.EncryptionMissing ? `No (${Overlay.EncryptionMissing})` : "WireGuard"}`,
     ...(Overlay.Warnings ?? []).map((warning) => ` Warning:\t\t${warning}`),
+    ...(Overlay.Notices ?? []).map((notice) => ` Notice:\t\t${notice}`),
   ];
 }
 

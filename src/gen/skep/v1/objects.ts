@@ -200,6 +200,8 @@ export interface LegacyBridges {
 /** Faults that only a person can repair, one sentence each. */
 export interface OverlayWarnings {
   readonly texts: readonly string[];
+  /** Advice about networks that work. Only `node inspect` shows it. */
+  readonly notices: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1236,13 +1238,16 @@ export const LegacyBridges = {
 };
 
 function createBaseOverlayWarnings(): OverlayWarnings {
-  return { texts: [] };
+  return { texts: [], notices: [] };
 }
 
 export const OverlayWarnings = {
   encode(message: OverlayWarnings, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     for (const v of message.texts) {
       writer.uint32(10).string(v!);
+    }
+    for (const v of message.notices) {
+      writer.uint32(18).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1262,6 +1267,13 @@ export const OverlayWarnings = {
 
           message.texts.push(reader.string());
           continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.notices.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1278,6 +1290,7 @@ export const OverlayWarnings = {
     const message = createBaseOverlayWarnings() as any;
     copyUnknown(object, message);
     message.texts = object.texts?.map((e) => e) || [];
+    message.notices = object.notices?.map((e) => e) || [];
     return message;
   },
 };
