@@ -84,6 +84,12 @@ onRealHosts("the health of overlay networks", () => {
     for (const host of hosts.all)
       await soon("only the own task answers", async () => expect(await answering(host)).toEqual([host.name]));
     expect(await shell(manager, `cat ${localnet}; ${inBalancer} cat ${filter}`)).toBe("1\n0");
+    const [task] = await worker.containers(["com.docker.swarm.service.name=web"]);
+    const { stdout } = await worker.docker(
+      ["exec", task?.id ?? "", "sh", "-c", "for n in 1 2 3 4 5 6; do wget -T3 -qO- tasks.web; done"],
+      { to: "engine" },
+    );
+    expect(stdout.match(/on h\d/g), "the name leads only to reachable tasks").toEqual(Array(6).fill("on h2"));
 
     await repair();
     await soon("the warnings end", async () => expect(await skep(manager, "node ls")).not.toContain("WARNING"));

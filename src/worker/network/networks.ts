@@ -203,8 +203,11 @@ export class Networks {
       sendProbes,
       local: this.#ability.dataPathAddr,
       networks: () => [...this.rows.values()].filter((network) => this.#reconciler.hasInterface(network)),
-      // The cause may be in this node's own kernel, so the round is a sweep.
-      changed: () => this.#reconciler.invalidate(),
+      changed: () => {
+        this.#names.changed();
+        // The cause may be in this node's own kernel, so the round is a sweep.
+        this.#reconciler.invalidate();
+      },
     }).run(signal);
   }
 

@@ -4,10 +4,10 @@
 import { spawn } from "node:child_process";
 import type { Socket } from "node:dgram";
 import { once } from "node:events";
-import { stat } from "node:fs/promises";
 import { inBalancer } from "../batch.js";
 import type { Answered, ProbeTarget } from "../path-probe.js";
 import { balancerNamespace } from "../uplink.js";
+import { namespaceId } from "./name-server/sockets.js";
 
 /** A balancer rejects datagrams to this port with "port unreachable". A connected socket reports ECONNREFUSED. */
 const discardPort = 9;
@@ -32,17 +32,13 @@ open(Number(process.argv[1]));
 
 export class ProbeSockets {
   readonly #sockets: Socket[] = [];
-  /** The inode of the sockets' namespace. */
-  #namespace = 0;
+  #namespace: string | undefined;
 
   /** Calls must not overlap. */
   async send(targets: readonly ProbeTarget[]): Promise<readonly Answered[]> {
     if (targets.length === 0 && this.#sockets.length === 0) return [];
     // A socket keeps its namespace alive, so it must go when the balancer is removed or replaced.
-    const namespace = await stat(`/run/netns/${balancerNamespace}`).then(
-      ({ ino }) => ino,
-      () => 0,
-    );
+    const namespace = namespaceId();
     if (namespace !== this.#namespace) for (const socket of this.#sockets.splice(0)) socket.close();
     this.#namespace = namespace;
     const missing = targets.length - this.#sockets.length;
@@ -51,7 +47,9 @@ export class ProbeSockets {
   }
 
   async #open(count: number): Promise<void> {
-    const [program, ...words] = inBalancer({ command: [process.execPath, "--eval", opener, String(count)] }).command;
+    // This path leads to the running Node, also after an upgrade has replaced its file.
+    const node = `/proc/${process.pid}/exe`;
+    const [program, ...words] = inBalancer({ command: [node, "--eval", opener, String(count)] }).command;
     const child = spawn(program, words, {
       stdio: ["ignore", "ignore", "ignore", "ipc"],
       timeout: openMs,
