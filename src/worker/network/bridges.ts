@@ -25,6 +25,7 @@ export interface WantedBridge {
 /**
  * The engine must not choose addresses, so its range contains only the gateway. It refuses a container that has no
  * address from the managers. The options keep the gateway's address and the engine's rules for the subnet off the host.
+ * Options with their usual value are named, too, because the engine's `default-network-opts` fill in the missing ones.
  */
 export function bridgeConfig({ id, head }: WantedBridge, name = head.name): CreateNetwork {
   const ipv6 = head.subnet6 ? [{ Subnet: head.subnet6, Gateway: ipv6Of(head, head.gateway) ?? "" }] : [];
@@ -32,14 +33,19 @@ export function bridgeConfig({ id, head }: WantedBridge, name = head.name): Crea
     Name: name,
     Driver: "bridge",
     Internal: head.internal,
-    ...(ipv6.length > 0 && { EnableIPv6: true }),
+    EnableIPv6: ipv6.length > 0,
     Labels: { [networkLabel]: id, [gatewayLabel]: "balancer" },
     Options: {
       [`${option}.name`]: bridgeName(head.vni),
       [`${option}.inhibit_ipv4`]: "true",
       [`${option}.enable_ip_masquerade`]: "false",
       [`${option}.gateway_mode_ipv4`]: "nat-unprotected",
-      ...(ipv6.length > 0 && { [`${option}.gateway_mode_ipv6`]: "nat-unprotected" }),
+      [`${option}.gateway_mode_ipv6`]: ipv6.length > 0 ? "nat-unprotected" : "nat",
+      [`${option}.enable_icc`]: "true",
+      [`${option}.host_binding_ipv4`]: "0.0.0.0",
+      "com.docker.network.container_iface_prefix": "eth",
+      "com.docker.network.enable_ipv4": "true",
+      "com.docker.network.enable_ipv6": String(ipv6.length > 0),
       "com.docker.network.driver.mtu": String(head.mtu),
     },
     IPAM: { Config: [{ Subnet: head.subnet, Gateway: head.gateway, IPRange: `${head.gateway}/32` }, ...ipv6] },
@@ -47,9 +53,9 @@ export function bridgeConfig({ id, head }: WantedBridge, name = head.name): Crea
 }
 
 /** Engine 27 knows the gateway modes, but not this value. It does not have the rules that the value turns off, either. */
-function withoutGatewayModes(config: CreateNetwork): CreateNetwork {
-  const options = Object.entries(config.Options).filter(([name]) => !name.startsWith(`${option}.gateway_mode_`));
-  return { ...config, Options: Object.fromEntries(options) };
+function withUsualGatewayModes(config: CreateNetwork): CreateNetwork {
+  const modes = { [`${option}.gateway_mode_ipv4`]: "nat", [`${option}.gateway_mode_ipv6`]: "nat" };
+  return { ...config, Options: { ...config.Options, ...modes } };
 }
 
 export class Bridges {
@@ -206,7 +212,7 @@ export class Bridges {
       return await this.#engine.createNetwork(config, signal);
     } catch (error) {
       if (!(error instanceof SwarmError && error.kind === "InvalidArgument")) throw error;
-      return await this.#engine.createNetwork(withoutGatewayModes(config), signal);
+      return await this.#engine.createNetwork(withUsualGatewayModes(config), signal);
     }
   }
 

@@ -102,6 +102,7 @@ describe("a network that a leader tells of", () => {
     expect(node.engine.localNetworks[0]?.config).toEqual({
       Name: "web",
       Driver: "bridge",
+      EnableIPv6: false,
       Internal: false,
       Labels: { [networkLabel]: "n1", "skep.gateway": "balancer" },
       Options: {
@@ -110,6 +111,12 @@ describe("a network that a leader tells of", () => {
         "com.docker.network.bridge.gateway_mode_ipv4": "nat-unprotected",
         "com.docker.network.bridge.name": "skn4097",
         "com.docker.network.driver.mtu": "1450",
+        "com.docker.network.bridge.gateway_mode_ipv6": "nat",
+        "com.docker.network.bridge.enable_icc": "true",
+        "com.docker.network.bridge.host_binding_ipv4": "0.0.0.0",
+        "com.docker.network.container_iface_prefix": "eth",
+        "com.docker.network.enable_ipv4": "true",
+        "com.docker.network.enable_ipv6": "false",
       },
       IPAM: { Config: [{ Subnet: "10.0.1.0/24", Gateway: "10.0.1.1", IPRange: "10.0.1.1/32" }] },
     });
