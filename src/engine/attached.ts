@@ -1,5 +1,7 @@
 // A plain container in overlay networks. The engine stores a mark with each such endpoint, so Skep stores nothing.
 
+import type { EndpointConfig } from "./engine.js";
+
 /** The driver option that marks an endpoint. Its value is `NETWORK ID/KEY`. */
 export const attachmentOption = "skep.attachment";
 
@@ -28,4 +30,8 @@ export interface AttachedEndpoint {
   /** The address that the engine gave the device. */
   readonly mac: string;
   readonly aliases: readonly string[];
+  /** The engine's id of the network; "": the engine finds it by name at the first start. */
+  readonly bridge: string;
+  /** The settings with which the container was connected. */
+  readonly config: EndpointConfig;
 }

@@ -1,6 +1,6 @@
 // Runs one task on this node: gets the next step from step.ts, carries it out on the engine, and repeats.
 
-import { backoffMs, messageOf, SwarmError, type Timer, Wake } from "../base/index.js";
+import { backoffMs, isKind, messageOf, SwarmError, type Timer, Wake } from "../base/index.js";
 import type { ContainerSummary, PullProgress } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
@@ -407,10 +407,13 @@ export class TaskRun {
   }
 
   async #start(signal: AbortSignal): Promise<void> {
-    // After a reboot the kernel has none of the networks' entries yet.
-    await this.#modules.joining(this.#assignment, this.#waits.signal);
-    if (this.#payloads) await this.#payloads.beforeStart(this.#waits.signal);
-    await this.#container.start(this.#waits.signal, this.#calls.signal);
+    await this.#startContainer().catch(async (error: unknown) => {
+      // A prune on the engine's socket may have deleted the container, or the bridge that it names.
+      if (!isKind(error, "NotFound") || this.#assignment.addresses.length === 0) throw error;
+      await this.#container.remove(signal);
+      await this.#prepare();
+      await this.#startContainer();
+    });
     this.#setInterrupted(false);
     this.#startedMs = this.#modules.clock.monotonic();
     await this.#look(signal);
@@ -418,6 +421,13 @@ export class TaskRun {
     if (this.#status.state !== TaskState.RUNNING) return;
     // For users the task was RUNNING all the time, although its process is new.
     this.#report({ state: TaskState.RUNNING, message: messages[TaskState.RUNNING] });
+  }
+
+  async #startContainer(): Promise<void> {
+    // After a reboot the kernel has none of the networks' entries yet.
+    await this.#modules.joining(this.#assignment, this.#waits.signal);
+    if (this.#payloads) await this.#payloads.beforeStart(this.#waits.signal);
+    await this.#container.start(this.#waits.signal, this.#calls.signal);
   }
 
   async #stop(isUnhealthy: boolean, signal: AbortSignal): Promise<void> {

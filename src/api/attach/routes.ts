@@ -14,12 +14,16 @@ import { withoutInheritedPayloads } from "./volumes-from.js";
 
 export const attachRoutes: readonly RouteSpec[] = [
   here("POST", "/containers/create", create),
+  here("POST", "/containers/{id}/start", start),
+  here("POST", "/containers/{id}/restart", start),
   here("POST", "/networks/{id}/connect", connect),
   here("POST", "/networks/{id}/disconnect", disconnect),
 ];
 
 /** The bound for reading a changed container again. */
 const refreshMs = 120_000;
+/** The bound for connecting a stopped container to a new bridge. */
+const prepareMs = 20_000;
 /** From this API version on, each endpoint has its own MAC address. */
 const endpointMacSince = "1.44";
 
@@ -41,6 +45,13 @@ async function create(call: Call): Promise<Answer> {
   } finally {
     for (const address of addresses.values()) address.release();
   }
+}
+
+/** If the preparation fails, the engine's answer says what is wrong. */
+async function start({ shared, id }: Call): Promise<Answer> {
+  const { clock, node } = shared.modules;
+  await within(clock, prepareMs, async (signal) => node.attacher?.()?.prepareStart(id, signal)).catch(() => undefined);
+  return passOn;
 }
 
 async function connect(call: Call): Promise<Answer> {

@@ -41,10 +41,15 @@ function askedIp(endpoint: Json): string {
   return text(object(endpoint["IPAMConfig"])["IPv4Address"]);
 }
 
+/** The fields of an endpoint that the user set. The engine fills in the others. */
+const settings = ["IPAMConfig", "Links", "Aliases", "DriverOpts", "GwPriority"];
+
 function endpointOf(json: Json): readonly AttachedEndpoint[] {
   const mark = text(object(json["DriverOpts"])[attachmentOption]);
   const [, networkId, key] = /^([0-9a-z]{1,64})\/([0-9a-z]{1,64})$/.exec(mark) ?? [];
   const ip = askedIp(json);
   if (networkId === undefined || key === undefined || !/^[\d.]{7,15}$/.test(ip)) return [];
-  return [{ networkId, key, ip, mac: text(json["MacAddress"]), aliases: items(json["Aliases"]).map(text) }];
+  const config = Object.fromEntries(settings.flatMap((name) => (json[name] ? [[name, json[name]]] : [])));
+  const aliases = items(json["Aliases"]).map(text);
+  return [{ networkId, key, ip, mac: text(json["MacAddress"]), aliases, bridge: text(json["NetworkID"]), config }];
 }

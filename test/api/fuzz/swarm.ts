@@ -196,6 +196,7 @@ const daemonParts = {
   attacher: () => ({
     bridges: new Map<string, string>(),
     reserve: () => Promise.reject(new SwarmError("NotFound", "no such network")),
+    prepareStart: async () => undefined,
     refresh: async () => undefined,
   }),
   backup: async () => nothing(),

@@ -29,6 +29,7 @@ import type { Networks } from "../networks.js";
 import { releaseNetworks } from "../release.js";
 import { adapt, type ContainerHost } from "./adapt.js";
 import { AttachedContainers } from "./containers.js";
+import { reconnect } from "./reconnect.js";
 import { specsOf } from "./report.js";
 
 /** The longest wait for an address, as in Docker. */
@@ -67,6 +68,7 @@ export class Attachments implements NetworkAttacher {
       ...modules,
       hasNetworks: () => modules.networks.rows.size > 0,
       adapt: (container) => this.#adapt(container),
+      reconnect: (container, signal) => reconnect(modules, container, signal),
       changed: () => this.#update(),
     });
   }
@@ -133,6 +135,12 @@ export class Attachments implements NetworkAttacher {
       release();
       throw error;
     }
+  }
+
+  async prepareStart(idOrName: string, signal: AbortSignal): Promise<void> {
+    const name = idOrName.replace(/^\//, "");
+    const isAttached = this.#containers.all?.some((each) => each.name === name || each.id.startsWith(name));
+    if (isAttached) await this.#containers.read(idOrName, signal);
   }
 
   async refresh(idOrName: string, signal: AbortSignal): Promise<void> {

@@ -1,7 +1,8 @@
 // Follows the plain containers of this engine that are attached to overlay networks.
 
-import { type Clock, type Log, messageOf, sleep, ToldOnce, Wake } from "../../../base/index.js";
+import { type Clock, type Log, messageOf, type Random, sleep, ToldOnce, Wake } from "../../../base/index.js";
 import type { AttachedContainer, Engine } from "../../../engine/index.js";
+import { watchNetworks } from "../watchers.js";
 
 /** Time between two reads of all containers. A change through the engine's own socket may have no event. */
 const sweepMs = 30_000;
@@ -10,9 +11,11 @@ const retryMs = 1_000;
 export interface AttachedContainersModules {
   readonly engine: Engine;
   readonly clock: Clock;
+  readonly random: Random;
   readonly log: Log;
   readonly hasNetworks: () => boolean;
   readonly adapt: (container: AttachedContainer) => Promise<void>;
+  readonly reconnect: (container: AttachedContainer, signal: AbortSignal) => Promise<void>;
   /** Called after each read. */
   readonly changed: () => void;
 }
@@ -21,6 +24,7 @@ export class AttachedContainers {
   readonly #modules: AttachedContainersModules;
   readonly #byId = new Map<string, AttachedContainer>();
   readonly #hasAny = new Wake();
+  readonly #isDue = new Wake();
   readonly #warnings: ToldOnce;
   #isKnown = false;
   #last: Promise<unknown> = Promise.resolve();
@@ -36,7 +40,7 @@ export class AttachedContainers {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    await Promise.all([this.#sweep(signal), this.#watch(signal)]);
+    await Promise.all([this.#sweep(signal), this.#watch(signal), this.#watchNetworks(signal)]);
   }
 
   /** Reads one container again, or all. Reads take turns, so an old answer never replaces a newer answer. */
@@ -47,11 +51,11 @@ export class AttachedContainers {
   }
 
   async #read(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]> {
-    const { engine, adapt, changed } = this.#modules;
+    const { engine, adapt, reconnect, changed } = this.#modules;
     const found = (await engine.attached?.(idOrName, signal)) ?? [];
     const ours = found.filter(({ id, endpoints }) => endpoints.length > 0 || this.#byId.has(id));
     for (const container of ours) {
-      await adapt(container).catch((error: unknown) => {
+      await Promise.all([adapt(container), reconnect(container, signal)]).catch((error: unknown) => {
         const fields = { container: container.name, error: messageOf(error) };
         this.#warnings.warn("a container cannot be set up for its overlay networks", fields);
       });
@@ -70,8 +74,18 @@ export class AttachedContainers {
     const { clock, hasNetworks } = this.#modules;
     for (;;) {
       if (!this.#isKnown || hasNetworks()) await this.read(undefined, signal).catch(() => undefined);
-      await sleep(clock, this.#isKnown ? sweepMs : retryMs, signal);
+      await this.#isDue.waitAtMost(clock, this.#isKnown ? sweepMs : retryMs, signal);
     }
+  }
+
+  /** A new network may replace the bridge of a stopped container. */
+  async #watchNetworks(signal: AbortSignal): Promise<void> {
+    const { engine } = this.#modules;
+    if (!engine.createdNetworks) return;
+    const onCreated = (): void => {
+      if (this.#byId.size > 0) this.#isDue.ring();
+    };
+    await watchNetworks(this.#modules, () => engine.createdNetworks?.(signal) ?? [], onCreated, signal);
   }
 
   async #watch(signal: AbortSignal): Promise<void> {

@@ -1,0 +1,64 @@
+// Runs Debian's firewall programs inside one test host. They get private copies of their settings and their own D-Bus.
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { eventually } from "./eventually.js";
+import type { Host } from "./host.js";
+
+/** Runs a shell script on the host. It checks the host's name, so that it never changes the machine itself. */
+export async function sh(host: Host, script: string): Promise<string> {
+  return (await host.exec(["sh", "-ec", `[ "$(hostname)" = ${host.name} ]\n${script}`])).stdout.trim();
+}
+
+async function makePrivate(host: Host, ...paths: readonly string[]): Promise<void> {
+  for (const path of paths) {
+    const copy = join(host.folder, path.replaceAll("/", "_"));
+    await sh(host, `cp -a ${path} ${copy}; mount --bind ${copy} ${path}`);
+  }
+}
+
+/** Denies incoming and rejects routed packets, and opens the ports of a swarm. */
+export async function startUfw(host: Host): Promise<void> {
+  await makePrivate(host, "/etc/ufw", "/etc/default");
+  await sh(host, "ufw allow 2377/tcp; ufw allow 4789/udp; ufw default reject routed; ufw --force enable");
+}
+
+/** Starts firewalld with its default zone, and opens the ports of a swarm. Returns a function that restarts it. */
+export async function startFirewalld(host: Host): Promise<() => Promise<void>> {
+  await makePrivate(host, "/etc/firewalld");
+  // The kernel's modules are the machine's.
+  await sh(host, "sed -i 's/^CleanupModulesOnExit=.*/CleanupModulesOnExit=no/' /etc/firewalld/firewalld.conf");
+  await sh(host, "mount -t tmpfs tmpfs /var/log; mkdir /run/dbus");
+  await sh(host, "firewall-offline-cmd --add-port=2377/tcp --add-port=4789/udp");
+  const config = join(host.folder, "dbus.conf");
+  writeFileSync(config, busConfig);
+  await host.start(["dbus-daemon", "--nofork", `--config-file=${config}`], join(host.folder, "dbus.log"));
+  const until = (script: string) =>
+    eventually(() => sh(host, script).then(() => true), { what: script, withinMs: 90_000, everyMs: 500 });
+  await until("test -S /run/dbus/system_bus_socket");
+  const start = async () => {
+    const firewalld = await host.start(["firewalld", "--nofork", "--nopid"], join(host.folder, "firewalld.log"));
+    await until("firewall-cmd --state");
+    return firewalld;
+  };
+  let running = await start();
+  return async () => {
+    await running.end("SIGTERM");
+    running = await start();
+  };
+}
+
+/** From now on, `iptables` and its relatives are the legacy programs on this host. */
+export async function useIptablesLegacy(host: Host): Promise<void> {
+  await makePrivate(host, "/etc/alternatives");
+  for (const family of ["iptables", "ip6tables"]) {
+    for (const end of ["", "-save", "-restore"]) {
+      await sh(host, `ln -sf /usr/sbin/${family}-legacy${end} /etc/alternatives/${family}${end}`);
+    }
+  }
+}
+
+const busConfig = `<busconfig>
+  <listen>unix:path=/run/dbus/system_bus_socket</listen>
+  <policy context="default"><allow own="*"/><allow send_destination="*"/><allow receive_sender="*"/></policy>
+</busconfig>`;
