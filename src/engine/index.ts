@@ -11,4 +11,5 @@ export * from "./embedded/index.js";
 export type * from "./engine.js";
 export type { ExecProcess } from "./exec.js";
 export { openEngine } from "./open.js";
+export * from "./published.js";
 export type { EngineVolume } from "./volumes.js";

@@ -137,6 +137,7 @@ export class Worker {
       },
       journal: this.#tasks.journal,
       dataPath,
+      abilityChanged: () => this.factsChanged(),
       rowsChanged: () => this.#listeners.rowsChanged(),
     });
     this.#nodeLocal = new NodeLocalNetworks({ ...modules, tasks: () => this.#tasks.assignments });
@@ -272,6 +273,8 @@ export class Worker {
   async #serve(signal: AbortSignal): Promise<void> {
     await this.#engineWatch.judged;
     await this.#networks.probed;
+    // Without the list of its bridges this node would count as old, and all nodes would hide the clients' addresses.
+    if (!this.#engineWatch.isSilent) await this.#networks.listed;
     signal.throwIfAborted();
     await this.#agent.run(signal);
   }

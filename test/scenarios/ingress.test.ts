@@ -87,3 +87,17 @@ describe("an ingress port (R-1121)", () => {
     expect(portsOf(cluster, "a")).toEqual([80]);
   });
 });
+
+test("all nodes keep the client's address while the service has the label, also across a daemon's restart", async () => {
+  const cluster = await SimCluster.start({ hosts: 3 });
+  const keeping = () => cluster.hosts.filter(({ kernel }) => kernel.balancerRules?.clients?.kept.has("tcp . 8080"));
+  await create(cluster, { name: "web", ports: [8080], keepsClients: true });
+  await cluster.eventually("all keep it", () => keeping().length === 3, 1_000);
+  await cluster.advance(1_000);
+  const before = cluster.hosts.map(({ kernel }) => kernel.changes);
+  await cluster.restartManager();
+  await cluster.advance(10_000);
+  expect(cluster.hosts.map(({ kernel }) => kernel.changes)).toEqual(before);
+  await cluster.do(cluster.user.update("web", (spec) => ({ ...spec, annotations: { name: "web", labels: {} } })));
+  await cluster.eventually("none keeps it", () => keeping().length === 0, 1_000);
+});

@@ -82,8 +82,9 @@ function withData(wish: ServiceWish, random: SeededRandom): ServiceWish {
   return { ...shared, isVolumeReadOnly: kind === "reader" };
 }
 
-function drawEndpoint(name: string, random: SeededRandom): Pick<ServiceWish, "isDnsrr" | "ports"> {
-  return random.chance(0.25) ? { isDnsrr: true } : { ports: drawPorts(name, random) };
+function drawEndpoint(name: string, random: SeededRandom): Pick<ServiceWish, "isDnsrr" | "ports" | "keepsClients"> {
+  const keepsClients = Number(name.slice(1)) % 2 === 0;
+  return random.chance(0.25) ? { isDnsrr: true } : { ports: drawPorts(name, random), keepsClients };
 }
 
 /** Ingress ports that no other service asks for. */

@@ -4,11 +4,12 @@
 import { SwarmError, sleep } from "../../base/index.js";
 import type { HeldNetwork, NetworkChange, TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
-import { ipv6Of } from "../../model/index.js";
+import { deepEqual, ipv6Of } from "../../model/index.js";
 import type { Journal } from "../journal.js";
 import type { LocalNetwork } from "../state.js";
 import { unable } from "./ability.js";
 import type { DnsOffer } from "./dns/settings.js";
+import type { Publisher } from "./host-ports/wanted.js";
 import type { DataPath } from "./kernel.js";
 import { type DnsClients, type NameHost, Names } from "./names.js";
 import { NetworkSet } from "./network-set.js";
@@ -19,7 +20,7 @@ import type { NetworkRows } from "./rows.js";
 /** Time until a node that has networks and lacks a program for them checks again. */
 const probeAgainMs = 10_000;
 
-export interface NetworksModules extends Omit<ReconcilerModules, "networks" | "local"> {
+export interface NetworksModules extends Omit<ReconcilerModules, "networks" | "local" | "publishers" | "bridgesSeen"> {
   /** Absent: names are not served. */
   readonly names: NameHost | undefined;
   readonly dnsClients?: DnsClients;
@@ -27,6 +28,7 @@ export interface NetworksModules extends Omit<ReconcilerModules, "networks" | "l
   readonly sendProbes?: SendProbes;
   readonly journal: Journal;
   readonly rowsChanged?: () => void;
+  readonly abilityChanged?: () => void;
   readonly dataPath: () => DataPath;
 }
 
@@ -57,10 +59,23 @@ export class Networks {
     this.#resolveProbed = resolve;
   });
 
+  #publishers: readonly Publisher[] | undefined;
+  #resolveListed: () => void = () => {};
+  /** Resolves once `ability` also names the legacy bridges, or the engine has failed to list them. */
+  readonly listed = new Promise<void>((resolve) => {
+    this.#resolveListed = resolve;
+  });
+
   constructor(modules: NetworksModules) {
     this.#modules = modules;
     this.#set = new NetworkSet(modules);
-    this.#reconciler = new Reconciler({ ...modules, networks: this.rows, local: () => this.#ability.dataPathAddr });
+    this.#reconciler = new Reconciler({
+      ...modules,
+      networks: this.rows,
+      local: () => this.#ability.dataPathAddr,
+      publishers: () => this.#publishers,
+      bridgesSeen: () => this.#noteLegacyBridges(),
+    });
     this.#names = new Names({
       ...modules,
       host: modules.names,
@@ -122,6 +137,18 @@ export class Networks {
     return this.#names.current();
   }
 
+  /** Takes the containers that have published ports. */
+  setPublishers(publishers: readonly Publisher[]): void {
+    if (deepEqual(publishers, this.#publishers)) return;
+    this.#publishers = publishers;
+    this.#reconciler.schedule(true);
+  }
+
+  /** Resolves when the kernel has the ports of these containers. A kernel that fails is the node's fault, not theirs. */
+  async published(signal: AbortSignal): Promise<void> {
+    await this.#reconciler.progress.waitFor("attempted", signal).catch(() => signal.throwIfAborted());
+  }
+
   /** A leader has sent all networks of this node. */
   confirm(): void {
     this.#reconciler.confirm();
@@ -163,6 +190,7 @@ export class Networks {
   /** Keeps the networks up until the signal is aborted. Aborting removes nothing, so traffic goes on. */
   async run(signal: AbortSignal): Promise<void> {
     await this.#probe();
+    if (this.#ability.missing !== "") this.#resolveListed();
     await this.#waitForRepair(signal);
     if (this.#ability.missing !== "") return;
     const served = this.#reconciler.uplinkReady.then(() => this.#names.run(signal));
@@ -218,6 +246,16 @@ export class Networks {
     if (reason === "") log.debug("this node can take part in overlay networks", { dataPathAddr });
     else if (kernel) log.warn("this node cannot take part in overlay networks", { reason });
     this.#resolveProbed();
+  }
+
+  #noteLegacyBridges(): void {
+    const { bridges } = this.#reconciler;
+    const legacyBridges = { networkIds: [...this.rows.keys()].filter((id) => bridges.isLegacy(id)).sort() };
+    if (bridges.isListed && !deepEqual(legacyBridges, this.#ability.legacyBridges)) {
+      this.#ability = { ...this.#ability, legacyBridges };
+      this.#modules.abilityChanged?.();
+    }
+    this.#resolveListed();
   }
 
   #placeOf({ networkId, ip }: TaskAddress): Place {

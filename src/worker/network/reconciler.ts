@@ -14,6 +14,7 @@ import {
 import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
 import { withBridgesInUse, withGateways } from "./gateway/wanted.js";
+import { type Publisher, withHostPorts } from "./host-ports/wanted.js";
 import { bridgeName, type Kernel, type Tables } from "./kernel.js";
 import { KernelTables } from "./kernel-tables.js";
 import { ChangeOver } from "./legacy/change-over.js";
@@ -43,6 +44,10 @@ export interface ReconcilerModules {
   /** This host's data-path address. */
   readonly local: () => string;
   readonly warnings: Pick<Warnings, "set">;
+  /** The containers with published ports. Undefined: the engine has not listed them yet. */
+  readonly publishers: () => readonly Publisher[] | undefined;
+  /** Called whenever the engine's bridges were compared with the rows, or could not be. */
+  readonly bridgesSeen: () => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -198,6 +203,7 @@ export class Reconciler {
     const bridging = this.#reconcileBridges(kernel, signal);
     const outcome = bridging.then((isChanged) => (isChanged ? "changed" : "unchanged")).catch(() => "failed" as const);
     const bridges = await this.#programDuring(outcome, kernel, signal);
+    this.#modules.bridgesSeen();
     // A call that failed may have changed a bridge, too.
     if (bridges !== "unchanged") this.#tables.forget();
 
@@ -265,11 +271,15 @@ export class Reconciler {
     const isLegacy = ({ id, head }: NetworkRows): boolean =>
       this.bridges.isListed ? this.bridges.isLegacy(id) : !have.gateways.bridges.has(head.vni);
     const bridged = [...networks.values()].filter(hasBridge);
-    const known = withGateways(
-      wantedTables(bridged, local()),
-      bridged.filter((network) => !isLegacy(network)),
+    const routed = bridged.filter((network) => !isLegacy(network));
+    const known = withGateways(wantedTables(bridged, local()), routed);
+    const heads = routed.map(({ head }) => head);
+    const all = withHostPorts(
+      this.#isConfirmed ? known : withUnknown(known, have),
+      have,
+      heads,
+      this.#modules.publishers(),
     );
-    const all = this.#isConfirmed ? known : withUnknown(known, have);
     const engineBridges = this.bridges.otherDevices ?? have.firewall?.engineBridges;
     const vnis = new Set([...networks.values()].map(({ head }) => head.vni));
     const isInUse = (vni: number): boolean =>

@@ -1,0 +1,114 @@
+// Adds the host ports of containers to the tables that the kernel should have.
+
+import type { PortBinding } from "../../../engine/index.js";
+import type { NetworkHead } from "../../../gen/skep/v1/dispatcher.js";
+import { ipv4Text, ipv6Of, isInSubnet, parseIpv4, parseSubnet, subnetSize } from "../../../model/index.js";
+import { addressFrontend, type Frontends, parseFrontend, uplinkVni } from "../balancer/tables.js";
+import type { Tables } from "../kernel.js";
+import { aliasSubnet, type HostPorts } from "./tables.js";
+
+/** A container with published ports. */
+export interface Publisher {
+  /** Only a running container holds its ports. Until then, another program may have them. */
+  readonly isRunning: boolean;
+  /** The addresses to which the engine may send the clients. A running container has at most one. */
+  readonly ips: readonly string[];
+  readonly bindings: readonly PortBinding[];
+}
+
+const aliasPool = parseSubnet(aliasSubnet) ?? { first: 0, prefix: 32 };
+
+/**
+ * `heads`: the networks whose gateway is the balancer. Without `publishers` the engine has not answered yet, and the
+ * kernel's entries stay.
+ */
+export function withHostPorts(
+  want: Tables,
+  have: Tables,
+  heads: readonly NetworkHead[],
+  publishers: readonly Publisher[] | undefined,
+): Tables {
+  const { rules } = want.balancer;
+  if (!rules) return want;
+  const before = aliasesIn(have.balancer.rules?.frontends ?? new Map());
+  const reachable = publishers && inNetworks(publishers, heads);
+  const aliases = reachable ? aliasesFor(reachable, before) : before;
+  const hostPorts = reachable ? hostPortsOf(reachable, aliases, want.firewall?.ports ?? new Set()) : have.hostPorts;
+  if (!hostPorts && before.size === 0) return want;
+  const frontends = new Map(rules.frontends);
+  for (const alias of before.values()) frontends.delete(addressFrontend(uplinkVni, alias));
+  for (const [ip, alias] of aliases) frontends.set(addressFrontend(uplinkVni, alias), [ip]);
+  return { ...want, hostPorts, balancer: { ...want.balancer, rules: { ...rules, frontends } } };
+}
+
+interface Reachable extends Omit<Publisher, "ips"> {
+  readonly ip: string;
+  readonly ip6: string | undefined;
+}
+
+/** The engine serves the other addresses by itself, and publishes nothing in an internal network. */
+function inNetworks(publishers: readonly Publisher[], heads: readonly NetworkHead[]): readonly Reachable[] {
+  const subnets = heads.filter(({ internal }) => !internal).map((head) => ({ head, subnet: parseSubnet(head.subnet) }));
+  return publishers.flatMap(({ ips, ...publisher }) =>
+    ips.flatMap((ip) => {
+      const head = subnets.find(({ subnet }) => subnet && isInSubnet(parseIpv4(ip) ?? 0, subnet))?.head;
+      return head ? { ...publisher, ip, ip6: ipv6Of(head, ip) } : [];
+    }),
+  );
+}
+
+/** Container's address → alias. */
+function aliasesIn(frontends: Frontends): ReadonlyMap<string, string> {
+  const aliases = new Map<string, string>();
+  for (const [frontend, [ip = ""]] of frontends) {
+    const at = frontend.startsWith(addressFrontend(uplinkVni, "")) && parseFrontend(frontend);
+    if (at && "ip" in at) aliases.set(ip, at.ip);
+  }
+  return aliases;
+}
+
+/** An address keeps its alias, because the rules of the host and of the balancer do not change at the same instant. */
+function aliasesFor(reachable: readonly Reachable[], before: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  const size = subnetSize(aliasPool);
+  const taken = new Set(before.values());
+  const aliases = new Map<string, string>();
+  for (const { ip } of reachable) {
+    let alias = aliases.get(ip) ?? before.get(ip);
+    for (let at = parseIpv4(ip) ?? 0; alias === undefined && taken.size < size; at += 1) {
+      const candidate = ipv4Text(aliasPool.first + (at % size));
+      if (!taken.has(candidate)) alias = candidate;
+    }
+    if (alias === undefined) continue;
+    taken.add(alias);
+    aliases.set(ip, alias);
+  }
+  return aliases;
+}
+
+/** A port of the routing mesh wins over a container's port with the same number. */
+function hostPortsOf(
+  reachable: readonly Reachable[],
+  aliases: ReadonlyMap<string, string>,
+  meshPorts: ReadonlySet<string>,
+): HostPorts | undefined {
+  if (aliases.size === 0) return undefined;
+  // The engine's answers about two containers can overlap in time, and nft refuses a key with two values.
+  const [ports, bound] = [new Map<string, string>(), new Map<string, string>()];
+  const [proxied, targets, targets6] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  const routes = new Set([...aliases].flat());
+  for (const { ip, ip6, isRunning, bindings } of reachable.filter(({ ip }) => aliases.has(ip))) {
+    if (ip6) routes.add(ip6);
+    for (const { protocol, targetPort, publishedPort, hostIp } of bindings) {
+      const [port, target] = [`${protocol} . ${publishedPort}`, `${aliases.get(ip)} . ${targetPort}`];
+      targets.add(`${protocol} . ${targetPort} . ${ip}`);
+      if (ip6) targets6.add(`${protocol} . ${targetPort} . ${ip6}`);
+      if (publishedPort > 0) proxied.add(port);
+      if (!isRunning || meshPorts.has(`${protocol}/${publishedPort}`)) continue;
+      if (hostIp === "" || hostIp === "0.0.0.0") ports.set(port, target);
+      else if (parseIpv4(hostIp) !== undefined) bound.set(`${port} . ${hostIp}`, target);
+    }
+  }
+  const pairs = (map: ReadonlyMap<string, string>) => new Set([...map].map((pair) => pair.join(" : ")));
+  const elements = { ports: pairs(ports), bound: pairs(bound), aliases: pairs(aliases), proxied, targets, targets6 };
+  return { ...elements, routes, isIntact: true };
+}
