@@ -1,6 +1,7 @@
 // A plain container in overlay networks. The engine stores a mark with each such endpoint, so Skep stores nothing.
 
 import type { EndpointConfig } from "./engine.js";
+import type { PublishedPorts } from "./published.js";
 
 /** The driver option that marks an endpoint. Its value is `NETWORK ID/KEY`. */
 export const attachmentOption = "skep.attachment";
@@ -20,6 +21,8 @@ export interface AttachedContainer {
   readonly networkCount: number;
   /** Only the marked endpoints. */
   readonly endpoints: readonly AttachedEndpoint[];
+  /** Absent: the container publishes no port. */
+  readonly published?: PublishedPorts | undefined;
 }
 
 export interface AttachedEndpoint {

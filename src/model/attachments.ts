@@ -28,8 +28,11 @@ export interface NetworkAttacher {
   readonly bridges: ReadonlyMap<string, string>;
   /** Resolves when this node has the network and the address. NotFound: the swarm has no such network. */
   reserve(asked: AddressRequest, signal: AbortSignal): Promise<Reservation>;
-  /** Connects a stopped container to the bridges that replaced those of its networks. Other containers cost nothing. */
-  prepareStart(idOrName: string, signal: AbortSignal): Promise<void>;
+  /**
+   * Connects a stopped container to the bridges that replaced those of its networks. Other containers cost nothing.
+   * True: the container is in an overlay network and publishes ports, so it needs a `refresh` after its start.
+   */
+  prepareStart(idOrName: string, signal: AbortSignal): Promise<boolean>;
   /** Reads a container's networks from the engine again, and notifies the leader. */
   refresh(idOrName: string, signal: AbortSignal): Promise<void>;
 }

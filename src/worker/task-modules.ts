@@ -17,6 +17,8 @@ export interface TaskModules {
   readonly images: Images;
   /** How a task joins its overlay networks. Resolves once all its networks are ready. */
   readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;
+  /** Resolves once the kernel's rules match the host ports that the container has or asks for. */
+  readonly publishPorts: ((container: string, signal: AbortSignal) => Promise<void>) | undefined;
   /** Undefined: tasks do not wait for their connections. */
   readonly connections: CountConnections | undefined;
   /** Undefined: a task that mounts Docker's socket gets the engine's socket. */

@@ -8,6 +8,7 @@ import { deepEqual, engineDiedTwice, isTerminal, stateText, withoutPayloads } fr
 import { hasStaleSocket, withApiSocket } from "./container/api-socket.js";
 import { containerConfig, graceSecondsOf } from "./container/config.js";
 import { slotName, taskName } from "./container/names.js";
+import { hasOverlayHostPorts } from "./container/ports.js";
 import { drain } from "./drain/drain.js";
 import { localRestartOf } from "./local-restart.js";
 import type { Given } from "./payloads/files.js";
@@ -416,6 +417,7 @@ export class TaskRun {
     });
     this.#setInterrupted(false);
     this.#startedMs = this.#modules.clock.monotonic();
+    await this.#publishPorts(signal);
     await this.#look(signal);
     this.#container.refuseLostPlace();
     if (this.#status.state !== TaskState.RUNNING) return;
@@ -427,7 +429,12 @@ export class TaskRun {
     // After a reboot the kernel has none of the networks' entries yet.
     await this.#modules.joining(this.#assignment, this.#waits.signal);
     if (this.#payloads) await this.#payloads.beforeStart(this.#waits.signal);
+    await this.#publishPorts(this.#waits.signal);
     await this.#container.start(this.#waits.signal, this.#calls.signal);
+  }
+
+  async #publishPorts(signal: AbortSignal): Promise<void> {
+    if (hasOverlayHostPorts(this.#assignment)) await this.#modules.publishPorts?.(this.#name, signal);
   }
 
   async #stop(isUnhealthy: boolean, signal: AbortSignal): Promise<void> {

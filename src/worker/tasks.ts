@@ -48,6 +48,7 @@ export interface TasksOptions {
 export interface TasksModules {
   readonly engine: Engine;
   readonly joining: TaskModules["joining"];
+  readonly publishPorts?: TaskModules["publishPorts"];
   readonly connections?: TaskModules["connections"];
   readonly contact?: TaskModules["contact"];
   readonly setIdle?: TaskModules["setIdle"];
@@ -217,6 +218,7 @@ export class Tasks {
     return {
       engine,
       joining,
+      publishPorts: this.#modules.publishPorts,
       connections: this.#modules.connections,
       apiSocket: this.#modules.apiSocket,
       contact: this.#modules.contact,

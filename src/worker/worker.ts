@@ -117,6 +117,7 @@ export class Worker {
         contact,
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
         setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
+        publishPorts: (container, signal) => this.#attachments.publishPorts(container, signal),
         joining: async (task, signal) => {
           if (task.nodeLocalNetworks.length > 0) await this.#nodeLocal.ensure(task.nodeLocalNetworks, signal);
           return this.#networks.joining(task.addresses, signal, task.nodeLocalNetworks.length > 0);

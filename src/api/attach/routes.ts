@@ -15,7 +15,7 @@ import { withoutInheritedPayloads } from "./volumes-from.js";
 export const attachRoutes: readonly RouteSpec[] = [
   here("POST", "/containers/create", create),
   here("POST", "/containers/{id}/start", start),
-  here("POST", "/containers/{id}/restart", start),
+  here("POST", "/containers/{id}/restart", restart),
   here("POST", "/networks/{id}/connect", connect),
   here("POST", "/networks/{id}/disconnect", disconnect),
 ];
@@ -47,11 +47,25 @@ async function create(call: Call): Promise<Answer> {
   }
 }
 
-/** If the preparation fails, the engine's answer says what is wrong. */
-async function start({ shared, id }: Call): Promise<Answer> {
-  const { clock, node } = shared.modules;
-  await within(clock, prepareMs, async (signal) => node.attacher?.()?.prepareStart(id, signal)).catch(() => undefined);
+/** A container with published ports counts as started when the ports answer. */
+async function start(call: Call): Promise<Answer> {
+  if (!(await prepareStart(call))) return passOn;
+  const { clock, node } = call.shared.modules;
+  const answer = await relayToEngine(call, "POST", `/containers/${encodeURIComponent(call.id)}/start`);
+  await within(clock, prepareMs, async (signal) => node.attacher?.()?.refresh(call.id, signal)).catch(() => undefined);
+  return answer;
+}
+
+/** A stop may take any time, so the engine answers by itself. The ports follow its events. */
+async function restart(call: Call): Promise<Answer> {
+  await prepareStart(call);
   return passOn;
+}
+
+/** If the preparation fails, the engine's answer says what is wrong. */
+function prepareStart({ shared, id }: Call): Promise<boolean | undefined> {
+  const { clock, node } = shared.modules;
+  return within(clock, prepareMs, async (signal) => node.attacher?.()?.prepareStart(id, signal)).catch(() => false);
 }
 
 async function connect(call: Call): Promise<Answer> {

@@ -1,13 +1,14 @@
-// Reads the engine's JSON of plain containers that are attached to overlay networks.
+// Reads the engine's JSON of plain containers that are attached to overlay networks, and of tasks with host ports.
 
 import { type AttachedContainer, type AttachedEndpoint, attachmentOption } from "../attached.js";
+import { mayPublish, publishedOf } from "./bindings.js";
 import { items, object, text } from "./json.js";
 
 /** The ids in `GET /containers/json` that need an inspection. The lists of older engines have no driver options. */
 export function candidatesIn(list: unknown): readonly string[] {
   return items(list)
     .map(object)
-    .filter((json) => !("com.docker.swarm.task.id" in object(json["Labels"])))
+    .filter((json) => !("com.docker.swarm.task.id" in object(json["Labels"])) || mayPublish(json))
     .filter((json) => endpointsIn(json).some((endpoint) => askedIp(endpoint) !== ""))
     .map((json) => text(json["Id"]));
 }
@@ -18,16 +19,18 @@ export function attachedOf(value: unknown): AttachedContainer {
   const state = object(json["State"]);
   const id = text(json["Id"]);
   const resolvConf = text(json["ResolvConfPath"]);
+  const isRunning = state["Running"] === true && state["Restarting"] !== true;
   return {
     id,
     name: text(json["Name"]).replace(/^\//, ""),
     hostname: text(object(json["Config"])["Hostname"]),
-    isRunning: state["Running"] === true && state["Restarting"] !== true,
+    isRunning,
     nameservers: items(object(json["HostConfig"])["Dns"]).map(text),
     resolvConf: resolvConf.endsWith(`/${id}/resolv.conf`) ? resolvConf : undefined,
     namespace: text(object(json["NetworkSettings"])["SandboxKey"]),
     networkCount: endpointsIn(json).length,
     endpoints: endpointsIn(json).flatMap(endpointOf),
+    published: publishedOf(json, isRunning),
   };
 }
 

@@ -1,6 +1,7 @@
 // Turns a task's published ports into the engine's form, and back. The engine only needs those in host mode.
 
 import type { PublishedPort } from "../../engine/index.js";
+import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type PortConfig, PortProtocol, PublishMode } from "../../gen/skep/v1/specs.js";
 
 type Bindings = Record<string, { readonly HostIp?: string; readonly HostPort: string }[]>;
@@ -22,6 +23,10 @@ export function portBindings(ports: readonly PortConfig[]): Bindings {
     bindings[portKey(port)] = list;
   }
   return bindings;
+}
+
+export function hasOverlayHostPorts({ addresses, endpoint }: TaskAssignment): boolean {
+  return addresses.length > 0 && (endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.HOST) ?? false);
 }
 
 /** The ports for a task's status, as the engine really published them. */

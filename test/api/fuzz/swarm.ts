@@ -196,7 +196,7 @@ const daemonParts = {
   attacher: () => ({
     bridges: new Map<string, string>(),
     reserve: () => Promise.reject(new SwarmError("NotFound", "no such network")),
-    prepareStart: async () => undefined,
+    prepareStart: async () => false,
     refresh: async () => undefined,
   }),
   backup: async () => nothing(),

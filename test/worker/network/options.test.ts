@@ -62,6 +62,8 @@ describe("the report of plain containers", () => {
       joining: unused,
       dnsForPlain: unused,
       namesCurrent: unused,
+      published: () => Promise.resolve(),
+      setPublishers: () => {},
     };
     const attachments = new Attachments({ nodeId: "w1" }, { ...world, engine, networks, reportChanged: () => {} });
     void attachments.run(signal);

@@ -4,12 +4,14 @@
 import type { AttachedContainer } from "../../../engine/index.js";
 import { macOf } from "../address.js";
 import { withoutSearchDomain } from "../dns/settings.js";
+import type { DefaultGateway } from "../host-ports/publishers.js";
 
 export interface ContainerHost {
   /** Changes a small file in place, so that its mount in the container stays. */
   edit(path: string, change: (text: string) => string): Promise<void>;
   /** Does nothing when no device of the namespace has the address `from`. */
   changeMac(namespace: string, from: string, to: string): Promise<void>;
+  readonly defaultGateway?: DefaultGateway;
 }
 
 /** `gateways`: of the container's overlay networks. */

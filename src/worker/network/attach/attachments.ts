@@ -40,7 +40,10 @@ const pollMs = 10;
 
 export interface AttachmentsModules {
   readonly engine: Engine;
-  readonly networks: Pick<Networks, "rows" | "bridges" | "joining" | "dnsForPlain" | "namesCurrent">;
+  readonly networks: Pick<
+    Networks,
+    "setPublishers" | "published" | "rows" | "bridges" | "joining" | "dnsForPlain" | "namesCurrent"
+  >;
   readonly containers?: ContainerHost;
   readonly clock: Clock;
   readonly random: Random;
@@ -69,6 +72,7 @@ export class Attachments implements NetworkAttacher {
       hasNetworks: () => modules.networks.rows.size > 0,
       adapt: (container) => this.#adapt(container),
       reconnect: (container, signal) => reconnect(modules, container, signal),
+      defaultGateway: modules.containers?.defaultGateway,
       changed: () => this.#update(),
     });
   }
@@ -137,20 +141,29 @@ export class Attachments implements NetworkAttacher {
     }
   }
 
-  async prepareStart(idOrName: string, signal: AbortSignal): Promise<void> {
+  async prepareStart(idOrName: string, signal: AbortSignal): Promise<boolean> {
     const name = idOrName.replace(/^\//, "");
     const isAttached = this.#containers.all?.some((each) => each.name === name || each.id.startsWith(name));
-    if (isAttached) await this.#containers.read(idOrName, signal);
+    const [container] = isAttached ? await this.#containers.read(idOrName, signal) : [];
+    return container?.published !== undefined;
   }
 
   async refresh(idOrName: string, signal: AbortSignal): Promise<void> {
     const [container] = await this.#containers.read(idOrName, signal);
+    if (container?.published) await this.#modules.networks.published(signal);
     const isKnown = ({ key }: { readonly key: string }): boolean => {
       const spec = this.#report?.attachments[key];
       return !spec || this.#modules.networks.rows.get(spec.network)?.endpointsOf(spec.containerId) !== 0;
     };
     if (container) await this.#until(() => container.endpoints.every(isKnown) || undefined, knownMs, signal);
     await this.#modules.networks.namesCurrent();
+  }
+
+  /** Resolves once the kernel's rules match the ports that a task's container has or asks for. */
+  async publishPorts(name: string, signal: AbortSignal): Promise<void> {
+    if (!this.#modules.engine.attached) return;
+    await this.#containers.read(name, signal);
+    await this.#modules.networks.published(signal);
   }
 
   /** Compose creates the next container with a fixed address before it removes the last container. */
@@ -197,6 +210,7 @@ export class Attachments implements NetworkAttacher {
   #update(): void {
     const { all } = this.#containers;
     if (all === undefined) return;
+    this.#modules.networks.setPublishers(this.#containers.publishers);
     const specs = specsOf(all);
     for (const { key, spec } of this.#requests) if (!specs.has(key)) specs.set(key, spec);
     const report = { attachments: Object.fromEntries([...specs].slice(0, attachmentsMax)) };

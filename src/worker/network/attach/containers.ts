@@ -1,7 +1,9 @@
-// Follows the plain containers of this engine that are attached to overlay networks.
+// Follows the plain containers of this engine that are attached to overlay networks, and the tasks with host ports there.
 
 import { type Clock, type Log, messageOf, type Random, sleep, ToldOnce, Wake } from "../../../base/index.js";
 import type { AttachedContainer, Engine } from "../../../engine/index.js";
+import { type DefaultGateway, publisherOf } from "../host-ports/publishers.js";
+import type { Publisher } from "../host-ports/wanted.js";
 import { watchNetworks } from "../watchers.js";
 
 /** Time between two reads of all containers. A change through the engine's own socket may have no event. */
@@ -16,6 +18,7 @@ export interface AttachedContainersModules {
   readonly hasNetworks: () => boolean;
   readonly adapt: (container: AttachedContainer) => Promise<void>;
   readonly reconnect: (container: AttachedContainer, signal: AbortSignal) => Promise<void>;
+  readonly defaultGateway: DefaultGateway | undefined;
   /** Called after each read. */
   readonly changed: () => void;
 }
@@ -23,6 +26,7 @@ export interface AttachedContainersModules {
 export class AttachedContainers {
   readonly #modules: AttachedContainersModules;
   readonly #byId = new Map<string, AttachedContainer>();
+  readonly #publishers = new Map<string, Publisher>();
   readonly #hasAny = new Wake();
   readonly #isDue = new Wake();
   readonly #warnings: ToldOnce;
@@ -37,6 +41,11 @@ export class AttachedContainers {
   /** Undefined until the engine has listed its containers. */
   get all(): readonly AttachedContainer[] | undefined {
     return this.#isKnown ? [...this.#byId.values()] : undefined;
+  }
+
+  /** The containers with published ports. */
+  get publishers(): readonly Publisher[] {
+    return [...this.#publishers].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, publisher]) => publisher);
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -60,13 +69,21 @@ export class AttachedContainers {
         this.#warnings.warn("a container cannot be set up for its overlay networks", fields);
       });
     }
-    if (idOrName === undefined) this.#byId.clear();
-    else this.#byId.delete(found[0]?.id ?? idOrName);
+    const publishers = await Promise.all(found.map((each) => publisherOf(each, this.#modules.defaultGateway)));
+    for (const known of [this.#byId, this.#publishers]) {
+      if (idOrName === undefined) known.clear();
+      else known.delete(found[0]?.id ?? idOrName);
+    }
+    for (const [at, { id }] of found.entries()) if (publishers[at]) this.#publishers.set(id, publishers[at]);
     for (const container of ours) if (container.endpoints.length > 0) this.#byId.set(container.id, container);
     this.#isKnown ||= idOrName === undefined;
-    if (this.#byId.size > 0) this.#hasAny.ring();
+    if (!this.#isEmpty) this.#hasAny.ring();
     changed();
     return found;
+  }
+
+  get #isEmpty(): boolean {
+    return this.#byId.size + this.#publishers.size === 0;
   }
 
   /** A silent engine changes nothing: its containers keep their addresses. */
@@ -91,12 +108,13 @@ export class AttachedContainers {
   async #watch(signal: AbortSignal): Promise<void> {
     const { engine, clock, log } = this.#modules;
     for (;;) {
-      while (this.#byId.size === 0) await this.#hasAny.wait(signal);
+      while (this.#isEmpty) await this.#hasAny.wait(signal);
       try {
         const events = engine.events({}, signal);
         await this.read(undefined, signal);
-        for await (const { containerId } of events) {
-          if (this.#byId.has(containerId)) await this.read(containerId, signal);
+        for await (const { containerId, action } of events) {
+          const movesPorts = this.#publishers.has(containerId) && ["start", "die", "destroy"].includes(action);
+          if (movesPorts || this.#byId.has(containerId)) await this.read(containerId, signal);
         }
       } catch (error) {
         log.debug("events of attached containers ended", { error: messageOf(error) });

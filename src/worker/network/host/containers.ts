@@ -1,7 +1,9 @@
-// Changes a file or a device of a running container, from the host.
+// Reads or changes a file or a device of a running container, from the host.
 
-import { open } from "node:fs/promises";
+import { open, readFile } from "node:fs/promises";
+import { endianness } from "node:os";
 import type { ContainerHost } from "../attach/adapt.js";
+import { defaultGatewayIn } from "../host-ports/publishers.js";
 import { parseList } from "../iproute.js";
 import { output } from "./programs.js";
 
@@ -18,6 +20,11 @@ export const containerHost: ContainerHost = {
     if (after === before) return;
     await file.write(after, 0, "latin1");
     await file.truncate(after.length);
+  },
+
+  async defaultGateway(pid) {
+    const routes = await readFile(`/proc/${pid}/net/route`, "latin1").catch(() => "");
+    return defaultGatewayIn(routes, endianness() === "LE");
   },
 
   async changeMac(namespace, from, to) {
