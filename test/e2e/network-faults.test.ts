@@ -46,6 +46,12 @@ const alterations = [
   `${lb} ip addr replace ${strayIp}/32 dev n$N`,
   `${lb} ip route flush table local proto static`,
   `${lb} ip route del default`,
+  ...["group 0", "arp on", "down"].map((setting) => `ip link set skn$N ${setting}`),
+  "ip link del skn$N",
+  `${lb} ip link set dev n$N group 0`,
+  `${lb} ip rule del pref 10`,
+  `${lb} ip route flush table 1`,
+  `${lb} nft flush set ip balancer gateways`,
 ];
 
 /** The daemon notices these at once, and then checks everything. So the test need not wait for the periodic check. */

@@ -62,7 +62,7 @@ onRealHosts("virtual addresses and the routing mesh", () => {
 
   test("only the published port is open, and tasks in the ingress network do not reach each other", async () => {
     const [near, far] = [await taskOn(h1, "solo"), await taskOn(h2, "solo")];
-    expect(await ask(h2, `tcp://${far.ip}:81`)).toEqual(["solo@h2"]);
+    expect(await ask(far, `tcp://${far.ip}:81`)).toEqual(["solo@h2"]);
     const ingress = Array.from({ length: 20 }, (_, at) => near.ip.replace(/\d+$/, String(at + 2)));
     expect(ingress).toContain(far.ip);
     const others = ingress.filter((ip) => ip !== near.ip).map((ip) => `tcp://${ip}:81`);
@@ -91,7 +91,7 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     expect(await leaks(h3, `tcp://${ip}:80`, `tcp://${await vipOf("web")}:80`)).toEqual([]);
     const names = [h1.address, "10.0.1.1"].flatMap((each) => [`dns://${each}:53/web`, `dns://${each}:5300/web`]);
     expect(await ask(await taskOn(h1, "web"), "dns://10.0.1.1:53/web")).toEqual([await vipOf("web")]);
-    expect(await ask(h3, ...names)).toEqual(names.map(() => refused));
+    expect(await leaks(h3, ...names)).toEqual([]);
     // The host itself reaches the server's socket, but it is in no network.
     expect(await ask(h1, `dns://${uplinkAddress}:${namePort}/web`)).toEqual(["EREFUSED"]);
     await routes("del");
@@ -148,7 +148,7 @@ onRealHosts("virtual addresses and the routing mesh", () => {
   });
 
   test("until now, every node read back exactly the tables that it wrote", () => {
-    for (const host of hosts.all) expect(host.daemon.log(10_000)).not.toContain("were altered");
+    for (const host of hosts.all) expect(host.daemon.log(10_000)).not.toContain("repairing overlay networks");
   });
 
   test("published ports come back after a firewall reload that removes all rules", async () => {
@@ -158,7 +158,7 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     const [web, solo] = [await taskOn(h2, "web"), await taskOn(h2, "solo")];
     await answersByName(web);
     expect(await leaks(solo, `tcp://${web.ip}:80`), "networks stay apart without the engine's rules").toEqual([]);
-    // Containers need the engine's own rules to reach other hosts. The engine writes these rules only at its start.
+    // The engine needs its own chains for new networks. It writes them only at its start.
     await h2.engine.stop();
     await h2.startEngine();
   });

@@ -5,7 +5,7 @@ import type { Host } from "./host.js";
 
 const lists = `ip -o link; bridge fdb show; ip neigh show nud permanent; iptables -S
 nft list table ip skep; nft list table bridge skep
-nsenter --net=/run/netns/skep-lb sh -c 'ip -o -4 addr; ip route show table all; nft list ruleset'`;
+nsenter --net=/run/netns/skep-lb sh -c 'ip -o link; ip rule; ip -o -4 addr; ip route show table all; nft list ruleset'`;
 
 export interface KernelFacts {
   /** Links and rules that do not depend on the tasks. */
@@ -24,6 +24,9 @@ export async function kernelFacts(host: Host): Promise<KernelFacts> {
     [...text.matchAll(line)].flatMap(([, ...parts]) => fact(...parts));
   const fixed = [
     ...found(/ (sk(?:[xl]\d+|ep0))\S* <.*\bUP\b.*> (mtu \d+) \S+ \S+ (master \w+)?/g, (...parts) => parts.join(" ")),
+    ...found(/ (skn\d+): <(.*)> (mtu \d+) .* (group \w+)/g, (...parts) => parts.join(" ")),
+    ...found(/^(\d+):\s(from all .*)/gm, (priority, rule) => `rule ${priority} ${rule}`),
+    ...found(/^\d+: (n\d+)@.* (group \w+)/gm, (...parts) => parts.join(" ")),
     ...found(/^\s*(.*(?:SKEP-|comment "|drop$|default via).*)/gm, (line) => line),
   ];
   const entries = [
@@ -60,6 +63,11 @@ interface Task {
   readonly NetworksAttachments: readonly { readonly Addresses: readonly string[] }[];
 }
 
+interface Network {
+  readonly Driver: string;
+  readonly IPAM: { readonly Config: readonly { readonly Gateway: string }[] };
+}
+
 interface Service {
   readonly ID: string;
   readonly Endpoint: {
@@ -80,6 +88,8 @@ export async function storedFacts(
 ): Promise<readonly string[]> {
   const list = async <T>(path: string) => (await manager.daemon.http.ok("GET", path)).json as readonly T[];
   const nodes = await list<{ readonly ID: string; readonly Status: { readonly Addr: string } }>("/nodes");
+  const networks = await list<Network>("/networks");
+  const gateways = networks.flatMap(({ Driver, IPAM }) => (Driver === "overlay" ? (IPAM.Config[0]?.Gateway ?? []) : []));
   const running = (await list<Task>("/tasks")).filter(({ Status }) => Status.State === "running");
   const tasks = running.map(({ ServiceID, NodeID, NetworksAttachments }) => {
     const all = NetworksAttachments.flatMap(({ Addresses }) => Addresses.map(bare));
@@ -93,6 +103,9 @@ export async function storedFacts(
     ...far.flatMap(({ at, all }) =>
       all.flatMap((ip) => [`peers ${at}`, `far ${ip} at ${at}`, `bridged ${ip} to skx`, `arp ${ip} is ${ip}`]),
     ),
+    ...gateways.flatMap((ip) => [`vip ${ip}`, `gateways ${ip}`]),
+    `balancers ${gateways.find(isIngress)}`,
+    'engine_bridges "docker0"',
     ...balancers.map(({ all }) => `balancers ${all.find(isIngress)}`),
     ...relayed.flatMap(({ ingress: ip, own }) => [
       `taken ${ip} here`,
