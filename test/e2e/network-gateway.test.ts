@@ -173,8 +173,8 @@ onRealHosts("a host with overlay networks", () => {
     });
   });
 
-  test("nothing stays when the networks go", async () => {
-    await docker(h1, "service rm web other closed edge");
+  test("nothing stays when the node leaves", async () => {
+    await h1.skep(["swarm", "leave", "--force"]);
     await untilClean(h1);
     expect(await sh(h1, "ip6tables -S")).not.toContain("SKEP");
   });

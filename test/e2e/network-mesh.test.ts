@@ -91,7 +91,9 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     expect(await leaks(h3, `tcp://${ip}:80`, `tcp://${await vipOf("web")}:80`)).toEqual([]);
     const names = [h1.address, "10.0.1.1"].flatMap((each) => [`dns://${each}:53/web`, `dns://${each}:5300/web`]);
     expect(await ask(await taskOn(h1, "web"), "dns://10.0.1.1:53/web")).toEqual([await vipOf("web")]);
-    expect(await leaks(h3, ...names)).toEqual([]);
+    // The host has no route to the gateway's address.
+    const unreachable = expect.stringMatching(/^(ECONNREFUSED|ETIMEOUT|silence)$/);
+    expect(await ask(h3, ...names)).toEqual([refused, refused, unreachable, unreachable]);
     // The host itself reaches the server's socket, but it is in no network.
     expect(await ask(h1, `dns://${uplinkAddress}:${namePort}/web`)).toEqual(["EREFUSED"]);
     await routes("del");
