@@ -170,6 +170,10 @@ export class Worker {
       describe: () => this.#describe(),
       engineHealth: () => this.#engineWatch.health,
       networks: this.#networks,
+      stateChanged: (state) => {
+        this.#networks.setLevel(state.level);
+        modules.stateChanged(state);
+      },
       attachments: this.#attachments,
       assigned: (assignments) => {
         this.#tasks.apply(assignments);

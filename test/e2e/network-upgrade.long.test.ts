@@ -107,7 +107,10 @@ async function processes(): Promise<readonly string[]> {
   const places = await Promise.all(
     hosts.all.map(async (host) => Promise.all((await host.containers()).map(({ id }) => placeOf(host, id)))),
   );
-  return places.flat().map(({ id, pid }) => `${id} ${pid}`).toSorted();
+  return places
+    .flat()
+    .map(({ id, pid }) => `${id} ${pid}`)
+    .toSorted();
 }
 
 async function report(): Promise<LoadReport> {

@@ -4,7 +4,7 @@
 import { type WallTime, wallTime } from "../../base/index.js";
 import type { ManagerPeer, SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { deepEqual, heartbeatMsOf, trustedRoots } from "../../model/index.js";
-import type { View } from "../../store/index.js";
+import { newestLevel, type View } from "../../store/index.js";
 
 /** The mean time between two renewals after a new root. So the leader has time for heartbeats in a large swarm. */
 const renewalGapMs = 50;
@@ -57,5 +57,6 @@ function sharedState(view: View, managers: readonly ManagerPeer[]): Shared {
     ...(cluster?.rootCa?.rotation && { renewalSpreadMs: view.table("node").size * renewalGapMs }),
     certificateGeneration: cluster?.spec?.ca?.forceRotate ?? 0,
     heartbeatPeriod,
+    level: cluster?.level || newestLevel,
   };
 }

@@ -5,12 +5,10 @@ import type { CreateNetwork, Engine } from "../../engine/index.js";
 import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
 import { ipv6Of } from "../../model/index.js";
 import { bridgeName, type Kernel } from "./kernel.js";
+import { asLegacy, gatewayLabel } from "./legacy/config.js";
 
 /** Marks each of Skep's bridges in the engine, with the id of its overlay network. */
 export const networkLabel = "skep.network";
-
-/** Marks the bridges whose gateway is in the balancer. A bridge without it is a legacy bridge. */
-const gatewayLabel = "skep.gateway";
 
 const option = "com.docker.network.bridge";
 
@@ -27,10 +25,10 @@ export interface WantedBridge {
  * address from the managers. The options keep the gateway's address and the engine's rules for the subnet off the host.
  * Options with their usual value are named, too, because the engine's `default-network-opts` fill in the missing ones.
  */
-export function bridgeConfig({ id, head }: WantedBridge, name = head.name): CreateNetwork {
+export function bridgeConfig({ id, head }: WantedBridge): CreateNetwork {
   const ipv6 = head.subnet6 ? [{ Subnet: head.subnet6, Gateway: ipv6Of(head, head.gateway) ?? "" }] : [];
   return {
-    Name: name,
+    Name: head.name,
     Driver: "bridge",
     Internal: head.internal,
     EnableIPv6: ipv6.length > 0,
@@ -59,6 +57,8 @@ function withUsualGatewayModes(config: CreateNetwork): CreateNetwork {
 }
 
 export class Bridges {
+  /** Whether new bridges are legacy bridges. */
+  makesLegacy = false;
   readonly #engine: Engine;
   readonly #kernel: Kernel | undefined;
   readonly #log: Log;
@@ -174,10 +174,13 @@ export class Bridges {
   async #make(wanted: WantedBridge, signal: AbortSignal): Promise<boolean> {
     try {
       const { vni, mtu } = wanted.head;
+      const isLegacy = this.makesLegacy;
       // The device comes first, because the engine deletes only the devices that it made. The end of the round
       // repeats a change that fails, and reports it.
-      if (!this.mayUse(bridgeName(vni))) await this.#kernel?.run([{ kind: "set bridge", vni, mtu }]).catch(() => {});
-      const bridge = await this.#create(wanted, signal);
+      if (!isLegacy && !this.mayUse(bridgeName(vni)))
+        await this.#kernel?.run([{ kind: "set bridge", vni, mtu }]).catch(() => {});
+      const bridge = await this.#create(wanted, isLegacy, signal);
+      if (isLegacy) this.#legacy.add(wanted.id);
       this.#devices?.set(bridge, bridgeName(vni));
       this.#known.set(wanted.id, bridge);
       this.#see(bridge, wanted.id);
@@ -198,12 +201,13 @@ export class Bridges {
   }
 
   /** This host may have another network of that name. */
-  async #create(wanted: WantedBridge, signal: AbortSignal): Promise<string> {
+  async #create(wanted: WantedBridge, isLegacy: boolean, signal: AbortSignal): Promise<string> {
+    const config = isLegacy ? asLegacy(bridgeConfig(wanted)) : bridgeConfig(wanted);
     try {
-      return await this.#createAs(bridgeConfig(wanted), signal);
+      return await this.#createAs(config, signal);
     } catch (error) {
       if (!(error instanceof SwarmError && error.kind === "AlreadyExists")) throw error;
-      return await this.#createAs(bridgeConfig(wanted, `${wanted.head.name}.${wanted.id}`), signal);
+      return await this.#createAs({ ...config, Name: `${config.Name}.${wanted.id}` }, signal);
     }
   }
 

@@ -154,6 +154,11 @@ export class Networks {
     this.#reconciler.confirm();
   }
 
+  /** A leader has sent the level of the swarm's stored format. */
+  setLevel(level: number | undefined): void {
+    this.#reconciler.setLevel(level);
+  }
+
   /** The engine is back, and its bridges may have changed meanwhile. */
   engineBack(): void {
     this.#reconciler.invalidate();

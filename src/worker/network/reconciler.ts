@@ -18,6 +18,7 @@ import { type Publisher, withHostPorts } from "./host-ports/wanted.js";
 import { bridgeName, type Kernel, type Tables } from "./kernel.js";
 import { KernelTables } from "./kernel-tables.js";
 import { ChangeOver } from "./legacy/change-over.js";
+import { needsLegacyBridges } from "./legacy/config.js";
 import { Progress } from "./progress.js";
 import type { NetworkRows } from "./rows.js";
 import { wantedTables, withUnknown } from "./tables.js";
@@ -101,6 +102,13 @@ export class Reconciler {
     if (this.#isConfirmed) return;
     this.#isConfirmed = true;
     this.invalidate();
+  }
+
+  /** The level of the swarm's stored format decides which kind of bridge this node makes. */
+  setLevel(level: number | undefined): void {
+    if (this.bridges.makesLegacy === needsLegacyBridges(level)) return;
+    this.bridges.makesLegacy = needsLegacyBridges(level);
+    this.schedule();
   }
 
   /** The error of the engine or the kernel, if one of them rejects this network. */

@@ -89,7 +89,9 @@ export async function storedFacts(
   const list = async <T>(path: string) => (await manager.daemon.http.ok("GET", path)).json as readonly T[];
   const nodes = await list<{ readonly ID: string; readonly Status: { readonly Addr: string } }>("/nodes");
   const networks = await list<Network>("/networks");
-  const gateways = networks.flatMap(({ Driver, IPAM }) => (Driver === "overlay" ? (IPAM.Config[0]?.Gateway ?? []) : []));
+  const gateways = networks.flatMap(({ Driver, IPAM }) =>
+    Driver === "overlay" ? (IPAM.Config[0]?.Gateway ?? []) : [],
+  );
   const running = (await list<Task>("/tasks")).filter(({ Status }) => Status.State === "running");
   const tasks = running.map(({ ServiceID, NodeID, NetworksAttachments }) => {
     const all = NetworksAttachments.flatMap(({ Addresses }) => Addresses.map(bare));

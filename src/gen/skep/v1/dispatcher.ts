@@ -218,7 +218,11 @@ export interface SessionState {
     | Duration
     | undefined;
   /** After a new root, each worker renews its certificate at a random moment within this time. */
-  readonly renewalSpreadMs?: number | undefined;
+  readonly renewalSpreadMs?:
+    | number
+    | undefined;
+  /** The level of the stored format. Leaders below level 3 send none. */
+  readonly level?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1682,6 +1686,7 @@ function createBaseSessionState(): SessionState {
     certificateGeneration: 0,
     heartbeatPeriod: undefined,
     renewalSpreadMs: undefined,
+    level: undefined,
   };
 }
 
@@ -1704,6 +1709,9 @@ export const SessionState = {
     }
     if (message.renewalSpreadMs !== undefined) {
       writer.uint32(240).uint32(message.renewalSpreadMs);
+    }
+    if (message.level !== undefined) {
+      writer.uint32(248).uint32(message.level);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1758,6 +1766,13 @@ export const SessionState = {
 
           message.renewalSpreadMs = reader.uint32();
           continue;
+        case 31:
+          if (tag !== 248) {
+            break;
+          }
+
+          message.level = reader.uint32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1781,6 +1796,7 @@ export const SessionState = {
       ? Duration.fromPartial(object.heartbeatPeriod)
       : undefined;
     message.renewalSpreadMs = object.renewalSpreadMs ?? undefined;
+    message.level = object.level ?? undefined;
     return message;
   },
 };

@@ -31,10 +31,13 @@ export class ChangeOver {
   /** A warning for each legacy bridge that is left. */
   get warnings(): readonly string[] {
     const remedy = "drain this node, remove the network's plain containers here, and make the node active again";
-    return this.#legacy.map(
-      ({ head }) =>
-        `network ${head.name} has the bridge of an earlier release, which hides ${head.subnet} from the host: ${remedy}`,
-    );
+    const due = new Set(this.due);
+    return this.#legacy
+      .filter((network) => !due.has(network))
+      .map(
+        ({ head }) =>
+          `network ${head.name} has the bridge of an earlier release, which hides ${head.subnet} from the host: ${remedy}`,
+      );
   }
 
   /** The networks whose legacy bridge no task needs. */
@@ -66,6 +69,7 @@ export class ChangeOver {
   }
 
   get #legacy(): readonly NetworkRows[] {
+    if (this.#bridges.makesLegacy) return [];
     return [...this.#modules.networks.values()].filter(({ id }) => this.#bridges.isLegacy(id));
   }
 
