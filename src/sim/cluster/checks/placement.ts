@@ -56,8 +56,11 @@ function problems(task: Task, view: View): readonly string[] {
   const max = spec.task?.placement?.maxReplicas ?? 0;
   const same = there.filter((each) => each.serviceId === task.serviceId && each.desiredState <= TaskState.COMPLETE);
   // A replacement that is held back may get the node of its stranded task in the moment of that node's return.
+  // It may also get the node of the task that stops for it now that it has its addresses. SlotsCheck sees that the two
+  // never run together.
   const isHeld = task.desiredState === TaskState.READY;
-  const count = same.filter((each) => !(isHeld && each.slot === task.slot && isStranded(each))).length;
+  const givesWay = (each: Task): boolean => isStranded(each) || each.id === task.restart?.replaces;
+  const count = same.filter((each) => !(isHeld && each.slot === task.slot && givesWay(each))).length;
   if (max > 0 && count > max) wrong.push(`${count} replicas are more than ${max}`);
   return wrong;
 }
