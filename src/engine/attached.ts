@@ -1,6 +1,5 @@
 // A plain container in overlay networks. The engine stores a mark with each such endpoint, so Skep stores nothing.
 
-import type { EndpointConfig } from "./engine.js";
 import type { PublishedPorts } from "./published.js";
 
 /** The driver option that marks an endpoint. Its value is `NETWORK ID/KEY`. */
@@ -35,6 +34,6 @@ export interface AttachedEndpoint {
   readonly aliases: readonly string[];
   /** The engine's id of the network; "": the engine finds it by name at the first start. */
   readonly bridge: string;
-  /** The settings with which the container was connected. */
-  readonly config: EndpointConfig;
+  /** The settings with which the container was connected, in the engine's JSON. */
+  readonly config: object;
 }

@@ -4,6 +4,8 @@ import { macOf, macRangeOf } from "./address.js";
 import { type Batch, nft, optional } from "./batch.js";
 import { grouped } from "./collections.js";
 import { hostGatewayChains } from "./gateway/rules.js";
+import { leaveZone } from "./host-firewall/firewalld.js";
+import { lossChains, lossCounters } from "./host-firewall/losses.js";
 import type { FirewallRules, IngressIsolation } from "./kernel.js";
 import { legacyChains } from "./legacy/rules.js";
 import { type BaseChain, elementsText, noTableText, tableText } from "./nft.js";
@@ -45,6 +47,7 @@ export function firewallChains(udpPort: number): readonly BaseChain[] {
     },
     ...hostGatewayChains,
     ...legacyChains,
+    ...lossChains,
   ];
 }
 
@@ -78,6 +81,7 @@ export function firewallText({
     "set ports { type inet_proto . inet_service; }",
     "set bound { type inet_proto . inet_service . ipv4_addr; }",
     "set engine_bridges { type ifname; }",
+    ...lossCounters,
   ];
   const bridges = elementsText(
     "add",
@@ -101,7 +105,7 @@ export function portsText(verb: "add" | "delete", ports: Iterable<string>): stri
 
 /**
  * A jump that exists keeps its place among the user's rules. A new jump comes last in FORWARD, so packets that the user
- * drops there or in DOCKER-USER stay dropped.
+ * drops there or in DOCKER-USER stay dropped. host-firewall/ moves it before a rule that drops everything.
  */
 export function acceptBatches(udpPort: number): readonly Batch[] {
   const chains = [`:${inputChain} - [0:0]`, `:${forwardChain} - [0:0]`, ...acceptRules(udpPort)];
@@ -114,6 +118,7 @@ export function acceptBatches(udpPort: number): readonly Batch[] {
 
 export const removeFirewall: readonly Batch[] = [
   nft(noTableText("ip skep")),
+  leaveZone,
   ...Object.values(jumps).map((jump) => optional(iptables(`-D ${jump}`))),
   ...[inputChain, forwardChain].flatMap((chain) => [iptables(`-F ${chain}`), iptables(`-X ${chain}`)]).map(optional),
 ];

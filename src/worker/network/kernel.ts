@@ -3,6 +3,7 @@
 
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import type { Balancer, BalancerChange } from "./balancer/tables.js";
+import type { Batch } from "./batch.js";
 import type { GatewayChange, GatewayTables } from "./gateway/tables.js";
 import type { HostPorts, HostPortsChange } from "./host-ports/tables.js";
 import type { ParkingChange } from "./legacy/parking.js";
@@ -127,6 +128,8 @@ export interface Kernel {
   run(changes: readonly Change[]): Promise<void>;
   /** How full the balancer's table of connections is. Never rejects. */
   countFlows?(): Promise<{ readonly count: number; readonly max: number }>;
+  /** Runs a program, and returns its output. Undefined: the call was skipped, or it failed and may do so. */
+  call?(batch: Batch): Promise<string | undefined>;
   /** Calls `onAltered` when rules may have been deleted. Resolves when it can no longer tell. */
   watch?(onAltered: () => void, signal: AbortSignal): Promise<void>;
 }

@@ -14,6 +14,7 @@ import {
 import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
 import { withBridgesInUse, withGateways } from "./gateway/wanted.js";
+import { FirewallMonitor } from "./host-firewall/monitor.js";
 import { type Publisher, withHostPorts } from "./host-ports/wanted.js";
 import { bridgeName, type Kernel, type Tables } from "./kernel.js";
 import { KernelTables } from "./kernel-tables.js";
@@ -134,13 +135,17 @@ export class Reconciler {
     const onReload = (): void => {
       this.#tables.invalidate();
       this.#wake.ring();
+      monitor?.reloaded();
     };
+    const call = this.#modules.kernel?.call?.bind(this.#modules.kernel);
+    const monitor = call && new FirewallMonitor({ ...this.#modules, call, onAltered: onReload });
     await Promise.all([
       this.#loop(signal),
       watchNetworks(this.#modules, () => engine.removedNetworks(signal), onRemoved, signal),
       engine.createdNetworks &&
         watchNetworks(this.#modules, () => engine.createdNetworks?.(signal) ?? [], onCreated, signal),
       this.uplinkReady.then(() => watchFirewall(this.#modules, onReload, signal)),
+      this.uplinkReady.then(() => monitor?.run(signal)),
     ]);
   }
 

@@ -75,6 +75,13 @@ export class HostKernel implements Kernel {
     return { count, max };
   }
 
+  async call(batch: Batch): Promise<string | undefined> {
+    if (batch.unless && (await execute(batch.unless)).code === 0) return undefined;
+    if (!batch.mayFail) return await output(batch);
+    const { code, stdout } = await execute(batch);
+    return code === 0 ? stdout : undefined;
+  }
+
   watch(onAltered: () => void, signal: AbortSignal): Promise<void> {
     return watchFirewall(onAltered, signal);
   }

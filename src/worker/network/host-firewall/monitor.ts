@@ -1,0 +1,113 @@
+// Keeps Skep's traffic passing the firewall that the host has of its own, and warns where that firewall drops it. An
+// accept in one nft table does not override a drop in another table, so only the user can mend such a drop.
+
+import { type Clock, type Log, messageOf, sleep, Wake } from "../../../base/index.js";
+import { type Batch, optional } from "../batch.js";
+import { iptables, jumps } from "../firewall.js";
+import type { Warnings } from "../warnings.js";
+import { closedIptablesChain, closedNftChains, movedJump } from "./chains.js";
+import { joinZone } from "./firewalld.js";
+import { type Counts, countsIn, listCounters, lossWarning, lostTraffic, type Traffic } from "./losses.js";
+
+/** Time between two checks. */
+const checkMs = 5_000;
+/** After a reload, the check waits this long for the repair of Skep's rules. */
+const repairMs = 1_000;
+/** A reload has many steps, so this many checks after it adapt to the firewall. */
+const adaptationsMax = 2;
+
+export interface FirewallMonitorModules {
+  /** Returns the output of a program. Undefined: the call was skipped, or it failed and may do so. */
+  readonly call: (batch: Batch) => Promise<string | undefined>;
+  /** Called when Skep's rules are missing in iptables-legacy, which reports no changes. */
+  readonly onAltered: () => void;
+  readonly warnings: Pick<Warnings, "set">;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export class FirewallMonitor {
+  readonly #modules: FirewallMonitorModules;
+  readonly #wake = new Wake();
+  #counts: Counts = new Map();
+  #lost: readonly Traffic[] = [];
+  #adaptations = 1;
+  #isLegacy: boolean | undefined;
+
+  constructor(modules: FirewallMonitorModules) {
+    this.#modules = modules;
+  }
+
+  /** Another program deleted rules. */
+  reloaded(): void {
+    this.#adaptations = adaptationsMax;
+    this.#wake.ring();
+  }
+
+  /** Runs until the signal is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#modules;
+    for (;;) {
+      // The reconciler reports programs that fail.
+      await this.#check().catch((error: unknown) =>
+        log.debug("cannot check the firewall", { error: messageOf(error) }),
+      );
+      await this.#wake.waitAtMost(clock, checkMs - repairMs, signal);
+      await sleep(clock, repairMs, signal);
+    }
+  }
+
+  async #check(): Promise<void> {
+    const { call, onAltered, warnings } = this.#modules;
+    const counts = countsIn((await call(listCounters)) ?? "");
+    // The node has no overlay network, or its rules are being repaired.
+    if (counts.size === 0) return warnings.set("firewall", []);
+    this.#isLegacy ??= !(await call({ command: ["iptables", "-V"] }))?.includes("nf_tables");
+    if (this.#isLegacy && (await call(optional(iptables(`-C ${jumps.forward}`)))) === undefined) return onAltered();
+    const lost = lostTraffic(this.#counts, counts, this.#lost);
+    const isNew = lost.some((kind) => !this.#lost.includes(kind));
+    this.#counts = counts;
+    if (this.#adaptations > 0 || isNew) await this.#adapt();
+    // Without a closed chain, the user's rules drop single clients on purpose.
+    const chains = lost.length > 0 ? await this.#closedChains() : [];
+    // A new loss waits for the next check, because the adaptation may have ended it.
+    const shown = chains.length > 0 ? lost.filter((kind) => this.#lost.includes(kind)) : [];
+    this.#lost = chains.length > 0 ? lost : [];
+    warnings.set(
+      "firewall",
+      shown.map((kind) => lossWarning(kind, chains)),
+    );
+  }
+
+  async #adapt(): Promise<void> {
+    const { call, log } = this.#modules;
+    this.#adaptations = Math.max(0, this.#adaptations - 1);
+    for (const program of ["iptables", "ip6tables"]) {
+      const input = movedJump((await call(optional({ command: [program, "-w", "5", "-S", "FORWARD"] }))) ?? "");
+      if (input === undefined) continue;
+      await call({ command: [`${program}-restore`, "-w", "5", "--noflush"], input });
+      log.info("moved SKEP-FORWARD before the firewall's last rule", { program });
+    }
+    for (const batch of joinZone) if ((await call(batch)) !== undefined) break;
+  }
+
+  async #closedChains(): Promise<readonly string[]> {
+    const { call } = this.#modules;
+    const closedIn = async (program: string, unless?: Batch): Promise<readonly string[]> => {
+      const listing = await call({ command: [program, "-w", "5", "-S"], mayFail: true, ...(unless && { unless }) });
+      const chain = closedIptablesChain(listing ?? "");
+      return chain === undefined ? [] : [`the ${program} chain ${chain}`];
+    };
+    const inNft = closedNftChains((await call({ command: ["nft", "-j", "-t", "list", "ruleset"] })) ?? "");
+    return [
+      ...inNft
+        .filter((chain) => this.#isLegacy || chain !== "ip filter FORWARD")
+        .map((name) => `the nft chain ${name}`),
+      ...(await closedIn("iptables")),
+      ...(this.#isLegacy ? [] : await closedIn("iptables-legacy", hasNoLegacyTable)),
+    ];
+  }
+}
+
+/** A listing would create the table. */
+const hasNoLegacyTable: Batch = { command: ["sh", "-c", "! grep -qs filter /proc/net/ip_tables_names"] };

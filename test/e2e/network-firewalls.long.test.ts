@@ -1,0 +1,88 @@
+// Nodes whose hosts have a firewall of their own: h1 has ufw, h2 firewalld and h3 iptables-legacy. h4 is outside.
+
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { needs } from "../support/programs.js";
+import { sh, startFirewalld, startUfw, useIptablesLegacy } from "./support/firewalls.js";
+import { type Host, type Hosts, startHosts, web } from "./support/index.js";
+import { firewallWarnings, published, startWebSwarm, untilAllWorks } from "./support/neighbours.js";
+import { onRealHosts } from "./support/on-real-hosts.js";
+import { soon } from "./support/plain-containers.js";
+
+onRealHosts("hosts with a firewall", () => {
+  describe(...needs(["ufw", "firewalld", "dbus-daemon", "curl"], "in which only the ports of a swarm are open"), () => {
+    let hosts: Hosts;
+    let [ufw, firewalld, legacy, outside] = [] as unknown as [Host, Host, Host, Host];
+    let restartFirewalld: () => Promise<void>;
+    const nodes = () => [ufw, firewalld, legacy];
+    const works = (node: Host) => untilAllWorks(node, node === ufw ? firewalld : ufw, outside);
+
+    beforeAll(async () => {
+      hosts = await startHosts(4, { images: [web("1")] });
+      [ufw, firewalld, legacy, outside] = [hosts.host(1), hosts.host(2), hosts.host(3), hosts.host(4)];
+      // At a boot, the firewall starts before the engine.
+      await Promise.all(hosts.all.map((host) => host.engine.stop()));
+      for (const host of nodes()) await sh(host, "nft flush ruleset");
+      await useIptablesLegacy(legacy);
+      [restartFirewalld] = await Promise.all([startFirewalld(firewalld), startUfw(ufw), loadLegacyRules(legacy)]);
+      await Promise.all(nodes().map((host) => host.startEngine()));
+      await startWebSwarm(nodes(), outside);
+    }, 300_000);
+    afterEach(({ task }) => {
+      if (task.result?.state === "fail") for (const host of nodes()) console.error(host.name, host.daemon.log(12));
+    });
+    afterAll(() => hosts?.end());
+
+    test.each([0, 1])(
+      "all traffic passes with br_netfilter=%i",
+      async (value) => {
+        for (const node of nodes()) await sh(node, `sysctl -w net.bridge.bridge-nf-call-iptables=${value}`);
+        await Promise.all(nodes().map(works));
+      },
+      180_000,
+    );
+
+    test("and after a reload", async () => {
+      await Promise.all([sh(ufw, "ufw reload"), sh(firewalld, "firewall-cmd --reload"), loadLegacyRules(legacy)]);
+      await Promise.all(nodes().map(works));
+    }, 180_000);
+
+    test("and after a restart of the firewall", async () => {
+      await Promise.all([sh(ufw, "ufw disable; ufw --force enable"), restartFirewalld()]);
+      await Promise.all([ufw, firewalld].map(works));
+      for (const node of nodes()) await soon(async () => expect(await firewallWarnings(ufw, node)).toEqual([]));
+    }, 180_000);
+
+    test("a rule of ufw still blocks a client", async () => {
+      await sh(ufw, `ufw route deny from ${outside.address}`);
+      expect(await published(outside, ufw)).toBe("");
+      expect(await published(legacy, ufw)).toContain("web 1");
+      await sh(ufw, `ufw route delete deny from ${outside.address}`);
+    }, 120_000);
+
+    test("a node warns about legacy rules beside iptables-nft", async () => {
+      await sh(ufw, "iptables-legacy -P FORWARD DROP");
+      await soon(async () => {
+        await published(outside, ufw);
+        expect((await firewallWarnings(ufw, ufw)).join()).toContain("skep0 in the iptables-legacy chain FORWARD");
+      });
+    }, 120_000);
+  });
+});
+
+/** Replaces the whole filter table, as netfilter-persistent does. The rules are those of many distributions. */
+function loadLegacyRules(host: Host): Promise<string> {
+  return sh(
+    host,
+    `iptables-restore <<END
+*filter
+:INPUT DROP [0:0]
+:FORWARD DROP [0:0]
+-A INPUT -i lo -j ACCEPT
+-A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
+-A INPUT -p tcp --dport 2377 -j ACCEPT
+-A INPUT -p udp --dport 4789 -j ACCEPT
+-A FORWARD -j REJECT --reject-with icmp-host-prohibited
+COMMIT
+END`,
+  );
+}

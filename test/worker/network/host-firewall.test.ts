@@ -1,0 +1,75 @@
+// How a node reads the firewall that its host has of its own.
+
+import { describe, expect, test } from "vitest";
+import { closedIptablesChain, closedNftChains, movedJump } from "../../../src/worker/network/host-firewall/chains.js";
+import { lostTraffic } from "../../../src/worker/network/host-firewall/losses.js";
+
+const ours = "-A FORWARD -j SKEP-FORWARD";
+const client = "-A FORWARD -s 192.0.2.7/32 -j DROP";
+const reject = "-A FORWARD -j REJECT --reject-with icmp-host-prohibited";
+
+describe("the jump to SKEP-FORWARD", () => {
+  test.each([
+    ["a final reject", [client, reject, ours], 2],
+    ["a final drop with a comment", ['-A FORWARD -m comment --comment "the rest" -j DROP', ours], 1],
+    [
+      "the default action of ufw",
+      ["-A FORWARD -j ufw-before-forward", "-A FORWARD -j ufw-after-logging-forward", ours],
+      2,
+    ],
+  ])("moves before %s", (_, rules, place) => {
+    expect(movedJump(rules.join("\n"))).toContain(`-I FORWARD ${place} -j SKEP-FORWARD`);
+  });
+
+  test.each([
+    ["behind a rule for one client", ["-P FORWARD DROP", client, ours]],
+    ["before a final reject", [ours, reject]],
+    ["missing", [reject]],
+  ])("stays when it is %s", (_, rules) => {
+    expect(movedJump(rules.join("\n"))).toBeUndefined();
+  });
+});
+
+test.each([
+  [["-P FORWARD DROP"], "FORWARD"],
+  [["-P FORWARD DROP", client, ours, reject], undefined],
+  [["-A FORWARD -j DOCKER-USER", ours, "-A DOCKER-USER -j DROP"], "DOCKER-USER"],
+  [["-A FORWARD -j DOCKER-USER", ours, "-A DOCKER-USER -j RETURN", "-A DOCKER-USER -j DROP"], undefined],
+  [["-A FORWARD -i eth1 -j GUESTS", ours, "-A GUESTS -j DROP"], undefined],
+])("the iptables rules %j drop everything in %s", (rules, chain) => {
+  expect(closedIptablesChain(rules.join("\n"))).toBe(chain);
+});
+
+test("an nft chain drops everything by its policy or by a rule without a match", () => {
+  const chain = (table: string, policy: string, hook = "forward", family = "inet") => ({
+    chain: { family, table, name: "c", hook, policy },
+  });
+  const rule = (table: string, ...expr: object[]) => ({ rule: { family: "inet", table, chain: "c", expr } });
+  const nftables = [
+    ...[chain("policy", "drop"), chain("input", "drop", "input"), chain("six", "drop", "forward", "ip6")],
+    ...[chain("final", "accept"), rule("final", { counter: {} }, { reject: {} })],
+    ...[chain("client", "accept"), rule("client", { match: {} }, { drop: null })],
+  ];
+  expect(closedNftChains(JSON.stringify({ nftables }))).toEqual(["inet policy c", "inet final c"]);
+});
+
+describe("traffic counts as lost", () => {
+  const counts = (entered: number, passed: number) =>
+    new Map(Object.entries({ outbound_entered: entered, outbound_passed: passed }));
+
+  test("when packets enter and none passes", () => {
+    expect(lostTraffic(counts(9, 9), counts(11, 9), [])).toEqual(["outbound"]);
+    expect(lostTraffic(counts(9, 9), counts(10, 9), [])).toEqual([]);
+    expect(lostTraffic(counts(9, 9), counts(99, 10), [])).toEqual([]);
+  });
+
+  test("until a packet passes", () => {
+    expect(lostTraffic(counts(11, 9), counts(11, 9), ["outbound"])).toEqual(["outbound"]);
+    expect(lostTraffic(counts(11, 9), counts(12, 10), ["outbound"])).toEqual([]);
+  });
+
+  test("by the new counters after a repair", () => {
+    expect(lostTraffic(counts(5, 5), counts(9, 1), [])).toEqual([]);
+    expect(lostTraffic(counts(9, 9), counts(3, 0), [])).toEqual(["outbound"]);
+  });
+});
