@@ -86,7 +86,7 @@ onRealHosts("the health of overlay networks", () => {
     expect(await shell(manager, `cat ${localnet}; ${inBalancer} cat ${filter}`)).toBe("1\n0");
     const [task] = await worker.containers(["com.docker.swarm.service.name=web"]);
     const { stdout } = await worker.docker(
-      ["exec", task?.id ?? "", "sh", "-c", "for n in 1 2 3 4 5 6; do wget -T3 -qO- tasks.web; done"],
+      ["exec", task?.id ?? "", "sh", "-c", "for n in 1 2 3 4 5 6; do timeout 5 wget -qO- http://tasks.web/; done"],
       { to: "engine" },
     );
     expect(stdout.match(/on h\d/g), "the name leads only to reachable tasks").toEqual(Array(6).fill("on h2"));

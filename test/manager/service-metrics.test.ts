@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { openMetrics } from "../../src/base/host/index.js";
-import { UpdateState, UpdateStatus } from "../../src/gen/skep/v1/objects.js";
+import { NodeDescription, OverlayAbility, UpdateState, UpdateStatus } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
 import { ServiceMetrics } from "../../src/manager/service-metrics.js";
 import { aNode, aService, aTask, memoryStore, putService } from "../support/memory.js";
@@ -49,6 +49,19 @@ test("the series follow the update, and end with their service and with the lead
   ]);
   leadership.abort();
   expect(await series()).toEqual([]);
+});
+
+test("a node has a series while it has network warnings and is not down", async () => {
+  const { series, writer } = await leading();
+  const overlay = { ...OverlayAbility.fromPartial({}), warnings: { texts: ["a", "b"], notices: ["c"] } };
+  const description = { ...NodeDescription.fromPartial({ hostname: "w" }), overlay };
+  await writer.update((tx) => {
+    tx.put("node", { ...aNode({ id: "h1" }), description });
+    tx.put("node", { ...aNode({ id: "h2", state: "DOWN" }), description });
+  });
+  expect((await series()).filter((line) => line.includes("network"))).toEqual([
+    'skep_node_network_warnings{node="w",node_id="h1"} 2',
+  ]);
 });
 
 const rules = readFileSync("packaging/alerts.yml", "utf8");

@@ -17,6 +17,8 @@ import type { Kernel, Tables } from "./kernel.js";
 const triesMax = 2;
 /** Failures that last this long are a fault. So is a call that takes this long. */
 const faultMs = 7_000;
+/** It is also a fault if each read for this long finds something to repair. Three sweeps take longer. */
+const repeatedMs = 35_000;
 
 interface KernelTablesModules {
   readonly clock: Clock;
@@ -40,6 +42,8 @@ export class KernelTables {
   #error: string | undefined;
   #faultTimer: Timer | undefined;
   #isFaulty = false;
+  /** The latest reads in a row that led to repairs. */
+  #repairing: { readonly sinceMs: number; readonly kinds: string } | undefined;
   #interfaces: Tables["balancer"]["interfaces"] = new Map();
   #readAtMs = Number.NEGATIVE_INFINITY;
   #failed: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
@@ -63,7 +67,9 @@ export class KernelTables {
 
   /** A sentence for users, if reading or changing the kernel has not worked for a while. */
   get fault(): string | undefined {
-    return this.#isFaulty ? (this.#error ?? "a command that reads or changes the kernel does not end") : undefined;
+    if (this.#isFaulty) return this.#error ?? "a command that reads or changes the kernel does not end";
+    if (!this.#repairing || this.#readAtMs - this.#repairing.sinceMs < repeatedMs) return undefined;
+    return `the network settings of the kernel need repairs again and again: ${this.#repairing.kinds}`;
   }
 
   /** Whether the latest round could not read or change the kernel. */
@@ -164,11 +170,12 @@ export class KernelTables {
     if (repairs.length > 0) {
       this.#repairs.add();
       const kinds = [...new Set(repairs.map(({ kind }) => kind))].join(", ");
+      this.#repairing = { sinceMs: this.#repairing?.sinceMs ?? this.#readAtMs, kinds };
       this.#modules.log.info("repairing overlay networks that another program changed", {
         changes: repairs.length,
         kinds,
       });
-    }
+    } else this.#repairing = undefined;
     return have;
   }
 }

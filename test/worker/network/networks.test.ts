@@ -370,6 +370,18 @@ describe("what fails", () => {
     expect(node.warnings).toEqual([]);
   });
 
+  test("repairs in three sweeps in a row are a warning", async () => {
+    const node = await Node.start();
+    await node.tell(aWhole("n1", aHead(), rows));
+    const warnings: string[] = [];
+    for (const isAltered of [true, true, true, false]) {
+      if (isAltered) node.kernel.firewall = undefined;
+      await node.clock.advance(20_100);
+      warnings.push(node.warnings.join());
+    }
+    expect(warnings).toEqual(["", "", expect.stringContaining("again and again: set firewall"), ""]);
+  });
+
   test("a command that hangs is a warning", async () => {
     const node = await Node.start();
     await node.tell(aWhole("n1", aHead(), rows));

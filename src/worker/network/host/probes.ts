@@ -18,6 +18,8 @@ const answerMs = 500;
 const openMs = 30_000;
 /** Sockets are opened in steps of this many, so that not every new peer starts a process. */
 const socketsStep = 8;
+/** The sockets are closed when no round has run for this long, as after the node left its swarm. */
+const unusedMs = 30_000;
 
 const opener = `
 const open = (left) => {
@@ -33,17 +35,27 @@ open(Number(process.argv[1]));
 export class ProbeSockets {
   readonly #sockets: Socket[] = [];
   #namespace: string | undefined;
+  #unused: NodeJS.Timeout | undefined;
 
   /** Calls must not overlap. */
   async send(targets: readonly ProbeTarget[]): Promise<readonly Answered[]> {
     if (targets.length === 0 && this.#sockets.length === 0) return [];
     // A socket keeps its namespace alive, so it must go when the balancer is removed or replaced.
     const namespace = namespaceId();
-    if (namespace !== this.#namespace) for (const socket of this.#sockets.splice(0)) socket.close();
+    if (namespace !== this.#namespace) this.#close();
     this.#namespace = namespace;
     const missing = targets.length - this.#sockets.length;
-    if (missing > 0) await this.#open(Math.ceil(missing / socketsStep) * socketsStep);
-    return await Promise.all(targets.map((target, at) => probe(this.#sockets[at] as Socket, target)));
+    clearTimeout(this.#unused);
+    try {
+      if (missing > 0) await this.#open(Math.ceil(missing / socketsStep) * socketsStep);
+      return await Promise.all(targets.map((target, at) => probe(this.#sockets[at] as Socket, target)));
+    } finally {
+      this.#unused = setTimeout(() => this.#close(), unusedMs).unref();
+    }
+  }
+
+  #close(): void {
+    for (const socket of this.#sockets.splice(0)) socket.close();
   }
 
   async #open(count: number): Promise<void> {
