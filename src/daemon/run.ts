@@ -169,7 +169,10 @@ class Daemon {
           log,
           metrics,
           // An engine behind a TCP address may belong to another host.
-          ...(address.kind === "unix" && { network: openHostNetwork(), apiSocket: () => findApiSocket(options) }),
+          ...(address.kind === "unix" && {
+            network: openHostNetwork(options.dataDir),
+            apiSocket: () => findApiSocket(options),
+          }),
           ...(address.kind !== "embedded" && { files: address.kind === "unix" ? new RealFiles() : remoteFiles }),
           ...(address.kind === "unix" && { volumeFiles: new HostVolumeFiles(`${options.dataDir}/transfers`) }),
           ...(address.kind === "embedded" && { volumeFiles: memoryVolumeFiles(clock) }),

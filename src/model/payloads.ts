@@ -31,7 +31,7 @@ export function payloadUses(container: ContainerSpec | undefined): readonly Payl
 }
 
 /** The file's clean path in the container. A relative name starts at /run/secrets for a secret, and at / for a config. */
-export function targetPath(kind: PayloadKind, { name }: FileTarget): string {
+export function targetPath(kind: PayloadKind, { name }: Pick<FileTarget, "name">): string {
   const parts = kind === "secret" && !name.startsWith("/") ? ["run", "secrets"] : [];
   for (const part of name.split("/")) {
     if (part === "..") parts.pop();

@@ -120,7 +120,7 @@ export class Worker {
         publishPorts: (container, signal) => this.#attachments.publishPorts(container, signal),
         joining: async (task, signal) => {
           if (task.nodeLocalNetworks.length > 0) await this.#nodeLocal.ensure(task.nodeLocalNetworks, signal);
-          return this.#networks.joining(task.addresses, signal, task.nodeLocalNetworks.length > 0);
+          return this.#networks.joining(task.addresses, signal, task);
         },
       },
     );

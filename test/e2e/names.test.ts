@@ -83,9 +83,14 @@ onRealHosts("names", () => {
       await docker(worker, "restart -t 0 plain");
       await soon(allFindIt);
       expect(await docker(worker, `exec ${app} nslookup -type=a api`)).toContain(`Address: ${vip[0]}`);
+      // A new task must find it with its first lookup.
+      const job = `${create} --name early --restart-condition none --constraint node.hostname==h2 --read-only -u nobody`;
+      await docker(manager, `${job} clients musl api`);
+      const printed = async () => docker(worker, `logs ${await docker(worker, "ps -aq -f name=^early[.]")}`);
+      await soon(async () => expect([await printed()]).toEqual(vip));
       // nginx and HAProxy use no search domain.
       expect(await first(app, "a_db.")).toHaveLength(1);
-      await docker(manager, "service rm api");
+      await docker(manager, "service rm api early");
     });
 
     test.each([
@@ -179,13 +184,21 @@ onRealHosts("names", () => {
     test("a killed name server comes back, and a new balancer gets a new socket", async () => {
       const pid = await nameServerPid(worker);
       const db = await first(app, "db");
+      const inBalancer = ["nsenter", "--net=/run/netns/skep-lb"];
+      await worker.killDaemon();
       await worker.exec(["kill", "-9", pid]);
+      // Without any name server a lookup waits. It is not refused, and no outside server gets it.
+      const waited = await worker.docker(["exec", app, "timeout", "1", "musl", "db"], { to: "engine", mayFail: true });
+      expect([waited.stdout, upstreams.flatMap((asked) => asked()).includes("db")]).toEqual(["", false]);
+      await worker.startDaemon();
+      await soon(async () => expect(await first(app, "db")).toEqual(db));
+      await worker.exec(["kill", "-9", await nameServerPid(worker)]);
       await soon(async () => expect(await first(app, "db")).toEqual(db));
       expect(worker.daemon.log(20)).toContain("the process skep-names has ended");
       await worker.killDaemon();
       await worker.exec(["ip", "netns", "del", "skep-lb"]);
       await worker.startDaemon();
-      const sockets = ["nsenter", "--net=/run/netns/skep-lb", "ss", "-Hlntu"];
+      const sockets = [...inBalancer, "ss", "-Hlntu"];
       await soon(async () => expect((await worker.exec(sockets)).stdout.match(/:5300/g)).toHaveLength(2));
       await soon(async () => expect(await first(app, "db")).toEqual(db));
     });

@@ -5,7 +5,7 @@ import type { CreateContainer, EndpointConfig, HostConfig } from "../../engine/i
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type ContainerSpec, type HealthConfig, type LogDriver } from "../../gen/skep/v1/specs.js";
 import { crashesEngine, expandContainer } from "../../model/index.js";
-import { dnsOf } from "../network/dns/settings.js";
+import { dnsOf, resolvConfTarget } from "../network/dns/settings.js";
 import { type Joining, macOf, notJoining, type Place } from "../network/index.js";
 import type { NodeFacts } from "./facts.js";
 import { hostAccessConfig, ownSecurityOptions } from "./host-access.js";
@@ -98,10 +98,13 @@ function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, ...offe
   const network = places[0]?.bridge ?? task.networks[0];
   const dns = dnsOf(spec.dns ?? { nameservers: [], search: [], options: [] }, offer);
   const mounts = containerMounts(spec.mounts);
+  const resolvConf =
+    offer.resolvConf &&
+    ({ Type: "bind", Source: offer.resolvConf, Target: resolvConfTarget, ReadOnly: spec.readOnly } as const);
   return {
     ...(network !== undefined && { NetworkMode: network }),
     ...optional("PortBindings", portBindings(task.endpoint?.ports ?? [])),
-    ...optional("Mounts", mounts.Mounts),
+    ...optional("Mounts", [...mounts.Mounts, ...(resolvConf ? [resolvConf] : [])]),
     ...optional("Tmpfs", mounts.Tmpfs),
     ...(spec.init !== undefined && { Init: spec.init }),
     ...(spec.readOnly && { ReadonlyRootfs: true }),

@@ -20,7 +20,7 @@ import type { ContainerHost } from "./attach/adapt.js";
 import type { HostDns } from "./dns/host-settings.js";
 import type { NameReport, NameUpdate, OutsideNames } from "./dns/protocol.js";
 import type { DnsOffer } from "./dns/settings.js";
-import { Shadowing, type ShadowingModules } from "./dns/shadowing.js";
+import { Shadowing, type ShadowingModules, type WriteResolvConf } from "./dns/shadowing.js";
 import { ZoneFeed } from "./dns/zone-feed.js";
 import type { Kernel } from "./kernel.js";
 import type { SendProbes } from "./path-probe.js";
@@ -40,6 +40,7 @@ export interface NameHost {
   readonly connect: (onEnd: () => void, signal: AbortSignal) => Promise<NameLink>;
   /** Reads the present settings. Never rejects. */
   readonly settings: () => Promise<HostDns>;
+  readonly writeResolvConf: WriteResolvConf;
 }
 
 /** The host's part in overlay networks. */
@@ -128,12 +129,16 @@ export class Names {
    * The name servers for a container with this gateway; empty: names are not served here. Only a container that needs
    * the host's servers gets them, because the engine sends them every name that Skep's server misses.
    */
-  async offer(gateway: string | undefined, needsFallback: boolean): Promise<DnsOffer> {
-    const { host } = this.#modules;
+  async offer(gateway: string | undefined, needsFallback: boolean, task?: TaskAssignment): Promise<DnsOffer> {
+    const { host, dnsClients } = this.#modules;
     if (!host || gateway === undefined) return { nameservers: [] };
     const { upstreams, fallback, ...inherited } = await this.#read(host);
     await this.current();
-    return { nameservers: [gateway, ...(needsFallback || upstreams.length === 0 ? fallback : [])], inherited };
+    const offer = { nameservers: [gateway, ...(needsFallback || upstreams.length === 0 ? fallback : [])], inherited };
+    const text = task && this.#shadowing.resolvConfFor(task, offer);
+    if (!task || text === undefined) return offer;
+    const assigned = () => new Set(dnsClients?.tasks().map(({ id }) => id));
+    return { ...offer, resolvConf: await host.writeResolvConf(task.id, text, assigned) };
   }
 
   /** Call it once the uplink exists. Aborting leaves the server running. */

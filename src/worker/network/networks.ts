@@ -168,7 +168,7 @@ export class Networks {
    * Resolves with the task's network settings, once all changes from the leader so far are programmed. @throws
    * SwarmError with the error of the engine or kernel, when this node cannot provide the networks.
    */
-  async joining(addresses: readonly TaskAddress[], signal: AbortSignal, hasLocalNetworks = false): Promise<Joining> {
+  async joining(addresses: readonly TaskAddress[], signal: AbortSignal, task?: TaskAssignment): Promise<Joining> {
     if (addresses.length === 0) return notJoining;
     await this.probed;
     const { missing } = this.#ability;
@@ -184,7 +184,10 @@ export class Networks {
     const heads = joined.flatMap(({ networkId }) => this.rows.get(networkId)?.head ?? []);
     const gateways = heads.filter(({ ingress }) => !ingress).map(({ gateway }) => gateway);
     const isInternal = heads.every(({ internal }) => internal);
-    return { places, ...(await this.#names.offer(gateways[0], isInternal && hasLocalNetworks)) };
+    return {
+      places,
+      ...(await this.#names.offer(gateways[0], isInternal && Boolean(task?.nodeLocalNetworks.length), task)),
+    };
   }
 
   /** Includes the host's servers, because a plain container may get other networks and leave this network. */

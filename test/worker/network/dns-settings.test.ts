@@ -7,7 +7,12 @@ import { isAddress } from "../../../src/model/index.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { type Exchange, forward } from "../../../src/worker/network/dns/forward.js";
 import { engineSettingsOf, hostDnsOf, parseResolvConf } from "../../../src/worker/network/dns/host-settings.js";
-import { dnsOf, withoutSearchDomain, withSearchDomain } from "../../../src/worker/network/dns/settings.js";
+import {
+  dnsOf,
+  resolvConfOf,
+  withoutSearchDomain,
+  withSearchDomain,
+} from "../../../src/worker/network/dns/settings.js";
 import { queryOf, read } from "./dns-support.js";
 
 const none = { nameservers: [], search: [], options: [] };
@@ -128,6 +133,16 @@ test.each([
 ])("a container with %j on a host with %j gets %j", (asked, options, expected) => {
   const offer = { nameservers: ["10.0.1.1"], inherited: { search: ["host.test"], options } };
   expect(dnsOf({ ...none, ...asked }, offer)).toEqual({ ...none, nameservers: ["10.0.1.1"], ...expected });
+});
+
+test("a mounted resolv.conf has the container's settings, and a value cannot start a line", () => {
+  const offer = { nameservers: ["10.0.1.1"], inherited: { search: ["host.test"], options: ["edns0"] } };
+  expect(parseResolvConf(resolvConfOf({ ...none, search: ["a.test\nnameserver 10.0.0.9"] }, offer) ?? "")).toEqual({
+    nameservers: ["127.0.0.11"],
+    search: ["skep.internal", "a.test", "nameserver", "10.0.0.9"],
+    options: ["edns0", "ndots:1"],
+  });
+  expect(resolvConfOf({ ...none, options: ["ndots:2"] }, offer)).toBeUndefined();
 });
 
 describe("of the host's servers", () => {

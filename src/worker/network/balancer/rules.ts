@@ -68,6 +68,12 @@ export const balancerChains: readonly BaseChain[] = [
       "meta l4proto != icmp reject",
     ],
   },
+  {
+    // While the name server starts again, a client must wait and repeat its query. A refusal would end its lookup.
+    name: "c_quiet",
+    hook: "filter hook output priority 0",
+    rules: [`icmp type destination-unreachable ct status dnat ct reply ip saddr ${balancerAddress} drop`],
+  },
   ...routingChains,
   ...clientChains,
 ];

@@ -4,11 +4,15 @@ import type { DnsSettings } from "../../../model/index.js";
 import { firstGiven, parseResolvConf } from "./host-settings.js";
 import { searchDomain } from "./lookup.js";
 
+export const resolvConfTarget = "/etc/resolv.conf";
+
 export interface DnsOffer {
   /** Skep's name server first, then the servers that the container asks itself; empty: the engine's defaults. */
   readonly nameservers: readonly string[];
   /** The settings that a container inherits from its engine or its host. */
   readonly inherited?: Omit<DnsSettings, "nameservers"> | undefined;
+  /** A file of the host that replaces the engine's resolv.conf. See shadowing.ts. */
+  readonly resolvConf?: string | undefined;
 }
 
 /**
@@ -20,14 +24,13 @@ export function dnsOf(asked: DnsSettings, { nameservers: [own, ...others], inher
   const nameservers = [...new Set([own, ...firstGiven(asked.nameservers, others)])];
   const given = firstGiven(asked.options, inherited?.options);
   if (!given.some(isNdots)) return { ...asked, nameservers };
-  // "." is Docker's word for an empty list.
-  const domains = firstGiven(asked.search, inherited?.search).filter((domain) => domain !== ".");
   const options = given.includes("ndots:0")
     ? given.map((each) => (each === "ndots:0" ? "ndots:1" : each))
     : asked.options;
-  return { nameservers, search: [...new Set([searchDomain, ...domains])], options };
+  return { nameservers, search: searchWith(firstGiven(asked.search, inherited?.search)), options };
 }
 
+const engineResolver = "127.0.0.11";
 const mark = "# Skep: names of services before host names";
 const added = new RegExp(`^${mark}\\nsearch .*\\noptions ndots:1\\n`, "gm");
 
@@ -38,12 +41,31 @@ const added = new RegExp(`^${mark}\\nsearch .*\\noptions ndots:1\\n`, "gm");
 export function withSearchDomain(text: string): string {
   const { search } = parseResolvConf(text);
   if (search.includes(searchDomain)) return text;
-  const domains = [searchDomain, ...search.filter((domain) => domain !== ".")].join(" ");
+  const domains = searchWith(search).join(" ");
   return `${text}${text.endsWith("\n") ? "" : "\n"}${mark}\nsearch ${domains}\noptions ndots:1\n`;
+}
+
+/** The file that the engine would write, with the search domain. Undefined: the engine's file has the domain already. */
+export function resolvConfOf(asked: DnsSettings | undefined, { inherited }: DnsOffer): string | undefined {
+  const options = firstGiven(asked?.options, inherited?.options);
+  if (options.some(isNdots)) return undefined;
+  // Engine 20.10 forwards nothing to an IPv6 server.
+  const servers = [engineResolver, ...(asked?.nameservers ?? []).filter((server) => server.includes(":"))];
+  const lines = [
+    ...servers.map((server) => ["nameserver", server]),
+    ["search", ...searchWith(firstGiven(asked?.search, inherited?.search))],
+    ["options", ...options, "ndots:1"],
+  ];
+  return `${[mark, ...lines.map((words) => words.join(" ").replace(/\s/g, " "))].join("\n")}\n`;
 }
 
 export function withoutSearchDomain(text: string): string {
   return text.replace(added, "");
+}
+
+/** "." is Docker's word for an empty list. */
+function searchWith(domains: readonly string[]): readonly string[] {
+  return [...new Set([searchDomain, ...domains.filter((domain) => domain !== ".")])];
 }
 
 function isNdots(option: string): boolean {

@@ -1,15 +1,21 @@
 // The engine answers a container's host name itself, with the containers of this node. That shadows a service or other
-// containers with the same name. In such a network, this loop gives each container Skep's search domain.
+// containers with the same name. In such a network, each container gets Skep's search domain. A new task gets a
+// mounted resolv.conf, because a program such as nginx asks as soon as it starts. Other containers get their file edited.
 
 import { type Clock, childController, type Log, messageOf, sleep, ToldOnce, Wake } from "../../../base/index.js";
 import type { Engine } from "../../../engine/index.js";
+import type { TaskAssignment } from "../../../gen/skep/v1/dispatcher.js";
+import { payloadUses, targetPath } from "../../../model/index.js";
 import type { ContainerHost } from "../attach/adapt.js";
 import type { NetworkRows } from "../rows.js";
-import { withSearchDomain } from "./settings.js";
+import { type DnsOffer, resolvConfOf, resolvConfTarget, withSearchDomain } from "./settings.js";
 
 const retryMs = 1_000;
 /** Changes that come within this time are handled together. */
 const gatherMs = 20;
+
+/** Writes a task's file and returns its path. It removes the files of tasks that are no longer `assigned`. */
+export type WriteResolvConf = (taskId: string, text: string, assigned: () => ReadonlySet<string>) => Promise<string>;
 
 export interface ShadowingModules {
   readonly engine: Engine;
@@ -34,6 +40,17 @@ export class Shadowing {
 
   rowsChanged(): void {
     this.#wake.ring();
+  }
+
+  /** The resolv.conf to mount into a new task. Undefined: it needs none, or its spec mounts a file there. */
+  resolvConfFor({ addresses, spec }: TaskAssignment, offer: DnsOffer): string | undefined {
+    const joined = this.#modules.networks().filter(({ id }) => addresses.some(({ networkId }) => networkId === id));
+    if (!joined.some((network) => this.#isShadowed(network))) return undefined;
+    const targets = [
+      ...(spec?.container?.mounts ?? []).map(({ target }) => targetPath("config", { name: target })),
+      ...payloadUses(spec?.container).flatMap(({ kind, file }) => (file ? [targetPath(kind, file)] : [])),
+    ];
+    return targets.includes(resolvConfTarget) ? undefined : resolvConfOf(spec?.container?.dns, offer);
   }
 
   async run(signal: AbortSignal): Promise<void> {

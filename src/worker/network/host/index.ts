@@ -6,10 +6,11 @@ import { HostKernel } from "./kernel.js";
 import { connectToNameServer } from "./name-server/link.js";
 import { ProbeSockets } from "./probes.js";
 import { Relay } from "./relay.js";
+import { resolvFilesIn } from "./resolv-files.js";
 import { Resolvers } from "./resolvers.js";
 
 /** The network of the host on which this process runs. Opening it changes nothing. */
-export function openHostNetwork(): HostNetwork {
+export function openHostNetwork(dataDir: string): HostNetwork {
   const relay = new Relay({ target: balancerAddress, source: uplinkAddress });
   const resolvers = new Resolvers();
   const probes = new ProbeSockets();
@@ -19,6 +20,10 @@ export function openHostNetwork(): HostNetwork {
     containers: containerHost,
     sendProbes: (targets) => probes.send(targets),
     listen: (at) => relay.listen(at),
-    names: { connect: connectToNameServer, settings: () => resolvers.read() },
+    names: {
+      connect: connectToNameServer,
+      settings: () => resolvers.read(),
+      writeResolvConf: resolvFilesIn(`${dataDir}/resolv`),
+    },
   };
 }
