@@ -203,6 +203,30 @@ onRealHosts("names", () => {
       await soon(async () => expect(await first(app, "db")).toEqual(db));
     });
 
+    test("a port that another program holds is a warning of the node, until it is free", async () => {
+      const shown = () => manager.skep(["node", "inspect", "--pretty", "h2"]);
+      await worker.killDaemon();
+      await worker.exec(["kill", "-9", await nameServerPid(worker)]);
+      const hold = 'const socket = dgram.createSocket("udp4").on("error", () => socket.bind(5300)).bind(5300)';
+      const log = join(worker.folder, "holder.log");
+      const holder = await worker.start(
+        [
+          "nsenter",
+          "--net=/run/netns/skep-lb",
+          process.execPath,
+          "-e",
+          `${hold}.once("listening", () => console.log("held"))`,
+        ],
+        log,
+      );
+      await soon(async () => expect(readFileSync(log, "utf8")).toContain("held"));
+      await worker.startDaemon();
+      await soon(async () => expect((await shown()).stdout).toMatch(/names are not served: .*EADDRINUSE/));
+      await holder.end("SIGKILL");
+      await soon(async () => expect((await shown()).stdout).not.toContain("names are not served"));
+      expect(await first(app, "db")).toEqual([expect.stringMatching(/^10\./)]);
+    });
+
     test("the name server ends when its node leaves", async () => {
       await docker(worker, "swarm leave");
       await soon(async () =>

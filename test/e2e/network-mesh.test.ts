@@ -2,7 +2,7 @@
 // survives. The tests share one cluster and build on one another.
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { namePort, uplinkAddress } from "../../src/worker/network/uplink.js";
+import { balancerAddress, namePort, uplinkAddress } from "../../src/worker/network/uplink.js";
 import { eventually, type Host, type Hosts, nodeWeb, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { inContainer, inside, lockUp, type Place, placeOf, untilClean } from "./support/overlay.js";
@@ -94,8 +94,9 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     // The host has no route to the gateway's address.
     const unreachable = expect.stringMatching(/^(ECONNREFUSED|ETIMEOUT|silence)$/);
     expect(await ask(h3, ...names)).toEqual([refused, refused, unreachable, unreachable]);
-    // The host itself reaches the server's socket, but it is in no network.
-    expect(await ask(h1, `dns://${uplinkAddress}:${namePort}/web`)).toEqual(["EREFUSED"]);
+    // The host itself has no socket for names, and the balancer refuses it.
+    const sockets = [uplinkAddress, balancerAddress].map((each) => `dns://${each}:${namePort}/web`);
+    expect(await ask(h1, ...sockets)).toEqual(["ECONNREFUSED", "ECONNREFUSED"]);
     await routes("del");
     await sh(h1, "iptables -D FORWARD -j ACCEPT; iptables -P INPUT DROP");
   });

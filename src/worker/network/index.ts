@@ -7,6 +7,7 @@
  *
  * What must stay true:
  * - Traffic needs neither a leader nor the daemon. The rows are saved, and a daemon that stops removes nothing.
+ * - Names need no daemon either. Their server is a process of its own (names.ts, dns/, host/name-server/).
  * - Unknown bridges and entries stay until a leader has sent all networks.
  * - Devices, rules and entries of other programs are never changed.
  * - A round can stop at any command. The next round reads the kernel and applies the rest.

@@ -4,7 +4,6 @@
 import {
   backoffMs,
   type Counter,
-  type Gauge,
   LastingTrouble,
   type Metrics,
   messageOf,
@@ -17,6 +16,7 @@ import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { deepEqual } from "../../model/index.js";
 import type { CountConnections } from "../drain/drain.js";
 import type { ContainerHost } from "./attach/adapt.js";
+import type { Bridges } from "./bridges.js";
 import type { HostDns } from "./dns/host-settings.js";
 import type { NameReport, NameUpdate, OutsideNames } from "./dns/protocol.js";
 import type { DnsOffer } from "./dns/settings.js";
@@ -25,6 +25,7 @@ import { ZoneFeed } from "./dns/zone-feed.js";
 import type { Kernel } from "./kernel.js";
 import type { SendProbes } from "./path-probe.js";
 import type { Listen } from "./port-listeners.js";
+import type { Warnings } from "./warnings.js";
 
 /** A connection to the name server's process. */
 export interface NameLink {
@@ -64,6 +65,8 @@ export interface DnsClients {
 export interface NamesModules extends ShadowingModules {
   readonly host: NameHost | undefined;
   readonly dnsClients?: DnsClients | undefined;
+  readonly bridges: Pick<Bridges, "isListed" | "isLegacy">;
+  readonly warnings: Pick<Warnings, "set">;
   readonly random: Random;
   readonly metrics: Metrics;
 }
@@ -84,7 +87,6 @@ export class Names {
   readonly #wake = new Wake();
   readonly #trouble: LastingTrouble;
   readonly #queries: Counter;
-  readonly #isFailing: Gauge;
   /** Each is called when the server has the next update, or cannot get it. */
   readonly #waiting = new Set<() => void>();
   #settings: { readonly dns: HostDns; readonly readAtMs: number } | undefined;
@@ -100,7 +102,6 @@ export class Names {
     this.#trouble = new LastingTrouble(texts, modules.log);
     const help = "DNS queries of containers, by what became of them.";
     this.#queries = modules.metrics.counter("skep_worker_dns_queries_total", help, ["result"]);
-    this.#isFailing = modules.metrics.gauge("skep_worker_dns_failing", "1 while this node's name server does not run.");
   }
 
   /** The rows or the containers have changed. */
@@ -150,6 +151,7 @@ export class Names {
   async #supervise(host: NameHost, signal: AbortSignal): Promise<void> {
     const { networks, clock, random } = this.#modules;
     for (let failures = 0; ; ) {
+      if (networks().length === 0) this.#setError(undefined);
       while (networks().length === 0) await this.#wake.wait(signal);
       const beganMs = clock.monotonic();
       try {
@@ -166,7 +168,7 @@ export class Names {
 
   /** Sends one update after the other. Resolves when the node has no networks left. */
   async #feed(host: NameHost, signal: AbortSignal): Promise<void> {
-    const { networks, clock } = this.#modules;
+    const { networks, bridges, clock } = this.#modules;
     const link = await host.connect(() => this.#wake.ring(), signal);
     const feed = new ZoneFeed();
     try {
@@ -175,7 +177,12 @@ export class Names {
         const dns = known && clock.monotonic() - known.readAtMs < checkMs ? known.dns : await this.#read(host);
         const waiting = [...this.#waiting];
         const zones = feed.next(networks());
-        const { queries, error } = await link.send({ zones, ...this.#outsideNames(this.#settings?.dns ?? dns) });
+        const hasLegacyBridge = bridges.isListed ? zones.some(({ id }) => bridges.isLegacy(id)) : undefined;
+        const { queries, error } = await link.send({
+          zones,
+          hasLegacyBridge,
+          ...this.#outsideNames(this.#settings?.dns ?? dns),
+        });
         for (const [result, count] of Object.entries(queries)) this.#queries.add(count, { result });
         this.#setError(error);
         for (const done of waiting) done();
@@ -216,7 +223,7 @@ export class Names {
 
   #setError(error: string | undefined): void {
     this.#error = error;
-    this.#isFailing.set(error === undefined ? 0 : 1);
+    this.#modules.warnings.set("names", error === undefined ? [] : [`names are not served: ${error}`]);
     if (error === undefined) this.#trouble.over();
     else this.#trouble.happened({ error });
   }

@@ -81,6 +81,7 @@ export class Networks {
       host: modules.names,
       local: () => this.#ability.dataPathAddr,
       networks: () => [...this.rows.values()].filter(({ head }) => !head.ingress),
+      bridges: this.#reconciler.bridges,
     });
   }
 

@@ -11,7 +11,7 @@ const shownMax = 10;
 const lengthMax = 400;
 
 /** `bridge` is about a network that works, so its texts are only notices. */
-type Kind = "firewall" | "bridge" | "kernel" | "path" | "port";
+type Kind = "firewall" | "bridge" | "kernel" | "names" | "path" | "port";
 
 interface WarningsModules {
   readonly log: Log;
@@ -22,7 +22,14 @@ interface WarningsModules {
 export class Warnings {
   readonly #modules: WarningsModules;
   readonly #count: Gauge;
-  readonly #shown: Record<Kind, readonly string[]> = { firewall: [], bridge: [], kernel: [], path: [], port: [] };
+  readonly #shown: Record<Kind, readonly string[]> = {
+    firewall: [],
+    bridge: [],
+    kernel: [],
+    names: [],
+    path: [],
+    port: [],
+  };
 
   constructor(modules: WarningsModules) {
     this.#modules = modules;

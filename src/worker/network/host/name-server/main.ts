@@ -104,6 +104,7 @@ class NameProcess {
       setImmediate(() => this.#end());
       return { queries };
     }
+    this.#sockets.isNeededOnHost = update.hasLegacyBridge ?? this.#sockets.isNeededOnHost;
     this.#inherited ??= process.connected && process.send?.("ready") ? once(process, "disconnect") : Promise.resolve();
     await this.#inherited;
     this.#mayOpen = true;

@@ -1,5 +1,5 @@
 // The name server's sockets. The firewall redirects queries for a container's gateway to them. The gateway is in the
-// balancer's namespace, or on the host for a bridge that has an address.
+// balancer's namespace, or on the host for a legacy bridge.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { createSocket, Socket as UdpSocket } from "node:dgram";
@@ -37,6 +37,7 @@ export class NameSockets {
   #retry = { atMs: 0, afterMs: 0 };
   /** Why the last try to open a socket failed. */
   error: string | undefined;
+  isNeededOnHost = true;
 
   constructor(server: NameServer) {
     this.#server = server;
@@ -60,17 +61,19 @@ export class NameSockets {
     for (const [handle, { place }] of this.#open) await new Promise((sent) => successor.send(place, handle, sent));
   }
 
-  /** Opens the missing sockets, and closes those of a former namespace, which they would keep alive. Never rejects. */
+  /** Opens the missing sockets, and closes the others. A socket would keep a former namespace alive. Never rejects. */
   reconcile(): Promise<void> {
     const namespace = namespaceId();
+    const wanted = namespace === undefined ? [] : [namespace, ...(this.isNeededOnHost ? ["host"] : [])];
     for (const [handle, { place, clients }] of this.#open) {
-      if (place === "host" || place === namespace) continue;
+      if (wanted.includes(place)) continue;
       this.#open.delete(handle);
       handle.close();
       for (const socket of clients?.keys() ?? []) socket.destroy();
     }
     const served = new Set([...this.#open.values()].map(({ place }) => place));
-    const missing = namespace === undefined ? [] : [namespace, "host"].filter((place) => !served.has(place));
+    const missing = wanted.filter((place) => !served.has(place));
+    if (missing.length === 0) this.error = undefined;
     if (missing.length > 0 && performance.now() >= this.#retry.atMs) this.#opening ??= this.#openAll(missing);
     return this.#opening ?? Promise.resolve();
   }
