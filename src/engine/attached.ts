@@ -1,5 +1,7 @@
 // A plain container in overlay networks. The engine stores a mark with each such endpoint, so Skep stores nothing.
 
+import type { PublishedPorts } from "./published.js";
+
 /** The driver option that marks an endpoint. Its value is `NETWORK ID/KEY`. */
 export const attachmentOption = "skep.attachment";
 
@@ -14,8 +16,12 @@ export interface AttachedContainer {
   readonly resolvConf: string | undefined;
   /** The path of the container's network namespace. */
   readonly namespace: string;
+  /** The number of all its networks. */
+  readonly networkCount: number;
   /** Only the marked endpoints. */
   readonly endpoints: readonly AttachedEndpoint[];
+  /** Absent: the container publishes no port. */
+  readonly published?: PublishedPorts | undefined;
 }
 
 export interface AttachedEndpoint {
@@ -26,4 +32,8 @@ export interface AttachedEndpoint {
   /** The address that the engine gave the device. */
   readonly mac: string;
   readonly aliases: readonly string[];
+  /** The engine's id of the network; "": the engine finds it by name at the first start. */
+  readonly bridge: string;
+  /** The settings with which the container was connected, in the engine's JSON. */
+  readonly config: object;
 }

@@ -7,6 +7,7 @@
 export { ipv4Text, isAddress, parseIpv4 } from "../base/index.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
 export * from "./attachments.js";
+export * from "./client-address.js";
 export * from "./cluster-defaults.js";
 export {
   type Constraint,
@@ -41,6 +42,7 @@ export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
+export { networkWarnings } from "./network-warnings.js";
 export { endedInOutage, isAnswering, isStranded } from "./outage.js";
 export { expandPayload, type PayloadSources } from "./payload-template.js";
 export * from "./payloads.js";
@@ -70,6 +72,7 @@ export {
   nodeLocalLabel,
   overlayMissing,
   overlayMtuOf,
+  vxlanBytes,
 } from "./underlay.js";
 export { usagePeriodMs, usageTasksMax } from "./usage.js";
 export { clusterName, validateCluster } from "./validation/cluster.js";

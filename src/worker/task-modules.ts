@@ -7,7 +7,7 @@ import type { NodeFacts } from "./container/facts.js";
 import type { CountConnections } from "./drain/drain.js";
 import type { Images } from "./images.js";
 import type { LeaderContact } from "./leader-contact.js";
-import type { Joining } from "./network/networks.js";
+import type { Joining } from "./network/index.js";
 import type { Semaphore } from "./semaphore.js";
 import type { WriteGate } from "./write-gate.js";
 
@@ -17,6 +17,8 @@ export interface TaskModules {
   readonly images: Images;
   /** How a task joins its overlay networks. Resolves once all its networks are ready. */
   readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;
+  /** Resolves once the kernel's rules match the host ports that the container has or asks for. */
+  readonly publishPorts: ((container: string, signal: AbortSignal) => Promise<void>) | undefined;
   /** Undefined: tasks do not wait for their connections. */
   readonly connections: CountConnections | undefined;
   /** Undefined: a task that mounts Docker's socket gets the engine's socket. */

@@ -14,15 +14,16 @@ import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
 import { LeaderContact } from "./leader-contact.js";
 import { LogReadings } from "./logs/index.js";
-import type { ContainerHost } from "./network/attach/adapt.js";
-import { Attachments } from "./network/attach/attachments.js";
-import type { DataPath, Kernel } from "./network/kernel.js";
-import type { NameHost } from "./network/names.js";
-import { Networks } from "./network/networks.js";
-import { NodeLocalNetworks } from "./network/node-local.js";
-import { probePaths, type SendProbes } from "./network/path-probe.js";
-import { type Listen, PortListeners } from "./network/port-listeners.js";
-import { Warnings } from "./network/warnings.js";
+import type { ContainerHost, DataPath, Kernel, NameHost } from "./network/index.js";
+import {
+  Attachments,
+  type Listen,
+  Networks,
+  NodeLocalNetworks,
+  PortListeners,
+  type SendProbes,
+  Warnings,
+} from "./network/index.js";
 import type { Leftover } from "./other-containers.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import { Reporter } from "./reporter.js";
@@ -112,23 +113,31 @@ export class Worker {
         contact,
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
         setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
+        publishPorts: (container, signal) => this.#attachments.publishPorts(container, signal),
         joining: async (task, signal) => {
           if (task.nodeLocalNetworks.length > 0) await this.#nodeLocal.ensure(task.nodeLocalNetworks, signal);
-          return this.#networks.joining(task.addresses, signal);
+          return this.#networks.joining(task.addresses, signal, task);
         },
       },
     );
     const dataPath = modules.dataPath ?? (() => ({ address: options.advertiseAddr, towards: "" }));
+    this.#warnings = new Warnings({ ...modules, changed: () => this.factsChanged() });
     this.#networks = new Networks({
       ...modules,
+      warnings: this.#warnings,
       kernel: modules.kernel,
       names: modules.names,
+      dnsClients: {
+        tasks: () => this.#tasks.assignments,
+        plain: () => this.#attachments.containers,
+        engineVersion: () => this.#engineWatch.info?.version,
+      },
       journal: this.#tasks.journal,
       dataPath,
+      abilityChanged: () => this.factsChanged(),
       rowsChanged: () => this.#listeners.rowsChanged(),
     });
     this.#nodeLocal = new NodeLocalNetworks({ ...modules, tasks: () => this.#tasks.assignments });
-    this.#warnings = new Warnings({ ...modules, changed: () => this.factsChanged() });
     this.#listeners = new PortListeners(this.#watching);
     this.#attachments = new Attachments(options, {
       ...modules,
@@ -157,6 +166,10 @@ export class Worker {
       describe: () => this.#describe(),
       engineHealth: () => this.#engineWatch.health,
       networks: this.#networks,
+      stateChanged: (state) => {
+        this.#networks.setLevel(state.level);
+        modules.stateChanged(state);
+      },
       attachments: this.#attachments,
       assigned: (assignments) => {
         this.#tasks.apply(assignments);
@@ -187,6 +200,11 @@ export class Worker {
     return this.#tasks.others.leftovers;
   }
 
+  /** The faults of this node's overlay networks. */
+  get networkWarnings(): readonly string[] {
+    return this.#warnings.shown?.texts ?? [];
+  }
+
   /** Asks the engine which of this node's tasks run. */
   standing(signal: AbortSignal): Promise<Standing> {
     return this.#tasks.standing(signal);
@@ -213,7 +231,6 @@ export class Worker {
       this.#nodeLocal.run(signal),
       this.#attachments.run(signal),
       this.#listeners.run(signal),
-      probePaths({ ...this.#watching, local: () => this.#networks.ability.dataPathAddr }, signal),
       this.#tasks.run(signal),
       this.#serve(signal),
       this.#usage.run(signal),
@@ -253,6 +270,8 @@ export class Worker {
   async #serve(signal: AbortSignal): Promise<void> {
     await this.#engineWatch.judged;
     await this.#networks.probed;
+    // Without the list of its bridges this node would count as old, and all nodes would hide the clients' addresses.
+    if (!this.#engineWatch.isSilent) await this.#networks.listed;
     signal.throwIfAborted();
     await this.#agent.run(signal);
   }

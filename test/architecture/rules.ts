@@ -57,7 +57,6 @@ const purePackages: Readonly<Record<string, readonly string[]>> = {
   yaml: ["*"],
   "ipaddr.js": ["base"],
   tinyqueue: ["base", "sim"],
-  "dns-packet": ["*"],
 };
 
 /** Globals that read a clock, wait, draw random values or reach the outside without an import. */

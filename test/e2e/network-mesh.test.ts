@@ -2,7 +2,7 @@
 // survives. The tests share one cluster and build on one another.
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { namePort, uplinkAddress } from "../../src/worker/network/uplink.js";
+import { balancerAddress, namePort, uplinkAddress } from "../../src/worker/network/uplink.js";
 import { eventually, type Host, type Hosts, nodeWeb, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { inContainer, inside, lockUp, type Place, placeOf, untilClean } from "./support/overlay.js";
@@ -62,7 +62,7 @@ onRealHosts("virtual addresses and the routing mesh", () => {
 
   test("only the published port is open, and tasks in the ingress network do not reach each other", async () => {
     const [near, far] = [await taskOn(h1, "solo"), await taskOn(h2, "solo")];
-    expect(await ask(h2, `tcp://${far.ip}:81`)).toEqual(["solo@h2"]);
+    expect(await ask(far, `tcp://${far.ip}:81`)).toEqual(["solo@h2"]);
     const ingress = Array.from({ length: 20 }, (_, at) => near.ip.replace(/\d+$/, String(at + 2)));
     expect(ingress).toContain(far.ip);
     const others = ingress.filter((ip) => ip !== near.ip).map((ip) => `tcp://${ip}:81`);
@@ -91,9 +91,12 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     expect(await leaks(h3, `tcp://${ip}:80`, `tcp://${await vipOf("web")}:80`)).toEqual([]);
     const names = [h1.address, "10.0.1.1"].flatMap((each) => [`dns://${each}:53/web`, `dns://${each}:5300/web`]);
     expect(await ask(await taskOn(h1, "web"), "dns://10.0.1.1:53/web")).toEqual([await vipOf("web")]);
-    expect(await ask(h3, ...names)).toEqual(names.map(() => refused));
-    // The host itself reaches the server's socket, but it is in no network.
-    expect(await ask(h1, `dns://${uplinkAddress}:${namePort}/web`)).toEqual(["EREFUSED"]);
+    // The host has no route to the gateway's address.
+    const unreachable = expect.stringMatching(/^(ECONNREFUSED|ETIMEOUT|silence)$/);
+    expect(await ask(h3, ...names)).toEqual([refused, refused, unreachable, unreachable]);
+    // The host itself has no socket for names, and the balancer refuses it.
+    const sockets = [uplinkAddress, balancerAddress].map((each) => `dns://${each}:${namePort}/web`);
+    expect(await ask(h1, ...sockets)).toEqual(["ECONNREFUSED", "ECONNREFUSED"]);
     await routes("del");
     await sh(h1, "iptables -D FORWARD -j ACCEPT; iptables -P INPUT DROP");
   });
@@ -148,7 +151,7 @@ onRealHosts("virtual addresses and the routing mesh", () => {
   });
 
   test("until now, every node read back exactly the tables that it wrote", () => {
-    for (const host of hosts.all) expect(host.daemon.log(10_000)).not.toContain("were altered");
+    for (const host of hosts.all) expect(host.daemon.log(10_000)).not.toContain("repairing overlay networks");
   });
 
   test("published ports come back after a firewall reload that removes all rules", async () => {
@@ -158,7 +161,7 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     const [web, solo] = [await taskOn(h2, "web"), await taskOn(h2, "solo")];
     await answersByName(web);
     expect(await leaks(solo, `tcp://${web.ip}:80`), "networks stay apart without the engine's rules").toEqual([]);
-    // Containers need the engine's own rules to reach other hosts. The engine writes these rules only at its start.
+    // The engine needs its own chains for new networks. It writes them only at its start.
     await h2.engine.stop();
     await h2.startEngine();
   });

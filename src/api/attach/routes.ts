@@ -14,12 +14,16 @@ import { withoutInheritedPayloads } from "./volumes-from.js";
 
 export const attachRoutes: readonly Route[] = [
   delegating("POST", "/containers/create", ["create", "container", "admin"], create),
+  delegating("POST", "/containers/{id}/start", ["update", "container", "admin"], start),
+  delegating("POST", "/containers/{id}/restart", ["update", "container", "admin"], restart),
   delegating("POST", "/networks/{id}/connect", ["update", "container", "admin"], connect),
   delegating("POST", "/networks/{id}/disconnect", ["update", "container", "admin"], disconnect),
 ];
 
 /** The bound for reading a changed container again. */
 const refreshMs = 120_000;
+/** The bound for connecting a stopped container to a new bridge. */
+const prepareMs = 20_000;
 /** From this API version on, each endpoint has its own MAC address. */
 const endpointMacSince = "1.44";
 
@@ -41,6 +45,27 @@ async function create(call: Call): Promise<Answer> {
   } finally {
     for (const address of addresses.values()) address.release();
   }
+}
+
+/** A container with published ports counts as started when the ports answer. */
+async function start(call: Call): Promise<Answer> {
+  if (!(await prepareStart(call))) return passOn;
+  const { clock, node } = call.shared.modules;
+  const answer = await relayToEngine(call, "POST", `/containers/${encodeURIComponent(call.id)}/start`);
+  await within(clock, prepareMs, async (signal) => node.attacher?.()?.refresh(call.id, signal)).catch(() => undefined);
+  return answer;
+}
+
+/** A stop may take any time, so the engine answers by itself. The ports follow its events. */
+async function restart(call: Call): Promise<Answer> {
+  await prepareStart(call);
+  return passOn;
+}
+
+/** If the preparation fails, the engine's answer says what is wrong. */
+function prepareStart({ shared, id }: Call): Promise<boolean | undefined> {
+  const { clock, node } = shared.modules;
+  return within(clock, prepareMs, async (signal) => node.attacher?.()?.prepareStart(id, signal)).catch(() => false);
 }
 
 async function connect(call: Call): Promise<Answer> {

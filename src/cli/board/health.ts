@@ -11,11 +11,12 @@ import { volumeHealth, volumeState } from "./volumes.js";
 /** A node that has been joining for longer gets a warning. */
 const joinWaitMs = 60_000;
 
-export function nodeHealth({ State, Manager, Availability, Message, Since }: NodeOverview, nowMs: number): Health {
+export function nodeHealth(node: NodeOverview, nowMs: number): Health {
+  const { State, Manager, Availability, Message, Since, NetworkWarnings } = node;
   // A node is unknown from its join until its first session.
   if (State === "unknown" && nowMs - Since <= joinWaitMs) return "busy";
   if (State === "down") return "failed";
-  if (State !== "ready" || Manager === "unreachable" || Message !== "") return "warning";
+  if (State !== "ready" || Manager === "unreachable" || Message !== "" || NetworkWarnings) return "warning";
   return Availability === "active" ? "ok" : "idle";
 }
 
@@ -89,6 +90,7 @@ export function nodeProblem(node: NodeOverview, nowMs: number): Problem {
     title: State === "ready" ? `${Name} works only in part.` : `${Name} is ${State}.`,
     reasons: [
       ...(Message === "" ? [] : [`Status: ${Message}.`]),
+      ...(node.NetworkWarnings ?? []).map((warning) => `Network: ${warning}.`),
       ...(Manager === "unreachable" ? ["The other managers cannot reach this manager."] : []),
     ],
     wouldHelp: [`'skep system status' on ${Name}`, ...(State === "down" ? [`${removal} if it is gone for good`] : [])],

@@ -7,12 +7,14 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isJob, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
 import { slotKey, specOf, type View } from "../../store/index.js";
 import { countTasks, findService, runs } from "../control/index.js";
+import { explainClientAddress } from "./client-address.js";
 import { convergenceOf } from "./convergence.js";
 import { explainData } from "./data.js";
 import { failuresOf } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
 import { modeWord, timeText } from "./names.js";
+import { explainNetworkWarnings } from "./network-warnings.js";
 import { explainUpdate } from "./update.js";
 import { waitsOf } from "./waits.js";
 
@@ -25,9 +27,11 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const { waits, leftOut, hints, blocked } = waitsOf(view, service, tasks, nowMs);
   const data = explainData(view, service, tasks);
   const dataHints = data?.Volumes.flatMap(({ Problems }) => Problems.flatMap(({ WouldHelp }) => WouldHelp)) ?? [];
+  const clientAddress = explainClientAddress(view, spec, tasks);
   const update = explainUpdate(service, spec, blocked);
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, slotsOf(tasks), nowMs);
   const { State, Reason } = convergenceOf(view, service, nowMs);
+  const NetworkWarnings = explainNetworkWarnings(view, spec);
   return {
     At: timeText(nowMs),
     ID: service.id,
@@ -42,6 +46,8 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     Failures: failures,
     Lacking: spec.mode?.$case === "global" ? lackingNodes(view, service, spec, tasks) : [],
     ...(data && { Data: data }),
+    ...(clientAddress && { ClientAddress: clientAddress }),
+    ...(NetworkWarnings.length > 0 && { NetworkWarnings }),
     LeftOut: { Waits: leftOut, Failures: failuresLeftOut },
     WouldHelp: [
       ...new Set([...excessHints(service, spec), ...globalHints(view, service, spec), ...hints, ...dataHints]),

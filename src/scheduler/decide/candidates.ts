@@ -9,6 +9,13 @@ import type { NodeInfo } from "./node-info.js";
 import type { NodeSet } from "./node-set.js";
 import type { Comparator } from "./scorers.js";
 
+export interface Group extends Filtered {
+  /** Service and revision. */
+  readonly key: string;
+  /** Present: only these nodes are candidates. */
+  readonly among?: ReadonlySet<NodeInfo>;
+}
+
 interface Branch {
   /** Tasks of the service in this branch. */
   tasks: number;
@@ -18,7 +25,7 @@ interface Branch {
 }
 
 export class Candidates {
-  readonly #group: Filtered;
+  readonly #group: Group;
   readonly #compare: Comparator;
   readonly #taskCount: number;
   /** Reads the label of each level. */
@@ -26,7 +33,7 @@ export class Candidates {
   readonly #root = newBranch();
 
   /** `taskCount`: the number of tasks to place. A leaf needs no more nodes than that. */
-  constructor(nodes: NodeSet, group: Filtered, compare: Comparator, taskCount: number) {
+  constructor(nodes: NodeSet, group: Group, compare: Comparator, taskCount: number) {
     this.#group = group;
     this.#compare = compare;
     this.#taskCount = taskCount;
@@ -50,7 +57,7 @@ export class Candidates {
       child.tasks += tasks;
       branch = child;
     }
-    if (passesAll(info, this.#group)) this.#insert(branch.nodes, info);
+    if (this.#group.among?.has(info) !== false && passesAll(info, this.#group)) this.#insert(branch.nodes, info);
   }
 
   #insert(sorted: NodeInfo[], info: NodeInfo): void {

@@ -2,16 +2,13 @@
 
 import type { GenericResource } from "../../gen/skep/v1/specs.js";
 import { claimGeneric } from "../../model/index.js";
-import { Candidates } from "./candidates.js";
-import { type Filtered, passesAll } from "./filters.js";
+import { Candidates, type Group } from "./candidates.js";
+import { passesAll } from "./filters.js";
 import type { NodeInfo } from "./node-info.js";
 import type { NodeSet } from "./node-set.js";
 import { activeScorers, comparator } from "./scorers.js";
 
-export interface Group extends Filtered {
-  /** Service and revision. */
-  readonly key: string;
-}
+export type { Group };
 
 export interface Placement {
   readonly taskId: string;

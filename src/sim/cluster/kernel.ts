@@ -6,13 +6,14 @@ import type { EmbeddedEngine } from "../../engine/embedded/index.js";
 import {
   bridgeName,
   type Change,
-  type Fence,
-  type Guard,
+  type FirewallRules,
+  type IngressIsolation,
   type Kernel,
   type NetworkTable,
   type Tables,
 } from "../../worker/index.js";
 import { SimBalancer } from "./balancer.js";
+import { SimGateways } from "./gateways.js";
 import type { SimProgram } from "./program.js";
 
 /** The time for one change: thousands are made in one call. */
@@ -23,21 +24,25 @@ const bridgeOption = "com.docker.network.bridge.name";
 
 interface Port {
   readonly port: NetworkTable["port"];
-  /** The engine's id for the bridge to which the port was attached. */
+  /** The device to which the port was attached. */
   readonly bridge: string;
-  readonly far: Map<string, string>;
+  readonly remote: Map<string, string>;
 }
 
 export class SimKernel {
   /** The number of changes, so that frequent readers know whether to read again. */
   changes = 0;
+  /** Whether another firewall of the host drops incoming VXLAN packets. */
+  dropsVxlan = false;
   readonly #address: string;
   readonly #engine: EmbeddedEngine;
   readonly #ports = new Map<number, Port>();
-  #guard: Guard | undefined;
-  #fence: Fence | undefined;
-  readonly #balancer = new SimBalancer((vni) => this.#bridgeOf(vni));
+  #firewall: FirewallRules | undefined;
+  #isolation: IngressIsolation | undefined;
+  readonly #gateways = new SimGateways((vni) => this.#engineBridge(vni));
+  readonly #balancer = new SimBalancer((vni) => this.#gateways.deviceOf(vni));
   #hasUplink = false;
+  #hasWrongSysctl = false;
   #slownessMs = 0;
   #refusals = 0;
   #isAltered = false;
@@ -57,21 +62,23 @@ export class SimKernel {
   }
 
   get tables(): Tables {
-    const networks = [...this.#ports].map(([vni, { port, bridge, far }]): readonly [number, NetworkTable] => {
-      const isPlugged = this.#bridgeOf(vni) === bridge;
-      return [vni, { port: { ...port, isPlugged }, far: new Map(far) }];
+    const networks = [...this.#ports].map(([vni, { port, bridge, remote }]): readonly [number, NetworkTable] => {
+      const isAttached = this.#gateways.deviceOf(vni) === bridge;
+      return [vni, { port: { ...port, isAttached }, remote: new Map(remote) }];
     });
     return {
       networks: new Map(networks),
-      guard: this.#guard,
+      firewall: this.#firewall,
       hasUplink: this.#hasUplink,
       balancer: this.#balancer.tables,
-      fence: this.#fence,
+      gateways: this.#gateways.tables,
+      isolation: this.#isolation,
+      ...(this.#hasWrongSysctl && this.#hasUplink && { wrongSysctls: ["balancer"] }),
     };
   }
 
   /** As in `tables`, without the cost of a copy. */
-  get networks(): ReadonlyMap<number, Pick<NetworkTable, "far">> {
+  get networks(): ReadonlyMap<number, Pick<NetworkTable, "remote">> {
     return this.#ports;
   }
 
@@ -83,6 +90,13 @@ export class SimKernel {
   /** Whether the daemon last found changes that were not its own. */
   get wasFoundAltered(): boolean {
     return this.#wasFoundAltered;
+  }
+
+  /** Whether the balancer gets the packets of this peer in this network. */
+  answers(vni: number, peer: string): boolean {
+    if (this.dropsVxlan || !this.#balancer.rules || this.#firewall?.peers.has(peer) === false) return false;
+    const bridge = this.#gateways.deviceOf(vni);
+    return bridge !== undefined && this.#ports.get(vni)?.bridge === bridge && this.#balancer.has(vni);
   }
 
   /** Makes every change take longer. */
@@ -98,9 +112,10 @@ export class SimKernel {
   /** The plug was pulled. */
   forget(): void {
     this.#ports.clear();
-    this.#guard = undefined;
-    this.#fence = undefined;
+    this.#firewall = undefined;
+    this.#isolation = undefined;
     this.#balancer.forget();
+    this.#gateways.forget();
     this.#hasUplink = false;
     this.#isAltered = true;
     this.changes += 1;
@@ -110,14 +125,15 @@ export class SimKernel {
    * Alters the tables like another program: flushes the firewall or the balancer, or deletes a link or some entries.
    * False: there is nothing to alter.
    */
-  alter(what: "rules" | "port" | "entries" | "balancer" | "leg"): boolean {
+  alter(what: "rules" | "port" | "entries" | "balancer" | "interface" | "sysctl"): boolean {
     const [vni, table] = [...this.#ports].at(-1) ?? [];
-    if (what === "rules" ? !this.#guard : vni === undefined) return false;
-    if (what === "rules") [this.#guard, this.#fence] = [undefined, undefined];
+    if (what === "rules" ? !this.#firewall : vni === undefined) return false;
+    if (what === "rules") [this.#firewall, this.#isolation] = [undefined, undefined];
+    else if (what === "sysctl") this.#hasWrongSysctl = true;
     else if (what === "balancer") this.#balancer.flush();
-    else if (what === "leg") this.#balancer.make({ kind: "remove leg", vni: vni ?? 0 });
+    else if (what === "interface") this.#balancer.make({ kind: "remove interface", vni: vni ?? 0 });
     else if (what === "port") this.#ports.delete(vni ?? 0);
-    else for (const ip of [...(table?.far.keys() ?? [])].filter((_, at) => at % 2 === 0)) table?.far.delete(ip);
+    else for (const ip of [...(table?.remote.keys() ?? [])].filter((_, at) => at % 2 === 0)) table?.remote.delete(ip);
     this.#isAltered = true;
     this.changes += 1;
     return true;
@@ -166,63 +182,79 @@ export class SimKernel {
   #make(change: Change): string | undefined {
     switch (change.kind) {
       case "add port": {
-        const bridge = this.#bridgeOf(change.vni);
+        const bridge = this.#gateways.deviceOf(change.vni);
         if (this.#ports.has(change.vni)) return "File exists";
         if (bridge === undefined) return `Cannot find device ${bridgeName(change.vni)}`;
-        this.#ports.set(change.vni, { port: change.port, bridge, far: new Map() });
+        this.#ports.set(change.vni, { port: change.port, bridge, remote: new Map() });
         return undefined;
       }
       case "remove port":
         return this.#ports.delete(change.vni) ? undefined : "Cannot find device";
       case "set endpoint": {
         const table = this.#ports.get(change.vni);
-        table?.far.set(change.ip, change.host);
+        table?.remote.set(change.ip, change.host);
         return table ? undefined : "Cannot find device";
       }
       case "remove endpoint":
-        return this.#ports.get(change.vni)?.far.delete(change.ip) ? undefined : "No such file or directory";
-      case "guard":
-        this.#guard = { udpPort: change.udpPort, peers: new Set(change.peers), ports: change.ports, isWhole: true };
+        return this.#ports.get(change.vni)?.remote.delete(change.ip) ? undefined : "No such file or directory";
+      case "set firewall":
+        this.#firewall = { udpPort: change.udpPort, peers: new Set(change.peers), ports: change.ports, isIntact: true };
         return undefined;
       case "publish":
-        this.#guard &&= { ...this.#guard, ports: change.to };
-        return this.#guard ? undefined : "No such file or directory";
+        this.#firewall &&= { ...this.#firewall, ports: change.to };
+        return this.#firewall ? undefined : "No such file or directory";
       case "tunnel":
+      case "host ports":
+      case "park":
+      case "unpark":
       case "neighbour":
-        // This kernel has neither WireGuard nor IPv6.
+        // This kernel has no WireGuard, IPv6 or legacy bridges. Its engine serves host ports by itself.
         return "Operation not supported";
-      case "fence":
-        this.#fence = change.fence;
+      case "set sysctls":
+        this.#hasWrongSysctl = false;
         return undefined;
-      case "remove guard":
-        this.#guard = undefined;
+      case "isolation":
+        this.#isolation = change.isolation;
+        return undefined;
+      case "remove firewall":
+        this.#firewall = undefined;
         return undefined;
       case "add uplink":
       case "remove uplink":
         this.#hasUplink = change.kind === "add uplink";
+        this.#hasWrongSysctl = false;
         this.#balancer.forget();
+        this.#gateways.forgetRouting();
         return undefined;
+      case "set bridge":
+      case "remove bridge":
+      case "set routing":
+      case "set ipv6":
+      case "remove ipv6":
+        return this.#gateways.make(change, this.#hasUplink);
       case "add peers":
       case "remove peers":
         return this.#changePeers(change);
       default:
-        return this.#hasUplink || change.kind === "remove leg" ? this.#balancer.make(change) : "No such namespace";
+        return this.#hasUplink || change.kind === "remove interface"
+          ? this.#balancer.make(change)
+          : "No such namespace";
     }
   }
 
   #changePeers({ kind, hosts }: Extract<Change, { readonly hosts: readonly string[] }>): string | undefined {
-    if (!this.#guard) return "No such file or directory";
-    const peers = new Set(this.#guard.peers);
+    if (!this.#firewall) return "No such file or directory";
+    const peers = new Set(this.#firewall.peers);
     for (const host of hosts) {
       if (kind === "add peers") peers.add(host);
       else if (!peers.delete(host)) return "element does not exist";
     }
-    this.#guard = { ...this.#guard, peers };
+    this.#firewall = { ...this.#firewall, peers };
     return undefined;
   }
 
   /** The engine's id of a network's bridge. */
-  #bridgeOf(vni: number): string | undefined {
+  #engineBridge(vni: number): string | undefined {
     const name = bridgeName(vni);
     return this.#engine.localNetworks.find(({ config }) => config.Options[bridgeOption] === name)?.id;
   }
@@ -234,9 +266,11 @@ function textOf(change: Change): string {
   return `${change.kind}${what}${of}`;
 }
 
-/** Rules and uplink first, then ports, then endpoints, then the balancer. */
+/** Bridges first, then rules and uplink, then ports, then endpoints, then the balancer. */
 function stageOf({ kind }: Change): number {
-  if (/(balance|leg|vip|stand-in)$/.test(kind)) return 3;
+  if (kind === "set bridge") return -1;
+  if (kind === "set routing" || kind === "remove bridge") return 4;
+  if (/(balance|outbound|interface|vip|sender|proxy address)$/.test(kind)) return 3;
   if (kind.endsWith("port")) return 1;
   return kind.endsWith("endpoint") ? 2 : 0;
 }

@@ -17,6 +17,7 @@ import { SimManagers } from "./managers.js";
 import { addressOf, firstManager, SimNetwork } from "./network.js";
 import { Observer } from "./observer.js";
 import { simPki } from "./pki.js";
+import { probesOf } from "./probes.js";
 import { RaftLines } from "./raft-lines.js";
 import type { Trace } from "./trace.js";
 
@@ -41,7 +42,7 @@ export interface MachinesModules {
 
 const managerPort = 2377;
 /** The worker's log text when it finds its overlay networks altered. */
-const repairText = "overlay networks were altered";
+const repairText = "repairing overlay networks";
 /** Errors that a part may log: its disk failed, or it no longer leads. */
 const isHonest = /EIO|ENOSPC|does not lead the swarm|leadership was lost/;
 
@@ -142,6 +143,7 @@ export class Machines {
           trace.say(`${name} engine`, `${verb} ${shown(host, what)}`);
           if (verb === "stop") checks.stops(host, what, this.hosts, this.instant);
         },
+        sendProbes: probesOf(name, this.#hosts, this.network),
         onKernelChange: (what) => {
           trace.say(`${name} kernel`, what);
           checks.kernelChanged(host, this.managers.store);

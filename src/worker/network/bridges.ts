@@ -4,10 +4,13 @@ import { type Log, messageOf, SwarmError } from "../../base/index.js";
 import type { CreateNetwork, Engine } from "../../engine/index.js";
 import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
 import { ipv6Of } from "../../model/index.js";
-import { bridgeName } from "./kernel.js";
+import { bridgeName, type Kernel } from "./kernel.js";
+import { asLegacy, gatewayLabel } from "./legacy/config.js";
 
 /** Marks each of Skep's bridges in the engine, with the id of its overlay network. */
 export const networkLabel = "skep.network";
+
+const option = "com.docker.network.bridge";
 
 /** The maximum number of present and removed bridges that are remembered. */
 const seenMax = 5_000;
@@ -19,34 +22,57 @@ export interface WantedBridge {
 
 /**
  * The engine must not choose addresses, so its range contains only the gateway. It refuses a container that has no
- * address from the managers.
+ * address from the managers. The options keep the gateway's address and the engine's rules for the subnet off the host.
+ * Options with their usual value are named, too, because the engine's `default-network-opts` fill in the missing ones.
  */
-export function bridgeConfig({ id, head }: WantedBridge, name = head.name): CreateNetwork {
+export function bridgeConfig({ id, head }: WantedBridge): CreateNetwork {
   const ipv6 = head.subnet6 ? [{ Subnet: head.subnet6, Gateway: ipv6Of(head, head.gateway) ?? "" }] : [];
   return {
-    Name: name,
+    Name: head.name,
     Driver: "bridge",
     Internal: head.internal,
-    ...(ipv6.length > 0 && { EnableIPv6: true }),
-    Labels: { [networkLabel]: id },
+    EnableIPv6: ipv6.length > 0,
+    Labels: { [networkLabel]: id, [gatewayLabel]: "balancer" },
     Options: {
-      "com.docker.network.bridge.name": bridgeName(head.vni),
+      [`${option}.name`]: bridgeName(head.vni),
+      [`${option}.inhibit_ipv4`]: "true",
+      [`${option}.enable_ip_masquerade`]: "false",
+      [`${option}.gateway_mode_ipv4`]: "nat-unprotected",
+      [`${option}.gateway_mode_ipv6`]: ipv6.length > 0 ? "nat-unprotected" : "nat",
+      [`${option}.enable_icc`]: "true",
+      [`${option}.host_binding_ipv4`]: "0.0.0.0",
+      "com.docker.network.container_iface_prefix": "eth",
+      "com.docker.network.enable_ipv4": "true",
+      "com.docker.network.enable_ipv6": String(ipv6.length > 0),
       "com.docker.network.driver.mtu": String(head.mtu),
     },
     IPAM: { Config: [{ Subnet: head.subnet, Gateway: head.gateway, IPRange: `${head.gateway}/32` }, ...ipv6] },
   };
 }
 
+/** Engine 27 knows the gateway modes, but not this value. It does not have the rules that the value turns off, either. */
+function withUsualGatewayModes(config: CreateNetwork): CreateNetwork {
+  const modes = { [`${option}.gateway_mode_ipv4`]: "nat", [`${option}.gateway_mode_ipv6`]: "nat" };
+  return { ...config, Options: { ...config.Options, ...modes } };
+}
+
 export class Bridges {
+  /** Whether new bridges are legacy bridges. */
+  makesLegacy = false;
   readonly #engine: Engine;
+  readonly #kernel: Kernel | undefined;
   readonly #log: Log;
   /** Overlay network → the engine's id for its bridge. */
   #known = new Map<string, string>();
   readonly #seen = new Map<string, string>();
-  #isSure = false;
-  readonly #refusals = new Map<string, string>();
+  #legacy = new Set<string>();
+  /** The devices of all bridge networks in the engine, by the network's id. Undefined: not listed yet. */
+  #devices: Map<string, string> | undefined;
+  #isCurrent = false;
+  readonly #errors = new Map<string, string>();
 
-  constructor(modules: { readonly engine: Engine; readonly log: Log }) {
+  constructor(modules: { readonly engine: Engine; readonly kernel: Kernel | undefined; readonly log: Log }) {
+    this.#kernel = modules.kernel;
     this.#engine = modules.engine;
     this.#log = modules.log;
   }
@@ -56,14 +82,36 @@ export class Bridges {
     return this.#known.get(networkId);
   }
 
+  /** Whether the engine has listed its networks since the daemon started. */
+  get isListed(): boolean {
+    return this.#devices !== undefined;
+  }
+
+  /** Whether an earlier release made the network's bridge, with the gateway on the host. */
+  isLegacy(networkId: string): boolean {
+    return this.#legacy.has(networkId);
+  }
+
+  /** Whether a network of the engine may use this device. */
+  mayUse(device: string): boolean {
+    return !this.#devices || [...this.#devices.values()].includes(device);
+  }
+
+  /** The devices of the engine's bridge networks that are not Skep's. A name that nft cannot take is left out. */
+  get otherDevices(): ReadonlySet<string> | undefined {
+    const isOther = ([bridge, device]: readonly [string, string]) =>
+      !this.#seen.has(bridge) && /^[\w.@+-]{1,15}$/.test(device);
+    return this.#devices && new Set([...this.#devices].filter(isOther).map(([, device]) => device));
+  }
+
   /** The overlay network by the engine's id of its bridge, also after the bridge was removed. */
   get seen(): ReadonlyMap<string, string> {
     return this.#seen;
   }
 
   /** The engine's reason for not making the bridge. */
-  refusalOf(networkId: string): string | undefined {
-    return this.#refusals.get(networkId);
+  errorOf(networkId: string): string | undefined {
+    return this.#errors.get(networkId);
   }
 
   /** Whether the engine's id belongs to one of Skep's bridges. */
@@ -81,31 +129,40 @@ export class Bridges {
   }
 
   /** The known bridges may be out of date. */
-  doubt(): void {
-    this.#isSure = false;
+  invalidate(): void {
+    this.#isCurrent = false;
   }
 
   /**
    * Makes missing bridges and, if `mayRemove`, removes surplus bridges. True when a bridge came or went. Rejects only
    * when the engine does not answer.
    */
-  async bring(wanted: ReadonlyMap<string, WantedBridge>, mayRemove: boolean, signal: AbortSignal): Promise<boolean> {
-    if (!this.#isSure) await this.#look(signal);
-    const left = mayRemove ? [...this.#known].filter(([id]) => !wanted.has(id)) : [];
+  async reconcile(
+    wanted: ReadonlyMap<string, WantedBridge>,
+    mayRemove: boolean,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    if (!this.#isCurrent) await this.#list(signal);
+    const surplus = mayRemove ? [...this.#known].filter(([id]) => !wanted.has(id)) : [];
     const missing = [...wanted.values()].filter(({ id }) => !this.#known.has(id));
     let isChanged = false;
     // Surplus bridges go first: a new network may have the subnet or the VXLAN id of an old network.
-    for (const [id, bridge] of left) isChanged = (await this.#remove(id, bridge, signal)) || isChanged;
+    for (const [id] of surplus) isChanged = (await this.remove(id, signal)) || isChanged;
     for (const each of missing) isChanged = (await this.#make(each, signal)) || isChanged;
     return isChanged;
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
-    const networks = await this.#engine.networks({ [networkLabel]: "" }, signal);
+  async #list(signal: AbortSignal): Promise<void> {
+    const all = await this.#engine.networks({}, signal);
+    const networks = all.filter(({ labels }) => networkLabel in labels);
+    this.#devices = new Map(all.flatMap(({ id, device }) => (device === undefined ? [] : [[id, device]])));
+    this.#legacy = new Set(
+      networks.flatMap(({ labels }) => (gatewayLabel in labels ? [] : (labels[networkLabel] ?? []))),
+    );
     this.#known = new Map(networks.map(({ id, labels }) => [labels[networkLabel] ?? "", id]));
     for (const [id, bridge] of this.#known) this.#see(bridge, id);
-    this.#refusals.clear();
-    this.#isSure = true;
+    this.#errors.clear();
+    this.#isCurrent = true;
   }
 
   #see(bridge: string, id: string): void {
@@ -116,52 +173,74 @@ export class Bridges {
 
   async #make(wanted: WantedBridge, signal: AbortSignal): Promise<boolean> {
     try {
-      const bridge = await this.#create(wanted, signal);
+      const { vni, mtu } = wanted.head;
+      const isLegacy = this.makesLegacy;
+      // The device comes first, because the engine deletes only the devices that it made. The end of the round
+      // repeats a change that fails, and reports it.
+      if (!isLegacy && !this.mayUse(bridgeName(vni)))
+        await this.#kernel?.run([{ kind: "set bridge", vni, mtu }]).catch(() => {});
+      const bridge = await this.#create(wanted, isLegacy, signal);
+      if (isLegacy) this.#legacy.add(wanted.id);
+      this.#devices?.set(bridge, bridgeName(vni));
       this.#known.set(wanted.id, bridge);
       this.#see(bridge, wanted.id);
-      this.#refusals.delete(wanted.id);
+      this.#errors.delete(wanted.id);
       return true;
     } catch (error) {
-      this.#rethrowSilence(error, signal);
+      this.#rethrowIfUnavailable(error, signal);
       const reason = messageOf(error);
-      if (this.#refusals.get(wanted.id) !== reason) {
-        this.#log.warn("the engine makes no bridge for an overlay network", {
+      if (this.#errors.get(wanted.id) !== reason) {
+        this.#log.warn("cannot create the bridge of an overlay network", {
           network: wanted.head.name,
           error: reason,
         });
       }
-      this.#refusals.set(wanted.id, reason);
+      this.#errors.set(wanted.id, reason);
       return false;
     }
   }
 
   /** This host may have another network of that name. */
-  async #create(wanted: WantedBridge, signal: AbortSignal): Promise<string> {
+  async #create(wanted: WantedBridge, isLegacy: boolean, signal: AbortSignal): Promise<string> {
+    const config = isLegacy ? asLegacy(bridgeConfig(wanted)) : bridgeConfig(wanted);
     try {
-      return await this.#engine.createNetwork(bridgeConfig(wanted), signal);
+      return await this.#createAs(config, signal);
     } catch (error) {
       if (!(error instanceof SwarmError && error.kind === "AlreadyExists")) throw error;
-      return await this.#engine.createNetwork(bridgeConfig(wanted, `${wanted.head.name}.${wanted.id}`), signal);
+      return await this.#createAs({ ...config, Name: `${config.Name}.${wanted.id}` }, signal);
+    }
+  }
+
+  async #createAs(config: CreateNetwork, signal: AbortSignal): Promise<string> {
+    try {
+      return await this.#engine.createNetwork(config, signal);
+    } catch (error) {
+      if (!(error instanceof SwarmError && error.kind === "InvalidArgument")) throw error;
+      return await this.#engine.createNetwork(withUsualGatewayModes(config), signal);
     }
   }
 
   /** The engine refuses to remove a bridge with a running container. A later round removes it. */
-  async #remove(id: string, bridge: string, signal: AbortSignal): Promise<boolean> {
+  async remove(id: string, signal: AbortSignal): Promise<boolean> {
+    const bridge = this.#known.get(id);
+    if (bridge === undefined) return false;
     try {
       await this.#engine.removeNetwork(bridge, signal);
       this.#known.delete(id);
+      this.#legacy.delete(id);
+      this.#devices?.delete(bridge);
       return true;
     } catch (error) {
-      this.#rethrowSilence(error, signal);
-      this.#log.debug("the bridge of an overlay network stays for now", { network: id, error: messageOf(error) });
+      this.#rethrowIfUnavailable(error, signal);
+      this.#log.debug("cannot remove the bridge of an overlay network yet", { network: id, error: messageOf(error) });
       return false;
     }
   }
 
-  #rethrowSilence(error: unknown, signal: AbortSignal): void {
+  #rethrowIfUnavailable(error: unknown, signal: AbortSignal): void {
     signal.throwIfAborted();
     if (!(error instanceof SwarmError) || error.kind !== "Unavailable") return;
-    this.#isSure = false;
+    this.#isCurrent = false;
     throw error;
   }
 }

@@ -5,9 +5,14 @@ import { macOf } from "./address.js";
 import { balancerPlans } from "./balancer/commands.js";
 import { type Batch, lines, nft, type Plan, parallel } from "./batch.js";
 import { without } from "./collections.js";
-import { acceptBatches, fenceText, guardText, peersText, portsText, removeGuard } from "./firewall.js";
+import { acceptBatches, firewallText, isolationText, peersText, portsText, removeFirewall } from "./firewall.js";
+import { gatewayPlans } from "./gateway/commands.js";
+import { hostPortsPlan } from "./host-ports/rules.js";
 import { bridgeName, type Change, portName } from "./kernel.js";
+import { parkingPlan } from "./legacy/parking.js";
+import { setSysctls } from "./sysctls.js";
 import { tunnelName } from "./tunnel/tables.js";
+import { vxlanWords } from "./vxlan-settings.js";
 
 type Of<K extends Change["kind"]> = Extract<Change, { readonly kind: K }>;
 
@@ -45,17 +50,23 @@ export function planOf(changes: readonly Change[]): Plan {
     }
   }
   const entries = parallel(lines("bridge", bridge), lines("ip", neighbours));
-  const accepts = changes.filter((each) => each.kind === "guard").flatMap(({ udpPort }) => acceptBatches(udpPort));
+  const accepts = changes
+    .filter((each) => each.kind === "set firewall")
+    .flatMap(({ udpPort }) => acceptBatches(udpPort));
   const { early, late } = balancerPlans(changes);
-  // The guard comes before a port takes frames.
-  return [...parallel([...rules, ...lines("ip", ports), ...parallel(entries, accepts)], early), ...late];
+  const { before, after } = gatewayPlans(changes);
+  const hostPorts = changes.filter((each) => each.kind === "host ports").flatMap(hostPortsPlan);
+  // The firewall comes before a port takes frames.
+  const main = parallel([...rules, ...lines("ip", ports), ...parallel(entries, accepts)], early);
+  return [...before, ...parkingPlan(changes), ...main, ...late, ...after, ...hostPorts];
 }
 
 function portLines({ vni, port }: Of<"add port">): readonly string[] {
   const name = portName(vni);
-  const source = port.isEncrypted ? `${port.local} dev ${tunnelName}` : port.local;
+  const words = vxlanWords(vni, port);
   return [
-    `link add ${name} mtu ${port.mtu} type vxlan id ${vni} dstport ${port.udpPort} local ${source} nolearning proxy`,
+    `link add ${name} mtu ${port.mtu} type ${words} nolearning proxy`,
+    `link set ${name} alias "${words}"`,
     `link set ${name} master ${bridgeName(vni)} up`,
     `link set ${name} type bridge_slave learning off`,
   ];
@@ -68,10 +79,10 @@ function neighbourLine({ vni, ip6, ip }: Of<"neighbour">): string {
 
 function ruleBatches(change: Change): readonly Batch[] {
   switch (change.kind) {
-    case "guard":
-      return [nft(guardText(change))];
-    case "remove guard":
-      return removeGuard;
+    case "set firewall":
+      return [nft(firewallText(change))];
+    case "remove firewall":
+      return removeFirewall;
     case "add peers":
       return [nft(peersText("add", change.hosts))];
     case "remove peers":
@@ -80,8 +91,10 @@ function ruleBatches(change: Change): readonly Batch[] {
       const { from, to } = change;
       return [nft(portsText("delete", without(from, to)) + portsText("add", without(to, from)))];
     }
-    case "fence":
-      return [nft(fenceText(change.fence))];
+    case "set sysctls":
+      return [setSysctls(change.group)];
+    case "isolation":
+      return [nft(isolationText(change.isolation))];
     default:
       return [];
   }

@@ -1,29 +1,34 @@
-// Finds the endpoints of one network without a walk over all of them. `serving` and `far` return the same object until
-// their answer changes, so a comparison of two tables can skip it.
+// Finds the endpoints of one network without a walk over all of them. `serving` and `remote` return the same object
+// until their answer changes, so a comparison of two tables can skip it.
 
 import { EndpointState, type NetworkEndpoint } from "../../gen/skep/v1/dispatcher.js";
+import { isSameSet } from "./collections.js";
 
 export class EndpointIndex {
   readonly #byHost = new Groups();
   readonly #byService = new Groups();
   readonly #lost = new Set<NetworkEndpoint>();
+  readonly #balancers = new Set<NetworkEndpoint>();
+  #unreachable: ReadonlySet<string> = new Set();
   readonly #serving = new Map<string, readonly string[]>();
-  #far: { readonly local: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
+  #remote: { readonly local: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
 
   /** Without `before` it adds an endpoint, and without `after` it removes an endpoint. */
   replace(before: NetworkEndpoint | undefined, after: NetworkEndpoint | undefined): void {
-    if (before?.ip !== after?.ip || before?.host !== after?.host) this.#far = undefined;
+    if (before?.ip !== after?.ip || before?.host !== after?.host) this.#remote = undefined;
     if (before) {
       this.#byHost.delete(before.host, before);
       this.#byService.delete(before.serviceId, before);
       this.#serving.delete(before.serviceId);
       this.#lost.delete(before);
+      this.#balancers.delete(before);
     }
     if (after) {
       this.#byHost.add(after.host, after);
       if (after.state === EndpointState.SERVING) this.#byService.add(after.serviceId, after);
       this.#serving.delete(after.serviceId);
       if (after.state === EndpointState.LOST) this.#lost.add(after);
+      if (after.state === EndpointState.SERVING && after.taskId === "") this.#balancers.add(after);
     }
   }
 
@@ -31,14 +36,33 @@ export class EndpointIndex {
     return this.#lost;
   }
 
+  /** The balancers of the nodes that are up. */
+  get balancers(): Iterable<NetworkEndpoint> {
+    return this.#balancers;
+  }
+
+  /** True if these hosts differ from the hosts before. */
+  setUnreachable(hosts: ReadonlySet<string>): boolean {
+    if (isSameSet(hosts, this.#unreachable)) return false;
+    this.#unreachable = hosts;
+    this.#serving.clear();
+    return true;
+  }
+
   on(host: string): Iterable<NetworkEndpoint> {
     return this.#byHost.get(host) ?? [];
   }
 
-  /** The sorted addresses of the service's serving tasks. Undefined: no task serves. */
+  /**
+   * The sorted addresses of the service's serving tasks. Undefined: no task serves. Tasks on unreachable hosts count only
+   * if the service has no others, so a wrong probe cannot take a service down.
+   */
   serving(serviceId: string): readonly string[] | undefined {
     const tasks = this.#byService.get(serviceId);
-    if (tasks && !this.#serving.has(serviceId)) this.#serving.set(serviceId, [...tasks].map(({ ip }) => ip).sort());
+    if (tasks && !this.#serving.has(serviceId)) {
+      const reachable = [...tasks].filter(({ host }) => !this.#unreachable.has(host));
+      this.#serving.set(serviceId, (reachable.length > 0 ? reachable : [...tasks]).map(({ ip }) => ip).sort());
+    }
     return this.#serving.get(serviceId);
   }
 
@@ -48,11 +72,11 @@ export class EndpointIndex {
   }
 
   /** The endpoints of those hosts: address → host. */
-  far(local: string): ReadonlyMap<string, string> {
-    if (this.#far?.local === local) return this.#far.hosts;
+  remote(local: string): ReadonlyMap<string, string> {
+    if (this.#remote?.local === local) return this.#remote.hosts;
     const hosts = new Map<string, string>();
     for (const host of this.peers(local)) for (const { ip } of this.on(host)) hosts.set(ip, host);
-    this.#far = { local, hosts };
+    this.#remote = { local, hosts };
     return hosts;
   }
 }

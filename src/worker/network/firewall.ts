@@ -1,8 +1,13 @@
 // Skep's rules in the host's firewall. The rules never change, only their sets do.
 
+import { macOf, macRangeOf } from "./address.js";
 import { type Batch, nft, optional } from "./batch.js";
 import { grouped } from "./collections.js";
-import type { Fence, Guard } from "./kernel.js";
+import { hostGatewayChains } from "./gateway/rules.js";
+import { leaveZone } from "./host-firewall/firewalld.js";
+import { lossChains, lossCounters } from "./host-firewall/losses.js";
+import type { FirewallRules, IngressIsolation } from "./kernel.js";
+import { legacyChains } from "./legacy/rules.js";
 import { type BaseChain, elementsText, noTableText, tableText } from "./nft.js";
 import { balancerAddress, namePort, uplinkAddress, uplinkName, uplinkSubnet } from "./uplink.js";
 
@@ -11,43 +16,38 @@ const lockSeconds = "5";
 const inputChain = "SKEP-INPUT";
 const forwardChain = "SKEP-FORWARD";
 
-export function guardChains(udpPort: number): readonly BaseChain[] {
+export function firewallChains(udpPort: number): readonly BaseChain[] {
   const publish = ["@ports", ". ip daddr @bound"].map(
     (set) => `meta l4proto . th dport ${set} fib daddr type local dnat to ${balancerAddress}`,
   );
-  const names = `meta l4proto { tcp, udp } th dport 53 dnat to ${uplinkAddress}:${namePort}`;
   return [
     {
       name: "c_guard",
       hook: "filter hook prerouting priority -300",
       rules: [
         `udp dport ${udpPort} ip saddr != @peers drop`,
+        // A container can send with the address of a peer, but the route to that peer does not lead to the container.
+        ...["bridge", "veth"].map(
+          (kind) => `udp dport ${udpPort} meta iifkind "${kind}" fib saddr . iif oif missing drop`,
+        ),
         `ip daddr ${uplinkSubnet} iifname != { "lo", "${uplinkName}" } drop`,
       ],
     },
     {
-      // The host routes nothing into an overlay network, even when a reload has removed the engine's rules.
-      name: "c_apart",
-      hook: "filter hook prerouting priority -150",
-      rules: ['ct state new,invalid,untracked fib daddr oifname "skn*" fib daddr . iif oif missing drop'],
-    },
-    {
       name: "c_pre",
       hook: "nat hook prerouting priority -101",
-      rules: [
-        `iifname "skn*" fib daddr . iif type local ${names}`,
-        ...publish.map((rule) => `iifname != "${uplinkName}" ip daddr != 127.0.0.0/8 ${rule}`),
-      ],
+      rules: publish.map((rule) => `ip daddr != 127.0.0.0/8 ${rule}`),
     },
     { name: "c_out", hook: "nat hook output priority -101", rules: publish },
     {
       // The balancer would not answer these clients through the uplink.
       name: "c_post",
       hook: "nat hook postrouting priority 99",
-      rules: ["ip saddr 127.0.0.0/8", 'iifname "skn*"'].map(
-        (from) => `oifname "${uplinkName}" ${from} snat to ${uplinkAddress}`,
-      ),
+      rules: [`oifname "${uplinkName}" ip saddr 127.0.0.0/8 snat to ${uplinkAddress}`],
     },
+    ...hostGatewayChains,
+    ...legacyChains,
+    ...lossChains,
   ];
 }
 
@@ -70,13 +70,27 @@ export function acceptRules(udpPort: number): readonly string[] {
 export const jumps = { input: `INPUT -j ${inputChain}`, forward: `FORWARD -j ${forwardChain}` } as const;
 
 /** Uses one transaction, so that no frame is wrongly accepted or dropped in between. */
-export function guardText({ udpPort, peers, ports }: Omit<Guard, "isWhole">): string {
+export function firewallText({
+  udpPort,
+  peers,
+  ports,
+  engineBridges = new Set(),
+}: Omit<FirewallRules, "isIntact">): string {
   const sets = [
     "set peers { type ipv4_addr; }",
     "set ports { type inet_proto . inet_service; }",
     "set bound { type inet_proto . inet_service . ipv4_addr; }",
+    "set engine_bridges { type ifname; }",
+    ...lossCounters,
   ];
-  return tableText("ip skep", sets, guardChains(udpPort)) + peersText("add", peers) + portsText("add", ports);
+  const bridges = elementsText(
+    "add",
+    "ip skep engine_bridges",
+    [...engineBridges].map((name) => `"${name}"`),
+  );
+  return (
+    tableText("ip skep", sets, firewallChains(udpPort)) + peersText("add", peers) + portsText("add", ports) + bridges
+  );
 }
 
 export function peersText(verb: "add" | "delete", hosts: Iterable<string>): string {
@@ -91,7 +105,7 @@ export function portsText(verb: "add" | "delete", ports: Iterable<string>): stri
 
 /**
  * A jump that exists keeps its place among the user's rules. A new jump comes last in FORWARD, so packets that the user
- * drops there or in DOCKER-USER stay dropped.
+ * drops there or in DOCKER-USER stay dropped. host-firewall/ moves it before a rule that drops everything.
  */
 export function acceptBatches(udpPort: number): readonly Batch[] {
   const chains = [`:${inputChain} - [0:0]`, `:${forwardChain} - [0:0]`, ...acceptRules(udpPort)];
@@ -102,21 +116,48 @@ export function acceptBatches(udpPort: number): readonly Batch[] {
   ];
 }
 
-export const removeGuard: readonly Batch[] = [
+export const removeFirewall: readonly Batch[] = [
   nft(noTableText("ip skep")),
+  leaveZone,
   ...Object.values(jumps).map((jump) => optional(iptables(`-D ${jump}`))),
   ...[inputChain, forwardChain].flatMap((chain) => [iptables(`-F ${chain}`), iptables(`-X ${chain}`)]).map(optional),
 ];
 
-export function fenceChains(subnet: string): readonly BaseChain[] {
-  const rules = [`ip daddr ${subnet} ip saddr != @balancers ip daddr != @balancers drop`];
-  return [{ name: "c_fence", hook: "filter hook forward priority -200", rules }];
+/**
+ * The chain sees the frames of all bridges on the host, and not every kernel can match a bridge's name. So the MAC
+ * addresses tell which frames belong to the ingress network. The node's balancer also forwards answers from outside.
+ */
+export function isolationChains(subnet: string): readonly BaseChain[] {
+  const { first, mask } = macRangeOf(subnet);
+  const rules = ["saddr", "daddr"].map(
+    (end) =>
+      `ip daddr ${subnet} ether ${end} & ${mask} == ${first} iifname != "skl*" ip saddr != @balancers ip daddr != @balancers drop`,
+  );
+  const ofClient = `ip saddr != ${subnet}`;
+  return [
+    {
+      // The balancer must see a real client's packets, or it could not return the task's replies to their sender.
+      name: "c_detour",
+      hook: "filter hook prerouting priority -300",
+      rules: [`${ofClient} ether daddr set iifname map @detours`],
+    },
+    {
+      name: "c_fence",
+      hook: "filter hook forward priority -200",
+      rules: [`${ofClient} iifname "skx*" oifname "skl*" accept`, ...rules],
+    },
+  ];
 }
 
-export function fenceText(fence: Fence | undefined): string {
-  if (!fence) return noTableText("bridge skep");
-  const table = tableText("bridge skep", ["set balancers { type ipv4_addr; }"], fenceChains(fence.subnet));
-  return table + elementsText("add", "bridge skep balancers", fence.balancers);
+export function isolationText(isolation: IngressIsolation | undefined): string {
+  if (!isolation) return noTableText("bridge skep");
+  const { subnet, balancers, detour } = isolation;
+  const sets = ["set balancers { type ipv4_addr; }", "map detours { type ifname : ether_addr; }"];
+  return [
+    tableText("bridge skep", sets, isolationChains(subnet)),
+    elementsText("add", "bridge skep balancers", balancers),
+    elementsText("add", "bridge skep detours", detour ? [`"${detour.port}" : ${macOf(detour.balancer)}`] : []),
+  ].join("");
 }
 
 export function iptables(words: string): Batch {

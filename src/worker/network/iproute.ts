@@ -1,18 +1,13 @@
-// The JSON that `ip -j` and `bridge -j` print.
+// The JSON that `ip -j` and `bridge -j` print. Never add `-d`: see vxlan-settings.ts.
+
+import { parseOutput } from "./json.js";
 
 export interface Device {
   readonly ifname: string;
   readonly mtu: number;
   readonly flags: readonly string[];
   readonly master?: string;
-  readonly linkinfo?: {
-    readonly info_data?: {
-      readonly id?: number;
-      readonly local?: string;
-      readonly port?: number;
-      readonly link?: string;
-    };
-  };
+  readonly group?: string;
   readonly addr_info?: readonly { readonly family?: string; readonly local?: string; readonly prefixlen?: number }[];
 }
 
@@ -34,12 +29,20 @@ export interface Neighbour {
 export interface Route {
   readonly dst: string;
   readonly dev?: string;
+  readonly gateway?: string;
   readonly protocol?: string;
+  /** Absent: the main table. */
+  readonly table?: string;
+}
+
+export interface RoutingRule {
+  readonly priority: number;
+  readonly table?: string;
 }
 
 export function parseList<T extends object>(text: string): readonly T[] {
   // For each entry that a filter leaves out, `ip` prints an object without fields.
-  return text.trim() === "" ? [] : (JSON.parse(text) as readonly T[]).filter((each) => Object.keys(each).length > 0);
+  return ((parseOutput("ip or bridge", text) ?? []) as readonly T[]).filter((each) => Object.keys(each).length > 0);
 }
 
 export function isUp(device: Device | undefined): boolean {

@@ -1,17 +1,31 @@
-// Brings the kernel's tables in line with the wanted tables. It remembers the kernel's entries, so a change does not
+// Makes the kernel's tables match the wanted tables. It remembers the kernel's entries, so a change does not
 // have to read them.
 
-import { type Clock, type Counter, type Gauge, type Log, type Metrics, messageOf } from "../../base/index.js";
+import {
+  type Clock,
+  type Counter,
+  type Gauge,
+  type Log,
+  type Metrics,
+  messageOf,
+  type Timer,
+} from "../../base/index.js";
 import { changesBetween } from "./difference.js";
 import type { Kernel, Tables } from "./kernel.js";
 
 /** In one round the kernel may fail this often before it counts as refusing. */
 const triesMax = 2;
+/** Failures that last this long are a fault. So is a call that takes this long. */
+const faultMs = 7_000;
+/** It is also a fault if each read for this long finds something to repair. Three sweeps take longer. */
+const repeatedMs = 35_000;
 
 interface KernelTablesModules {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
+  /** Called when `fault` has changed. */
+  readonly faultChanged: () => void;
 }
 
 export class KernelTables {
@@ -20,10 +34,19 @@ export class KernelTables {
   readonly #flows: Gauge;
   readonly #flowsMax: Gauge;
   /** The tables after the last round; undefined: the round failed, or there was none. */
-  #left: Tables | undefined;
-  #isSure = false;
+  #applied: Tables | undefined;
+  /** As `#applied`, but `forget` keeps them. They stand in for a kernel that cannot be read. */
+  #assumed: Tables | undefined;
+  #isCurrent = false;
+  /** What went wrong in the latest round. */
+  #error: string | undefined;
+  #faultTimer: Timer | undefined;
+  #isFaulty = false;
+  /** The latest reads in a row that led to repairs. */
+  #repairing: { readonly sinceMs: number; readonly kinds: string } | undefined;
+  #interfaces: Tables["balancer"]["interfaces"] = new Map();
   #readAtMs = Number.NEGATIVE_INFINITY;
-  #refused: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
+  #failed: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
 
   constructor(modules: KernelTablesModules) {
     this.#modules = modules;
@@ -39,62 +62,120 @@ export class KernelTables {
   }
 
   get hasUplink(): boolean {
-    return this.#left?.hasUplink ?? false;
+    return this.#applied?.hasUplink ?? false;
+  }
+
+  /** A sentence for users, if reading or changing the kernel has not worked for a while. */
+  get fault(): string | undefined {
+    if (this.#isFaulty) return this.#error ?? "a command that reads or changes the kernel does not end";
+    if (!this.#repairing || this.#readAtMs - this.#repairing.sinceMs < repeatedMs) return undefined;
+    return `the network settings of the kernel need repairs again and again: ${this.#repairing.kinds}`;
+  }
+
+  /** Whether the latest round could not read or change the kernel. */
+  get hasFailed(): boolean {
+    return this.#error !== undefined;
+  }
+
+  /** Whether the balancer has an interface in this network, as far as the daemon knows. */
+  hasInterface(vni: number): boolean {
+    return this.#interfaces.has(vni);
   }
 
   /** The kernel's error, if it refuses the changes of this network. */
-  refusalOf(vni: number): string | undefined {
-    return this.#refused?.vnis.has(vni) ? this.#refused.reason : undefined;
+  errorOf(vni: number): string | undefined {
+    return this.#failed?.vnis.has(vni) ? this.#failed.reason : undefined;
   }
 
   /** Makes the next round read the kernel. */
-  doubt(): void {
-    this.#isSure = false;
+  invalidate(): void {
+    this.#isCurrent = false;
   }
 
   /** A bridge came or went with the links on it, so a difference is no sign of another program. */
   forget(): void {
-    this.#left = undefined;
+    this.#applied = undefined;
   }
 
   /** After a failure it reads the tables again, and makes the missing changes. Calls must not overlap. */
-  async bring(kernel: Kernel, wanted: (have: Tables) => Tables): Promise<void> {
+  async reconcile(kernel: Kernel, wanted: (have: Tables) => Tables): Promise<void> {
+    const before = this.#error;
+    this.#faultTimer ??= this.#modules.clock.after(faultMs, () => this.#setFaulty(true));
+    try {
+      await this.#reconcile(kernel, wanted);
+    } finally {
+      if (this.#error === undefined) {
+        this.#faultTimer.cancel();
+        this.#faultTimer = undefined;
+        if (this.#isFaulty) this.#setFaulty(false);
+      } else if (this.#isFaulty && this.#error !== before) this.#modules.faultChanged();
+    }
+  }
+
+  #setFaulty(isFaulty: boolean): void {
+    this.#isFaulty = isFaulty;
+    this.#modules.faultChanged();
+  }
+
+  async #reconcile(kernel: Kernel, wanted: (have: Tables) => Tables): Promise<void> {
     let failure: unknown;
     for (let tries = 0; ; tries += 1) {
-      const have = (this.#isSure && this.#left) || (await this.#read(kernel));
+      const known = this.#isCurrent && this.#applied;
+      const { have, readError } = known ? { have: known, readError: undefined } : await this.#readOrAssume(kernel);
       const want = wanted(have);
       const changes = changesBetween(have, want);
       if (changes.length > 0 && tries === triesMax) {
         const vnis = new Set(changes.flatMap((change) => ("vni" in change ? change.vni : [])));
-        this.#refused = { vnis, reason: messageOf(failure) };
+        this.#failed = { vnis, reason: messageOf(failure) };
+        this.#error = `cannot change the network settings of the kernel: ${messageOf(failure)}`;
         throw failure;
       }
       try {
         if (changes.length > 0) await kernel.run(changes);
-        this.#left = want;
-        this.#refused = undefined;
+        [this.#applied, this.#assumed, this.#interfaces] = [want, want, want.balancer.interfaces];
+        this.#error = readError;
+        this.#failed = undefined;
         return;
       } catch (error) {
         failure = error;
-        this.#left = undefined;
+        [this.#applied, this.#assumed] = [undefined, undefined];
       }
     }
   }
 
+  /** Changes go on while the kernel cannot be read, until one of them fails. */
+  async #readOrAssume(kernel: Kernel): Promise<{ readonly have: Tables; readonly readError?: string }> {
+    try {
+      const have = await this.#read(kernel);
+      this.#interfaces = have.balancer.interfaces;
+      return { have };
+    } catch (error) {
+      this.#isCurrent = false;
+      this.#error = `cannot read the network settings of the kernel: ${messageOf(error)}`;
+      if (!this.#assumed) throw error;
+      return { have: this.#assumed, readError: this.#error };
+    }
+  }
+
   async #read(kernel: Kernel): Promise<Tables> {
-    const left = this.#left;
-    this.#left = undefined;
-    this.#isSure = true;
+    const applied = this.#applied;
+    this.#applied = undefined;
+    this.#isCurrent = true;
     this.#readAtMs = this.#modules.clock.monotonic();
     const [have, flows] = await Promise.all([kernel.read(), kernel.countFlows?.()]);
     this.#flows.set(flows?.count ?? 0);
     this.#flowsMax.set(flows?.max ?? 0);
-    const repairs = left ? changesBetween(have, left) : [];
+    // The device of a bridge is made before its network has tables.
+    const repairs = applied ? changesBetween(have, applied).filter(({ kind }) => kind !== "remove bridge") : [];
     if (repairs.length > 0) {
       this.#repairs.add();
       const kinds = [...new Set(repairs.map(({ kind }) => kind))].join(", ");
-      this.#modules.log.info("overlay networks were altered and are put right", { changes: repairs.length, kinds });
-    }
+      this.#repairing = { sinceMs: this.#repairing?.sinceMs ?? this.#readAtMs, kinds };
+      this.#modules.log.info("repairing overlay networks that another program changed", {
+        changes: repairs.length,
+        kinds,
+      });
+    } else this.#repairing = undefined;
     return have;
   }
 }

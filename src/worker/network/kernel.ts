@@ -3,6 +3,11 @@
 
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import type { Balancer, BalancerChange } from "./balancer/tables.js";
+import type { Batch } from "./batch.js";
+import type { GatewayChange, GatewayTables } from "./gateway/tables.js";
+import type { HostPorts, HostPortsChange } from "./host-ports/tables.js";
+import type { ParkingChange } from "./legacy/parking.js";
+import type { SysctlGroup } from "./sysctls.js";
 import type { Tunnel } from "./tunnel/tables.js";
 
 /**
@@ -12,14 +17,19 @@ export interface Tables {
   /** By VXLAN network id. */
   readonly networks: ReadonlyMap<number, NetworkTable>;
   /** Undefined: none of Skep's rules exist. */
-  readonly guard: Guard | undefined;
+  readonly firewall: FirewallRules | undefined;
   /** Whether the balancer's namespace exists, with the link to it. The name server listens on that link. */
   readonly hasUplink: boolean;
   readonly balancer: Balancer;
+  readonly gateways: GatewayTables;
   /** Undefined: the node takes no part in the ingress network. */
-  readonly fence: Fence | undefined;
+  readonly isolation: IngressIsolation | undefined;
+  /** Absent: no container has a published port behind the balancer. */
+  readonly hostPorts?: HostPorts | undefined;
   /** Absent: no network is encrypted. */
   readonly tunnel?: Tunnel | undefined;
+  /** The groups in which a kernel parameter has a wrong value. Absent: none. */
+  readonly wrongSysctls?: readonly SysctlGroup[];
 }
 
 /** One network: its VXLAN port, which is attached to the engine's bridge (`bridgeName`). */
@@ -28,9 +38,9 @@ export interface NetworkTable {
   /**
    * Endpoints on other hosts: address → host. "" means that the kernel has only a part of the entries for that address.
    */
-  readonly far: ReadonlyMap<string, string>;
+  readonly remote: ReadonlyMap<string, string>;
   /** IPv6 addresses on other hosts → the IPv4 address of the same endpoint. Absent: none. */
-  readonly far6?: ReadonlyMap<string, string>;
+  readonly remote6?: ReadonlyMap<string, string>;
 }
 
 export interface VxlanPort {
@@ -39,31 +49,39 @@ export interface VxlanPort {
   readonly udpPort: number;
   readonly mtu: number;
   /** Whether the port is up and attached to its bridge. It is detached when somebody removes the bridge. */
-  readonly isPlugged: boolean;
+  readonly isAttached: boolean;
   /** Set when the port is bound to the tunnel. */
   readonly isEncrypted?: true;
 }
 
 /** The firewall's rules: which VXLAN frames are accepted, and where DNS queries and published ports lead. */
-export interface Guard {
+export interface FirewallRules {
   readonly udpPort: number;
   /** The hosts whose frames are accepted. */
   readonly peers: ReadonlySet<string>;
   /** The ports that lead to the balancer: `tcp/8080`, or `tcp/8080/127.0.0.1` for only one address of the host. */
   readonly ports: ReadonlySet<string>;
+  /** The devices of the engine's other bridge networks. Absent: none. */
+  readonly engineBridges?: ReadonlySet<string> | undefined;
   /** Whether no rule is missing or altered. */
-  readonly isWhole: boolean;
+  readonly isIntact: boolean;
 }
 
 /** Keeps the tasks in the ingress network apart. They exchange packets only with balancers. */
-export interface Fence {
+export interface IngressIsolation {
   /** "": the rule is missing or altered. */
   readonly subnet: string;
+  /** The addresses of all balancers, with the gateway. */
   readonly balancers: ReadonlySet<string>;
+  /** Packets of real clients that come through this VXLAN port pass the balancer with this address first. */
+  readonly detour?: { readonly port: string; readonly balancer: string };
 }
 
 export type Change =
   | BalancerChange
+  | GatewayChange
+  | HostPortsChange
+  | ParkingChange
   /** Adds a port that does not exist yet. */
   | { readonly kind: "add port"; readonly vni: number; readonly port: VxlanPort }
   /** Removes the port with all its entries for endpoints. */
@@ -81,11 +99,12 @@ export type Change =
   | { readonly kind: "tunnel"; readonly tunnel: Tunnel | undefined }
   | { readonly kind: "remove endpoint"; readonly vni: number; readonly ip: string }
   /** Replaces all rules, with these peers and ports. */
-  | ({ readonly kind: "guard" } & Omit<Guard, "isWhole">)
-  /** Changes the guard's ports. Then it ends the UDP flows to the ports that changed. */
+  | ({ readonly kind: "set firewall" } & Omit<FirewallRules, "isIntact">)
+  /** Changes the firewall's ports. Then it ends the UDP flows to the ports that changed. */
   | { readonly kind: "publish"; readonly from: ReadonlySet<string>; readonly to: ReadonlySet<string> }
-  | { readonly kind: "fence"; readonly fence: Fence | undefined }
-  | { readonly kind: "remove guard" }
+  | { readonly kind: "isolation"; readonly isolation: IngressIsolation | undefined }
+  | { readonly kind: "set sysctls"; readonly group: SysctlGroup }
+  | { readonly kind: "remove firewall" }
   /** Makes an empty balancer, and replaces the remains of an earlier balancer. */
   | { readonly kind: "add uplink" }
   | { readonly kind: "remove uplink" }
@@ -109,6 +128,8 @@ export interface Kernel {
   run(changes: readonly Change[]): Promise<void>;
   /** How full the balancer's table of connections is. Never rejects. */
   countFlows?(): Promise<{ readonly count: number; readonly max: number }>;
+  /** Runs a program, and returns its output. Undefined: the call was skipped, or it failed and may do so. */
+  call?(batch: Batch): Promise<string | undefined>;
   /** Calls `onAltered` when rules may have been deleted. Resolves when it can no longer tell. */
   watch?(onAltered: () => void, signal: AbortSignal): Promise<void>;
 }

@@ -1,7 +1,9 @@
 // Writes and reads the parts that all of Skep's nft tables have.
 
+import { parseOutput } from "./json.js";
+
 /** Marks the rules that never change. When their text changes, the mark must change, too. */
-export const ruleMark = "skep 3";
+export const ruleMark = "skep 4";
 
 /** A chain that the kernel calls. */
 export interface BaseChain {
@@ -57,7 +59,7 @@ export interface ListedRule {
 }
 
 export function parseListed(text: string): readonly Listed[] {
-  return text.trim() === "" ? [] : (JSON.parse(text) as { readonly nftables: readonly Listed[] }).nftables;
+  return (parseOutput("nft", text) as { readonly nftables: readonly Listed[] } | undefined)?.nftables ?? [];
 }
 
 export function rulesIn(listed: readonly Listed[]): readonly ListedRule[] {
@@ -74,4 +76,15 @@ export function elementsIn<T>(listed: readonly Listed[], name: string): readonly
 export function areRulesOf(chains: readonly BaseChain[], rules: readonly ListedRule[]): boolean {
   const count = chains.flatMap((chain) => chain.rules).length;
   return rules.length === count && rules.every(({ comment }) => comment === ruleMark);
+}
+
+/** On a host without /etc/protocols, nft lists protocols by number. */
+const protocols: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp", 132: "sctp" };
+
+/** A listed element as nft takes it, such as `tcp . 80 : 10.0.0.1`. */
+export function elementText(element: unknown): string {
+  if (Array.isArray(element)) return element.map(elementText).join(" : ");
+  if (typeof element !== "object") return String(element);
+  const [first, ...others] = (element as { readonly concat?: readonly unknown[] }).concat ?? [];
+  return [protocols[String(first)] ?? first, ...others].join(" . ");
 }

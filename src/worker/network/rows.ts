@@ -20,7 +20,7 @@ export interface RowsChange {
 /** A network, as far as the kernel's tables depend on it. */
 export interface KnownNetwork {
   readonly head: NetworkHead;
-  readonly index: Omit<EndpointIndex, "replace">;
+  readonly index: Omit<EndpointIndex, "replace" | "setUnreachable">;
   endpoints(): Iterable<NetworkEndpoint>;
   services(): Iterable<NetworkService>;
 }
@@ -39,7 +39,7 @@ export class NetworkRows {
   #head: NetworkHead;
   #digest = 0;
   /** False once the digest differed from the manager's: then all rows are needed again. */
-  #isSure = true;
+  #matchesManager = true;
   readonly #rows = new Map<string, HeldRow>();
   readonly #services = new Map<string, NetworkService>();
   /** The number of each task's addresses in this network. */
@@ -60,7 +60,7 @@ export class NetworkRows {
 
   /** The digest that managers compare; 0 = unsure. */
   get digest(): number {
-    return this.#isSure ? this.#digest : 0;
+    return this.#matchesManager ? this.#digest : 0;
   }
 
   /** Grows with each change. */
@@ -88,8 +88,8 @@ export class NetworkRows {
     const kept = new Set(part.whole ? put.map(([key]) => key) : []);
     const removed = part.whole ? [...this.#rows.keys()].filter((key) => !kept.has(key)) : part.removed;
     for (const key of removed) this.#replace(key, undefined);
-    this.#isSure = this.#digest === part.digest;
-    return { put, removed, isEqual: this.#isSure };
+    this.#matchesManager = this.#digest === part.digest;
+    return { put, removed, isEqual: this.#matchesManager };
   }
 
   /** Returns the row's key. */
@@ -108,6 +108,13 @@ export class NetworkRows {
     if (endpointOf(after)?.state === endpointOf(held)?.state) return false;
     this.#replace(ip, after);
     return true;
+  }
+
+  /** The peers to which this node's packets are lost. True if they changed. */
+  setUnreachable(hosts: ReadonlySet<string>): boolean {
+    const isChanged = this.index.setUnreachable(hosts);
+    if (isChanged) this.#version += 1;
+    return isChanged;
   }
 
   #used(sent: NetworkRow): NetworkRow {

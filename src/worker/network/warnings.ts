@@ -1,4 +1,5 @@
-// Faults of this node's networks that only a person can repair. They go to the log, a metric and `node inspect`.
+// Faults of this node's networks that only a person can repair. They go to the log, a metric and the node's
+// description, which `node ls`, `service explain` and `top` show.
 
 import type { Gauge, Log, Metrics } from "../../base/index.js";
 import type { OverlayWarnings } from "../../gen/skep/v1/objects.js";
@@ -6,8 +7,11 @@ import { deepEqual } from "../../model/index.js";
 
 /** The maximum number of warnings of one kind in the node's description. */
 const shownMax = 10;
+/** The maximum length of a warning, which may quote the error of a program. */
+const lengthMax = 400;
 
-type Kind = "path" | "port";
+/** `bridge` is about a network that works, so its texts are only notices. */
+type Kind = "firewall" | "bridge" | "kernel" | "names" | "path" | "port";
 
 interface WarningsModules {
   readonly log: Log;
@@ -18,27 +22,36 @@ interface WarningsModules {
 export class Warnings {
   readonly #modules: WarningsModules;
   readonly #count: Gauge;
-  readonly #shown: Record<Kind, readonly string[]> = { path: [], port: [] };
+  readonly #shown: Record<Kind, readonly string[]> = {
+    firewall: [],
+    bridge: [],
+    kernel: [],
+    names: [],
+    path: [],
+    port: [],
+  };
 
   constructor(modules: WarningsModules) {
     this.#modules = modules;
-    const help = "Paths to other nodes that lose packets, and published ports that this node cannot hold.";
+    const help = "Faults of the overlay networks of this node.";
     this.#count = modules.metrics.gauge("skep_worker_network_warnings", help, ["kind"]);
   }
 
   get shown(): OverlayWarnings | undefined {
-    const texts = Object.values(this.#shown).flat();
-    return texts.length > 0 ? { texts } : undefined;
+    const { bridge: notices, ...faults } = this.#shown;
+    const texts = Object.values(faults).flat();
+    return texts.length + notices.length > 0 ? { texts, notices } : undefined;
   }
 
   /** Replaces all warnings of this kind. */
-  set(kind: Kind, texts: readonly string[]): void {
+  set(kind: Kind, whole: readonly string[]): void {
+    const texts = whole.map((text) => text.slice(0, lengthMax));
     const { log, changed } = this.#modules;
     const [before, after] = [this.#shown[kind], [...texts].sort().slice(0, shownMax)];
     this.#count.set(texts.length, { kind });
     if (deepEqual(before, after)) return;
     for (const warning of after) if (!before.includes(warning)) log.warn("network warning", { warning });
-    for (const warning of before) if (!texts.includes(warning)) log.info("network warning is over", { warning });
+    for (const warning of before) if (!texts.includes(warning)) log.info("network warning cleared", { warning });
     this.#shown[kind] = after;
     changed();
   }

@@ -1,15 +1,15 @@
 // The networks of a node with an embedded engine and a kernel in memory: changes by the leader and by other programs.
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { silentLog, silentMetrics } from "../../../src/base/index.js";
 import { EmbeddedEngine } from "../../../src/engine/index.js";
 import type { NetworkPart } from "../../../src/gen/skep/v1/dispatcher.js";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import { MemoryState } from "../../../src/worker/index.js";
 import { Journal } from "../../../src/worker/journal.js";
-import { networkLabel } from "../../../src/worker/network/bridges.js";
+import { bridgeConfig, networkLabel } from "../../../src/worker/network/bridges.js";
 import { Networks } from "../../../src/worker/network/networks.js";
-import { aHead, aRow, aWhole, FakeKernel, own } from "./support.js";
+import { aBalancerRow, aHead, aRow, aWhole, FakeKernel, own } from "./support.js";
 
 const signal = new AbortController().signal;
 const rows = [aRow("10.0.1.11", own), aRow("10.0.1.12", "10.30.0.2")];
@@ -24,6 +24,7 @@ class Node {
   readonly said: string[] = [];
   networks: Networks;
   #life = new AbortController();
+  warnings: readonly string[] = [];
   #number = 0;
 
   constructor() {
@@ -49,6 +50,7 @@ class Node {
       random: new SeededRandom(2),
       log: { ...silentLog, info: (message) => this.said.push(message) },
       metrics: silentMetrics,
+      warnings: { set: (kind, texts) => void (kind === "kernel" && (this.warnings = texts)) },
     });
   }
 
@@ -83,8 +85,8 @@ class Node {
     return isDone;
   }
 
-  get far(): Record<string, string> {
-    return Object.fromEntries(this.kernel.networks.get(4097)?.far ?? []);
+  get remote(): Record<string, string> {
+    return Object.fromEntries(this.kernel.networks.get(4097)?.remote ?? []);
   }
 
   get bridges(): readonly string[] {
@@ -100,17 +102,30 @@ describe("a network that a leader tells of", () => {
     expect(node.engine.localNetworks[0]?.config).toEqual({
       Name: "web",
       Driver: "bridge",
+      EnableIPv6: false,
       Internal: false,
-      Labels: { [networkLabel]: "n1" },
-      Options: { "com.docker.network.bridge.name": "skn4097", "com.docker.network.driver.mtu": "1450" },
+      Labels: { [networkLabel]: "n1", "skep.gateway": "balancer" },
+      Options: {
+        "com.docker.network.bridge.inhibit_ipv4": "true",
+        "com.docker.network.bridge.enable_ip_masquerade": "false",
+        "com.docker.network.bridge.gateway_mode_ipv4": "nat-unprotected",
+        "com.docker.network.bridge.name": "skn4097",
+        "com.docker.network.driver.mtu": "1450",
+        "com.docker.network.bridge.gateway_mode_ipv6": "nat",
+        "com.docker.network.bridge.enable_icc": "true",
+        "com.docker.network.bridge.host_binding_ipv4": "0.0.0.0",
+        "com.docker.network.container_iface_prefix": "eth",
+        "com.docker.network.enable_ipv4": "true",
+        "com.docker.network.enable_ipv6": "false",
+      },
       IPAM: { Config: [{ Subnet: "10.0.1.0/24", Gateway: "10.0.1.1", IPRange: "10.0.1.1/32" }] },
     });
-    expect(node.far).toEqual({ "10.0.1.12": "10.30.0.2" });
-    expect(node.kernel.guard).toEqual({
+    expect(node.remote).toEqual({ "10.0.1.12": "10.30.0.2" });
+    expect(node.kernel.firewall).toEqual({
       udpPort: 4789,
       peers: new Set(["10.30.0.2"]),
       ports: new Set(),
-      isWhole: true,
+      isIntact: true,
     });
     expect((await node.networks.joining(place, signal)).places).toEqual([
       { bridge: node.engine.localNetworks[0]?.id, ip: "10.0.1.11" },
@@ -125,10 +140,10 @@ describe("a network that a leader tells of", () => {
     const { digest } = aWhole("n1", aHead(), [aRow("10.0.1.11", own), aRow("10.0.1.13", "10.30.0.3")]);
     const part = { ...whole, head: undefined, whole: false };
     await node.tell({ ...part, rows: [aRow("10.0.1.13", "10.30.0.3")], removed: ["10.0.1.12"], digest });
-    expect(node.far).toEqual({ "10.0.1.13": "10.30.0.3" });
+    expect(node.remote).toEqual({ "10.0.1.13": "10.30.0.3" });
     expect(node.networks.held).toEqual([{ id: "n1", digest }]);
     await node.tell({ ...part, rows: [], gone: true, digest: 0 });
-    expect([node.kernel.networks.size, node.kernel.guard, node.bridges]).toEqual([0, undefined, []]);
+    expect([node.kernel.networks.size, node.kernel.firewall, node.bridges]).toEqual([0, undefined, []]);
     expect((await node.state.load()).networks).toEqual([]);
   });
 
@@ -171,9 +186,9 @@ describe("a daemon that begins again without a leader", () => {
     const node = await Node.start();
     await node.tell(aWhole("n1", aHead(), rows));
     node.kernel.networks.clear();
-    node.kernel.guard = undefined;
+    node.kernel.firewall = undefined;
     await node.restart();
-    expect(node.far).toEqual({ "10.0.1.12": "10.30.0.2" });
+    expect(node.remote).toEqual({ "10.0.1.12": "10.30.0.2" });
   });
 
   test("removes what nobody remembers only after a leader has told everything", async () => {
@@ -183,10 +198,10 @@ describe("a daemon that begins again without a leader", () => {
       { kind: "network", id: "n1", head: undefined, put: [], removed: ["10.0.1.11", "10.0.1.12"] },
     ]);
     await node.restart();
-    expect([node.far, node.bridges]).toEqual([{ "10.0.1.12": "10.30.0.2" }, ["web"]]);
+    expect([node.remote, node.bridges]).toEqual([{ "10.0.1.12": "10.30.0.2" }, ["web"]]);
     node.networks.confirm();
     await node.clock.advance(1_000);
-    expect([node.kernel.networks.size, node.kernel.guard, node.bridges]).toEqual([0, undefined, []]);
+    expect([node.kernel.networks.size, node.kernel.firewall, node.bridges]).toEqual([0, undefined, []]);
   });
 });
 
@@ -195,21 +210,21 @@ describe("what somebody alters", () => {
     const node = await Node.start();
     await node.tell(aWhole("n1", aHead(), rows));
     node.kernel.networks.clear();
-    node.kernel.guard = undefined;
+    node.kernel.firewall = undefined;
     await node.clock.advance(31_000);
-    expect(node.far).toEqual({ "10.0.1.12": "10.30.0.2" });
-    expect(node.kernel.guard).toMatchObject({ isWhole: true });
+    expect(node.remote).toEqual({ "10.0.1.12": "10.30.0.2" });
+    expect(node.kernel.firewall).toMatchObject({ isIntact: true });
   });
 
   test("is told; what was left undone is no alteration", async () => {
-    const altered = "overlay networks were altered and are put right";
+    const altered = "repairing overlay networks that another program changed";
     const node = await Node.start();
     node.engine.freeze();
     await node.tell(aWhole("n1", aHead(), rows));
     node.engine.recover();
     node.networks.engineBack();
     await node.clock.advance(60_000);
-    expect(node.far).toEqual({ "10.0.1.12": "10.30.0.2" });
+    expect(node.remote).toEqual({ "10.0.1.12": "10.30.0.2" });
     // The leader no longer names the network. The node kept it until that was certain.
     await node.state.write([{ kind: "network", id: "n1", head: undefined, put: [], removed: [] }]);
     await node.restart();
@@ -218,7 +233,7 @@ describe("what somebody alters", () => {
     expect(node.kernel.networks.size).toBe(0);
     expect(node.said).not.toContain(altered);
     await node.tell(aWhole("n1", aHead(), rows));
-    node.kernel.guard = undefined;
+    node.kernel.firewall = undefined;
     await node.clock.advance(60_000);
     expect(node.said).toContain(altered);
   });
@@ -230,10 +245,70 @@ describe("what somebody alters", () => {
     const table = node.kernel.networks.get(4097);
     if (!bridge || !table) throw new Error("no bridge");
     await node.engine.removeNetwork(bridge.id, signal);
-    node.kernel.networks.set(4097, { port: { ...table.port, isPlugged: false }, far: new Map() });
+    node.kernel.networks.set(4097, { port: { ...table.port, isAttached: false }, remote: new Map() });
     await node.clock.advance(1_000);
-    expect([node.bridges, node.far]).toEqual([["web"], { "10.0.1.12": "10.30.0.2" }]);
-    expect(node.kernel.networks.get(4097)?.port.isPlugged).toBe(true);
+    expect([node.bridges, node.remote]).toEqual([["web"], { "10.0.1.12": "10.30.0.2" }]);
+    expect(node.kernel.networks.get(4097)?.port.isAttached).toBe(true);
+  });
+});
+
+describe("a bridge of an earlier release", () => {
+  const balancer = aBalancerRow("10.0.1.2", own);
+  const isLegacy = ({ engine }: Node) => engine.localNetworks.map(({ labels }) => !("skep.gateway" in labels));
+
+  async function upgraded(...held: Buffer[]): Promise<Node> {
+    const node = new Node();
+    const { Options, ...config } = bridgeConfig({ id: "n1", head: aHead() });
+    const name = "com.docker.network.bridge.name";
+    const made = node.engine.createNetwork(
+      { ...config, Labels: { [networkLabel]: "n1" }, Options: { [name]: Options[name] ?? "" } },
+      signal,
+    );
+    await node.run();
+    await made;
+    node.networks.engineBack();
+    await node.tell(aWhole("n1", aHead(), held));
+    return node;
+  }
+
+  test("keeps the gateway on the host while a task needs the bridge, and is replaced afterwards", async () => {
+    const node = await upgraded(balancer, ...rows);
+    node.networks.confirm();
+    await node.clock.advance(60_000);
+    expect(isLegacy(node)).toEqual([true]);
+    expect(node.kernel.gateways.tables.bridges.size).toBe(0);
+    expect(node.kernel.balancer.tables.interfaces.get(4097)?.vips).toEqual(new Set());
+    node.kernel.done.length = 0;
+    await node.tell(aWhole("n1", aHead(), [balancer, ...rows.slice(1)]));
+    expect(isLegacy(node)).toEqual([false]);
+    const kinds = node.kernel.done.map(({ kind }) => kind);
+    expect(kinds.slice(0, 3)).toEqual(["park", "set bridge", "unpark"]);
+    expect(kinds.filter((kind) => kind.startsWith("remove"))).toEqual([]);
+    expect(node.kernel.balancer.tables.interfaces.get(4097)).toMatchObject({
+      vips: new Set(["10.0.1.1"]),
+      isOutbound: true,
+    });
+  });
+
+  test("stays until a leader has sent all networks", async () => {
+    const node = await upgraded(balancer);
+    await node.clock.advance(60_000);
+    expect(isLegacy(node)).toEqual([true]);
+    node.networks.confirm();
+    await node.clock.advance(1_000);
+    expect(isLegacy(node)).toEqual([false]);
+  });
+
+  test("stays while a stopped plain container names it", async () => {
+    const node = await upgraded(balancer);
+    let endpoints = [{ networkId: "n1" }];
+    Object.assign(node.engine, { attached: async () => [{ isRunning: false, endpoints }] });
+    node.networks.confirm();
+    await node.clock.advance(60_000);
+    expect(isLegacy(node)).toEqual([true]);
+    endpoints = [];
+    await node.clock.advance(31_000);
+    expect(isLegacy(node)).toEqual([false]);
   });
 });
 
@@ -245,7 +320,7 @@ describe("what fails", () => {
     node.engine.crash();
     node.networks.engineBack();
     expect(await node.tell(aWhole("n1", aHead(), [...rows, aRow("10.0.1.13", "10.30.0.3")]))).toBe(true);
-    expect(Object.keys(node.far)).toEqual(["10.0.1.12", "10.0.1.13"]);
+    expect(Object.keys(node.remote)).toEqual(["10.0.1.12", "10.0.1.13"]);
     const waiting = node.networks.joining(place, signal);
     node.engine.recover();
     node.networks.engineBack();
@@ -270,6 +345,62 @@ describe("what fails", () => {
     expect(await node.networks.joining(place, signal)).toMatchObject({ places: [{}] });
   });
 
+  test("a kernel that cannot be read still gets changes, and the node warns until it can", async () => {
+    const node = await Node.start();
+    await node.tell(aWhole("n1", aHead(), rows));
+    const read = vi.spyOn(node.kernel, "read").mockRejectedValue(new Error("ip: ended by SIGSEGV"));
+    await node.clock.advance(28_000);
+    expect(node.warnings).toEqual(["cannot read the network settings of the kernel: ip: ended by SIGSEGV"]);
+    expect(await node.tell(aWhole("n1", aHead(), [...rows, aRow("10.0.1.13", "10.30.0.3")]))).toBe(true);
+    expect(Object.keys(node.remote)).toEqual(["10.0.1.12", "10.0.1.13"]);
+    read.mockRestore();
+    await node.clock.advance(15_000);
+    expect(node.warnings).toEqual([]);
+  });
+
+  test("a kernel that refuses a change is a warning only when that lasts", async () => {
+    const node = await Node.start();
+    node.kernel.refuses = 4097;
+    await node.tell(aWhole("n1", aHead(), rows));
+    expect(node.warnings).toEqual([]);
+    await node.clock.advance(7_000);
+    expect(node.warnings).toEqual([expect.stringMatching(/^cannot change .* kernel: ip: No buffer space available/)]);
+    node.kernel.refuses = undefined;
+    await node.clock.advance(15_000);
+    expect(node.warnings).toEqual([]);
+  });
+
+  test("repairs in three sweeps in a row are a warning", async () => {
+    const node = await Node.start();
+    await node.tell(aWhole("n1", aHead(), rows));
+    const warnings: string[] = [];
+    for (const isAltered of [true, true, true, false]) {
+      if (isAltered) node.kernel.firewall = undefined;
+      await node.clock.advance(20_100);
+      warnings.push(node.warnings.join());
+    }
+    expect(warnings).toEqual(["", "", expect.stringContaining("again and again: set firewall"), ""]);
+  });
+
+  test("a command that hangs is a warning", async () => {
+    const node = await Node.start();
+    await node.tell(aWhole("n1", aHead(), rows));
+    vi.spyOn(node.kernel, "read").mockReturnValue(new Promise(() => {}));
+    await node.clock.advance(28_000);
+    expect(node.warnings).toEqual(["a command that reads or changes the kernel does not end"]);
+  });
+
+  test("a node that restarts with networks and without a program warns, and goes on after the repair", async () => {
+    const node = await Node.start();
+    await node.tell(aWhole("n1", aHead(), rows));
+    node.kernel.missing = "the program nft does not work here: not installed";
+    await node.restart();
+    expect(node.warnings).toEqual([`cannot update overlay networks: ${node.kernel.missing}`]);
+    node.kernel.missing = "";
+    await node.clock.advance(11_000);
+    expect([node.warnings, await node.tell(aWhole("n1", aHead(), rows))]).toEqual([[], true]);
+  });
+
   test("a node that cannot take part says why to its tasks", async () => {
     const node = new Node();
     node.kernel.missing = "the program nft does not work here: not installed";
@@ -284,6 +415,6 @@ test("a node that leaves takes everything along", async () => {
   const node = await Node.start();
   await node.tell(aWhole("n1", aHead(), rows));
   await node.networks.removeAll(signal);
-  expect([node.kernel.networks.size, node.kernel.guard, node.bridges]).toEqual([0, undefined, []]);
+  expect([node.kernel.networks.size, node.kernel.firewall, node.bridges]).toEqual([0, undefined, []]);
   expect((await node.state.load()).networks).toEqual([]);
 });

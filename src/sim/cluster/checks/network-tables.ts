@@ -9,7 +9,7 @@ import {
   type Task,
   TaskState,
 } from "../../../gen/skep/v1/objects.js";
-import type { View } from "../../../store/index.js";
+import { specOf, type View } from "../../../store/index.js";
 import type { Balancer, Tables } from "../../../worker/index.js";
 import type { SimHost } from "../host.js";
 
@@ -41,28 +41,44 @@ export function serves(view: View, { status, desiredState, nodeId }: Task): bool
   return node !== undefined && node.status?.state !== NodeState.DOWN;
 }
 
-function* kernelLines({ networks, guard, hasUplink, balancer, fence }: Tables): Iterable<string> {
-  for (const [vni, { port, far }] of networks) {
-    yield `port ${vni} ${port.local}:${port.udpPort} mtu ${port.mtu}${port.isPlugged ? "" : " unplugged"}`;
-    for (const [ip, host] of far) yield `far ${vni} ${ip} on ${host}`;
+function* kernelLines({
+  networks,
+  firewall,
+  hasUplink,
+  balancer,
+  gateways,
+  isolation,
+  wrongSysctls,
+}: Tables): Iterable<string> {
+  yield* each("wrong sysctl", wrongSysctls);
+  for (const [vni, { port, remote }] of networks) {
+    yield `port ${vni} ${port.local}:${port.udpPort} mtu ${port.mtu}${port.isAttached ? "" : " detached"}`;
+    for (const [ip, host] of remote) yield `remote ${vni} ${ip} on ${host}`;
   }
+  for (const [vni, { mtu }] of gateways.bridges) yield `bridge ${vni} mtu ${mtu}`;
+  if (gateways.hasRouting) yield "routing";
   if (hasUplink) yield "uplink";
-  if (guard) yield `guard ${guard.udpPort}${guard.isWhole ? "" : " broken"}`;
-  yield* each("peer", guard?.peers);
-  yield* each("open", guard?.ports);
-  if (fence) yield `fence ${fence.subnet}`;
-  yield* each("gate", fence?.balancers);
+  if (firewall) yield `firewall ${firewall.udpPort}${firewall.isIntact ? "" : " broken"}`;
+  yield* each("peer", firewall?.peers);
+  yield* each("open", firewall?.ports);
+  if (isolation) yield `isolation ${isolation.subnet}`;
+  yield* each("gate", isolation?.balancers);
+  if (isolation?.detour) yield `detour ${isolation.detour.port} to ${isolation.detour.balancer}`;
   yield* balancerLines(balancer);
 }
 
-function* balancerLines({ legs, rules }: Balancer): Iterable<string> {
-  for (const [vni, { link, vips, standIns }] of legs) {
-    yield `leg ${vni} ${link.address} mtu ${link.mtu}${link.isPlugged ? "" : " unplugged"}`;
+function* balancerLines({ interfaces, rules }: Balancer): Iterable<string> {
+  for (const [vni, { link, vips, proxyAddresses, isOutbound, senders }] of interfaces) {
+    if (isOutbound) yield `outbound ${vni}`;
+    yield `interface ${vni} ${link.address} mtu ${link.mtu}${link.isAttached ? "" : " detached"}`;
     yield* each(`vip ${vni}`, vips);
-    yield* each(`stand-in ${vni}`, standIns);
+    yield* each("sender", senders);
+    yield* each(`proxy address ${vni}`, proxyAddresses);
   }
   if (rules) yield "rules";
-  for (const [front, backends] of rules?.fronts ?? []) yield* each(`${front} to`, backends);
+  for (const [frontend, backends] of rules?.frontends ?? []) yield* each(`${frontend} to`, backends);
+  yield* each("gateway", rules?.gateways);
+  yield* each("kept", rules?.clients?.kept);
   yield* each("lost", rules?.lost);
 }
 
@@ -80,14 +96,16 @@ interface Site {
 }
 
 function* wantedLines(view: View, { id, spec, allocation }: Network, nodeId: string): Iterable<string> {
-  const { vni = 0, mtu = 0, subnet = "" } = allocation ?? {};
+  const { vni = 0, mtu = 0, subnet = "", gateway = "" } = allocation ?? {};
   const addresses = [...view.table("address").by("network", id)];
   const site = { view, nodeId, vni, isIngress: spec?.ingress ?? false, addresses };
-  yield* ["uplink", "rules", "guard 4789", `port ${vni} ${hostOf(view.table("node").get(nodeId))}:4789 mtu ${mtu}`];
-  if (site.isIngress) yield `fence ${subnet}`;
+  yield* ["uplink", "rules", "firewall 4789", `port ${vni} ${hostOf(view.table("node").get(nodeId))}:4789 mtu ${mtu}`];
+  yield* ["routing", `bridge ${vni} mtu ${mtu}`, `vip ${vni} ${gateway}`, `gateway ${gateway}`];
+  if (!spec?.internal) yield `outbound ${vni}`;
+  if (site.isIngress) yield* [`isolation ${subnet}`, `gate ${gateway}`];
   for (const address of addresses) {
     const { owner, endedAt } = address;
-    if (owner?.value === nodeId) yield `leg ${vni} ${ipOf(address)}/${subnet.split("/")[1]} mtu ${mtu}`;
+    if (owner?.value === nodeId) yield `interface ${vni} ${ipOf(address)}/${subnet.split("/")[1]} mtu ${mtu}`;
     if (owner?.$case !== "serviceId") yield* endpointLines(site, address);
     else if (!endedAt) yield* serviceLines(site, owner.value, ipOf(address));
   }
@@ -97,14 +115,17 @@ function* endpointLines(site: Site, address: Address): Iterable<string> {
   const { view, vni } = site;
   const [node, ip, isTask] = [nodeWith(view, address), ipOf(address), address.owner?.$case === "taskId"];
   if (node === undefined) return;
-  if (site.isIngress && !isTask) yield `gate ${ip}`;
+  if (site.isIngress && !isTask) {
+    yield `gate ${ip}`;
+    if (!address.endedAt) yield node.id === site.nodeId ? `detour skx${vni} to ${ip}` : `sender ${ip}`;
+  }
   if (node.id !== site.nodeId) {
-    yield* [`far ${vni} ${ip} on ${hostOf(node)}`, `peer ${hostOf(node)}`];
+    yield* [`remote ${vni} ${ip} on ${hostOf(node)}`, `peer ${hostOf(node)}`];
     if (isTask && !address.endedAt && node.status?.state === NodeState.DOWN) yield `lost ${ip}`;
     return;
   }
   const relay = relayOf(site, address);
-  if (relay || (isTask && address.endedAt)) yield `stand-in ${vni} ${ip}`;
+  if (relay || (isTask && address.endedAt)) yield `proxy address ${vni} ${ip}`;
   if (relay) yield `ip/${vni}/${ip} to ${relay}`;
 }
 
@@ -116,19 +137,22 @@ function* serviceLines(site: Site, serviceId: string, vip: string): Iterable<str
     return task?.serviceId === serviceId && serves(view, task) ? (relayOf(site, address) ?? ipOf(address)) : [];
   });
   if (!site.isIngress) return yield* [`vip ${vni} ${vip}`, ...each(`ip/${vni}/${vip} to`, backends)];
-  for (const { publishedPort, targetPort } of view.table("service").get(serviceId)?.endpoint?.ports ?? []) {
+  const service = view.table("service").get(serviceId);
+  const isKept = service && specOf(view, service).annotations?.labels["skep.client-address"] === "keep";
+  for (const { publishedPort, targetPort } of service?.endpoint?.ports ?? []) {
+    if (isKept) yield `kept tcp . ${publishedPort}`;
     yield `open tcp/${publishedPort}`;
     for (const ip of backends) yield `tcp/${publishedPort} to ${ip}:${targetPort}`;
   }
 }
 
-/** For the ingress address of a local task with other networks: its address in the network with the lowest id. */
+/** For the ingress address of a local task with other networks: its address in the first network by name. */
 function relayOf({ view, nodeId, isIngress }: Site, address: Address): string | undefined {
   const task = isIngress ? taskWith(view, address) : undefined;
   if (task?.nodeId !== nodeId) return undefined;
-  const vniOf = ({ networkId }: Address): number => view.table("network").get(networkId)?.allocation?.vni ?? 0;
+  const nameOf = ({ networkId }: Address): string => view.table("network").get(networkId)?.name ?? "";
   const others = [...view.table("address").by("owner", task.id)].filter(({ id }) => id !== address.id);
-  return others.sort((a, b) => vniOf(a) - vniOf(b)).map(ipOf)[0];
+  return others.sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1)).map(ipOf)[0];
 }
 
 function taskWith(view: View, { owner, endedAt }: Address): Task | undefined {

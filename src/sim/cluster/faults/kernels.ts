@@ -4,12 +4,15 @@ import { type Fault, type Faults, onHost, type Target } from "./fault.js";
 
 /** The time that each change then takes. */
 const slowMs = 400;
+/** The time in which nodes notice a lost peer. */
+const noticedMs = 20_000;
 
 export const kernelFaults: Faults = {
   "slow kernel": [1, onHost(slowKernel)],
   "kernel refuses": [2, onHost(refuse)],
   "alter tables": [3, onHost(alterTables)],
   "remove bridge": [1, onHost(removeBridge)],
+  "block vxlan": [1, onHost(blockVxlan)],
 };
 
 function slowKernel({ host }: Target): ReturnType<Fault> {
@@ -29,8 +32,16 @@ function refuse({ host, random }: Target): ReturnType<Fault> {
   return { what: `the kernel of ${host.name} refuses ${count} changes` };
 }
 
+function blockVxlan({ host: { name, kernel } }: Target): ReturnType<Fault> {
+  kernel.dropsVxlan = true;
+  const end = (): void => {
+    kernel.dropsVxlan = false;
+  };
+  return { what: `a firewall drops the VXLAN packets to ${name}`, end, extraMs: noticedMs };
+}
+
 function alterTables({ host, random }: Target): ReturnType<Fault> {
-  const what = random.pick(["rules", "port", "entries", "balancer", "leg"] as const) ?? "rules";
+  const what = random.pick(["rules", "port", "entries", "balancer", "interface", "sysctl"] as const) ?? "rules";
   if (!host.kernel.alter(what)) return undefined;
   host.disturb();
   return { what: `somebody removes ${what} of the overlay networks of ${host.name}` };

@@ -1,7 +1,10 @@
-// Follows the plain containers of this engine that are attached to overlay networks.
+// Follows the plain containers of this engine that are attached to overlay networks, and the tasks with host ports there.
 
-import { type Clock, type Log, messageOf, sleep, ToldOnce, Wake } from "../../../base/index.js";
+import { type Clock, type Log, messageOf, type Random, sleep, ToldOnce, Wake } from "../../../base/index.js";
 import type { AttachedContainer, Engine } from "../../../engine/index.js";
+import { type DefaultGateway, publisherOf } from "../host-ports/publishers.js";
+import type { Publisher } from "../host-ports/wanted.js";
+import { watchNetworks } from "../watchers.js";
 
 /** Time between two reads of all containers. A change through the engine's own socket may have no event. */
 const sweepMs = 30_000;
@@ -10,9 +13,12 @@ const retryMs = 1_000;
 export interface AttachedContainersModules {
   readonly engine: Engine;
   readonly clock: Clock;
+  readonly random: Random;
   readonly log: Log;
   readonly hasNetworks: () => boolean;
   readonly adapt: (container: AttachedContainer) => Promise<void>;
+  readonly reconnect: (container: AttachedContainer, signal: AbortSignal) => Promise<void>;
+  readonly defaultGateway: DefaultGateway | undefined;
   /** Called after each read. */
   readonly changed: () => void;
 }
@@ -20,7 +26,9 @@ export interface AttachedContainersModules {
 export class AttachedContainers {
   readonly #modules: AttachedContainersModules;
   readonly #byId = new Map<string, AttachedContainer>();
+  readonly #publishers = new Map<string, Publisher>();
   readonly #hasAny = new Wake();
+  readonly #isDue = new Wake();
   readonly #warnings: ToldOnce;
   #isKnown = false;
   #last: Promise<unknown> = Promise.resolve();
@@ -35,8 +43,13 @@ export class AttachedContainers {
     return this.#isKnown ? [...this.#byId.values()] : undefined;
   }
 
+  /** The containers with published ports. */
+  get publishers(): readonly Publisher[] {
+    return [...this.#publishers].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, publisher]) => publisher);
+  }
+
   async run(signal: AbortSignal): Promise<void> {
-    await Promise.all([this.#sweep(signal), this.#watch(signal)]);
+    await Promise.all([this.#sweep(signal), this.#watch(signal), this.#watchNetworks(signal)]);
   }
 
   /** Reads one container again, or all. Reads take turns, so an old answer never replaces a newer answer. */
@@ -47,22 +60,30 @@ export class AttachedContainers {
   }
 
   async #read(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]> {
-    const { engine, adapt, changed } = this.#modules;
+    const { engine, adapt, reconnect, changed } = this.#modules;
     const found = (await engine.attached?.(idOrName, signal)) ?? [];
     const ours = found.filter(({ id, endpoints }) => endpoints.length > 0 || this.#byId.has(id));
     for (const container of ours) {
-      await adapt(container).catch((error: unknown) => {
+      await Promise.all([adapt(container), reconnect(container, signal)]).catch((error: unknown) => {
         const fields = { container: container.name, error: messageOf(error) };
         this.#warnings.warn("a container cannot be set up for its overlay networks", fields);
       });
     }
-    if (idOrName === undefined) this.#byId.clear();
-    else this.#byId.delete(found[0]?.id ?? idOrName);
+    const publishers = await Promise.all(found.map((each) => publisherOf(each, this.#modules.defaultGateway)));
+    for (const known of [this.#byId, this.#publishers]) {
+      if (idOrName === undefined) known.clear();
+      else known.delete(found[0]?.id ?? idOrName);
+    }
+    for (const [at, { id }] of found.entries()) if (publishers[at]) this.#publishers.set(id, publishers[at]);
     for (const container of ours) if (container.endpoints.length > 0) this.#byId.set(container.id, container);
     this.#isKnown ||= idOrName === undefined;
-    if (this.#byId.size > 0) this.#hasAny.ring();
+    if (!this.#isEmpty) this.#hasAny.ring();
     changed();
     return found;
+  }
+
+  get #isEmpty(): boolean {
+    return this.#byId.size + this.#publishers.size === 0;
   }
 
   /** A silent engine changes nothing: its containers keep their addresses. */
@@ -70,19 +91,30 @@ export class AttachedContainers {
     const { clock, hasNetworks } = this.#modules;
     for (;;) {
       if (!this.#isKnown || hasNetworks()) await this.read(undefined, signal).catch(() => undefined);
-      await sleep(clock, this.#isKnown ? sweepMs : retryMs, signal);
+      await this.#isDue.waitAtMost(clock, this.#isKnown ? sweepMs : retryMs, signal);
     }
+  }
+
+  /** A new network may replace the bridge of a stopped container. */
+  async #watchNetworks(signal: AbortSignal): Promise<void> {
+    const { engine } = this.#modules;
+    if (!engine.createdNetworks) return;
+    const onCreated = (): void => {
+      if (this.#byId.size > 0) this.#isDue.ring();
+    };
+    await watchNetworks(this.#modules, () => engine.createdNetworks?.(signal) ?? [], onCreated, signal);
   }
 
   async #watch(signal: AbortSignal): Promise<void> {
     const { engine, clock, log } = this.#modules;
     for (;;) {
-      while (this.#byId.size === 0) await this.#hasAny.wait(signal);
+      while (this.#isEmpty) await this.#hasAny.wait(signal);
       try {
         const events = engine.events({}, signal);
         await this.read(undefined, signal);
-        for await (const { containerId } of events) {
-          if (this.#byId.has(containerId)) await this.read(containerId, signal);
+        for await (const { containerId, action } of events) {
+          const movesPorts = this.#publishers.has(containerId) && ["start", "die", "destroy"].includes(action);
+          if (movesPorts || this.#byId.has(containerId)) await this.read(containerId, signal);
         }
       } catch (error) {
         log.debug("events of attached containers ended", { error: messageOf(error) });

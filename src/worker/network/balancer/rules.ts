@@ -1,15 +1,17 @@
-// The nft rules in the balancer's namespace. fronts.ts has the rules that change with the services.
+// The nft rules in the balancer's namespace. frontends.ts has the rules that change with the services.
 
+import { clientChains, clientRules, clientSetNames, clientSetTypes } from "../client-address/rules.js";
 import { without } from "../collections.js";
+import { gatewayTranslations, outboundRule, routingChains } from "../gateway/rules.js";
 import { type BaseChain, elementsText, tableText } from "../nft.js";
-import { balancerUplink } from "../uplink.js";
-import { frontsText } from "./fronts.js";
+import { balancerAddress, balancerUplink, namePort } from "../uplink.js";
+import { frontendsText } from "./frontends.js";
 import type { BalancerRules } from "./tables.js";
 
 export const balancerTable = "balancer";
 const table = `ip ${balancerTable}`;
 
-/** The kernel notes in this set each address of a front that has carried a UDP flow. */
+/** The kernel notes in this set each address of a frontend that has carried a UDP flow. */
 export const udpSeen = { name: "udp_seen", size: 4_096 } as const;
 
 const sets = [
@@ -17,50 +19,85 @@ const sets = [
   "map addresses { type ifname . ipv4_addr : verdict; }",
   "map ports { type inet_proto . inet_service : verdict; }",
   "set lost { type ipv4_addr; }",
+  "set gateways { type ipv4_addr; }",
+  ...clientSetTypes,
 ];
 
 export const balancerChains: readonly BaseChain[] = [
   {
     name: "c_pre",
     hook: "nat hook prerouting priority -100",
-    rules: ["iifname . ip daddr vmap @addresses", `iifname "${balancerUplink}" meta l4proto . th dport vmap @ports`],
+    rules: [
+      "iifname . ip daddr vmap @addresses",
+      `iifname "${balancerUplink}" meta l4proto . th dport vmap @ports`,
+      ...gatewayTranslations,
+    ],
   },
   {
     name: "c_post",
     hook: "nat hook postrouting priority 100",
     rules: [
       `meta l4proto udp ct status dnat add @${udpSeen.name} { ct original ip daddr }`,
+      clientRules.keep,
       "ct status dnat masquerade",
+      clientRules.masquerade,
+      `oifname "${balancerUplink}" masquerade`,
     ],
   },
   {
-    // Only translated flows pass, so a container cannot use the balancer as a router.
+    // Only translated and outbound flows pass, so the balancer routes nothing between networks.
     name: "c_forward",
     hook: "filter hook forward priority 0",
-    rules: ["ip daddr @lost meta l4proto tcp reject with tcp reset", "ct status dnat accept", "drop"],
+    rules: [
+      `ip daddr @lost oifname != "${balancerUplink}" meta l4proto tcp reject with tcp reset`,
+      "ct status dnat accept",
+      "ct direction reply accept",
+      outboundRule,
+      clientRules.forward,
+      "drop",
+    ],
   },
   {
     // A refused packet leaves no flow behind. So a UDP client reaches the first backend that comes.
     name: "c_input",
     hook: "filter hook input priority 0",
-    rules: ["ct direction reply accept", "meta l4proto tcp reject with tcp reset", "meta l4proto != icmp reject"],
+    rules: [
+      "ct direction reply accept",
+      `ct status dnat ip daddr ${balancerAddress} th dport ${namePort} accept`,
+      "meta l4proto tcp reject with tcp reset",
+      "meta l4proto != icmp reject",
+    ],
   },
+  {
+    // While the name server starts again, a client must wait and repeat its query. A refusal would end its lookup.
+    name: "c_quiet",
+    hook: "filter hook output priority 0",
+    rules: [`icmp type destination-unreachable ct status dnat ct reply ip saddr ${balancerAddress} drop`],
+  },
+  ...routingChains,
+  ...clientChains,
 ];
 
-const noRules: BalancerRules = { fronts: new Map(), lost: new Set() };
+const noRules: BalancerRules = { frontends: new Map(), lost: new Set() };
 
 /** Without `from` it replaces all rules. */
 export function balanceText(from: BalancerRules | undefined, to: BalancerRules): string {
   if (!from) return tableText(table, sets, balancerChains) + balanceText(noRules, to);
   return [
-    frontsText(table, from.fronts, to.fronts),
-    elementsText("delete", `${table} lost`, without(from.lost, to.lost)),
-    elementsText("add", `${table} lost`, without(to.lost, from.lost)),
+    frontendsText(table, from.frontends, to.frontends),
+    setText("lost", from.lost, to.lost),
+    setText("gateways", from.gateways, to.gateways),
+    ...clientSetNames.map((name) => setText(name, from.clients?.[name], to.clients?.[name])),
   ].join("");
 }
 
-/** Makes a leg accept the frames for its stand-ins, which carry the MAC addresses of the tasks. */
-export function legText(device: string): string {
+function setText(name: string, from: ReadonlySet<string> = new Set(), to: ReadonlySet<string> = new Set()): string {
+  const set = `${table} ${name}`;
+  return elementsText("delete", set, without(from, to)) + elementsText("add", set, without(to, from));
+}
+
+/** Makes an interface accept the frames for its proxy addresses, which carry the MAC addresses of the tasks. */
+export function interfaceText(device: string): string {
   const hook = `filter hook ingress device "${device}" priority 0`;
   const rules = ["meta pkttype other fib daddr type local meta pkttype set host"];
   return tableText(`netdev ${device}`, [], [{ name: "c_take", hook, rules }]);

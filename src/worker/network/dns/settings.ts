@@ -1,30 +1,73 @@
 // Decides the DNS settings of a container in overlay networks. Pure.
 
 import type { DnsSettings } from "../../../model/index.js";
+import { firstGiven, parseResolvConf } from "./host-settings.js";
+import { searchDomain } from "./lookup.js";
 
-/**
- * With the option `ndots`, the engine's resolver forwards no name without a dot. This search domain adds the dot, and
- * Skep's name server removes the domain again.
- */
-export const searchDomain = "skep.internal";
+export const resolvConfTarget = "/etc/resolv.conf";
 
 export interface DnsOffer {
-  /** Skep's name server first, then the host's servers; empty: the engine's defaults. */
+  /** Skep's name server first, then the servers that the container asks itself; empty: the engine's defaults. */
   readonly nameservers: readonly string[];
-  /** The settings that a container inherits from its host. */
+  /** The settings that a container inherits from its engine or its host. */
   readonly inherited?: Omit<DnsSettings, "nameservers"> | undefined;
+  /** A file of the host that replaces the engine's resolv.conf. See shadowing.ts. */
+  readonly resolvConf?: string | undefined;
 }
 
+/**
+ * With the option `ndots`, the engine's resolver forwards no name without a dot. The search domain adds the dot. musl
+ * uses no search domain with `ndots:0`, so that option becomes `ndots:1`.
+ */
 export function dnsOf(asked: DnsSettings, { nameservers: [own, ...others], inherited }: DnsOffer): DnsSettings {
   if (own === undefined) return asked;
   const nameservers = [...new Set([own, ...firstGiven(asked.nameservers, others)])];
-  const hasNdots = firstGiven(asked.options, inherited?.options).some((option) => option.startsWith("ndots:"));
-  if (!hasNdots) return { ...asked, nameservers };
-  // "." is Docker's word for an empty list.
-  const domains = firstGiven(asked.search, inherited?.search).filter((domain) => domain !== ".");
-  return { ...asked, nameservers, search: [...new Set([searchDomain, ...domains])] };
+  const given = firstGiven(asked.options, inherited?.options);
+  if (!given.some(isNdots)) return { ...asked, nameservers };
+  const options = given.includes("ndots:0")
+    ? given.map((each) => (each === "ndots:0" ? "ndots:1" : each))
+    : asked.options;
+  return { nameservers, search: searchWith(firstGiven(asked.search, inherited?.search)), options };
 }
 
-function firstGiven(asked: readonly string[], otherwise: readonly string[] = []): readonly string[] {
-  return asked.length > 0 ? asked : otherwise;
+const engineResolver = "127.0.0.11";
+const mark = "# Skep: names of services before host names";
+const added = new RegExp(`^${mark}\\nsearch .*\\noptions ndots:1\\n`, "gm");
+
+/**
+ * A resolv.conf whose clients ask for `NAME.skep.internal` first. The engine knows no such name, so it cannot answer with
+ * its local containers. It does not read this file again, and still forwards names without a dot. Later lines win.
+ */
+export function withSearchDomain(text: string): string {
+  const { search } = parseResolvConf(text);
+  if (search.includes(searchDomain)) return text;
+  const domains = searchWith(search).join(" ");
+  return `${text}${text.endsWith("\n") ? "" : "\n"}${mark}\nsearch ${domains}\noptions ndots:1\n`;
+}
+
+/** The file that the engine would write, with the search domain. Undefined: the engine's file has the domain already. */
+export function resolvConfOf(asked: DnsSettings | undefined, { inherited }: DnsOffer): string | undefined {
+  const options = firstGiven(asked?.options, inherited?.options);
+  if (options.some(isNdots)) return undefined;
+  // Engine 20.10 forwards nothing to an IPv6 server.
+  const servers = [engineResolver, ...(asked?.nameservers ?? []).filter((server) => server.includes(":"))];
+  const lines = [
+    ...servers.map((server) => ["nameserver", server]),
+    ["search", ...searchWith(firstGiven(asked?.search, inherited?.search))],
+    ["options", ...options, "ndots:1"],
+  ];
+  return `${[mark, ...lines.map((words) => words.join(" ").replace(/\s/g, " "))].join("\n")}\n`;
+}
+
+export function withoutSearchDomain(text: string): string {
+  return text.replace(added, "");
+}
+
+/** "." is Docker's word for an empty list. */
+function searchWith(domains: readonly string[]): readonly string[] {
+  return [...new Set([searchDomain, ...domains.filter((domain) => domain !== ".")])];
+}
+
+function isNdots(option: string): boolean {
+  return option.startsWith("ndots:");
 }

@@ -5,8 +5,13 @@ import type { OverlayAbility } from "../../../gen/skep/v1/objects.js";
 import { abilityOf, type HostNetwork, unable } from "../ability.js";
 import { type Batch, inBalancer, optional, type Plan } from "../batch.js";
 import { planOf } from "../commands.js";
+import { ipv6ListCommands, isIpv6Intact } from "../gateway/ipv6.js";
+import { parseList } from "../iproute.js";
 import type { Change, DataPath, Kernel, Tables } from "../kernel.js";
-import { type Listings, listCommands, tablesOf } from "../listings.js";
+import { removeSpareBridge } from "../legacy/parking.js";
+import { listCommands, tablesOf } from "../listings.js";
+import { checkSysctls, type SysctlGroup } from "../sysctls.js";
+import { lacksAlias, listDetails } from "../vxlan-settings.js";
 import { claimNetworks } from "./claim.js";
 import { watchFirewall } from "./firewall-watch.js";
 import { endLeftoverFlows, endStaleFlows } from "./flows.js";
@@ -27,6 +32,7 @@ export class HostKernel implements Kernel {
         await runTrials();
         this.#isClaimed ||= await claimNetworks();
         if (!this.#isClaimed) return unable("another daemon on this host looks after its overlay networks");
+        await execute(removeSpareBridge);
         const [network, encryption] = await Promise.all([hostNetwork(dataPath), this.#wireguard.probe()]);
         return { ...abilityOf(dataPath, network), ...encryption };
       } catch (error) {
@@ -39,12 +45,18 @@ export class HostKernel implements Kernel {
 
   read(): Promise<Tables> {
     return this.#alone(async () => {
-      const lists = Object.entries(listCommands).map(async ([name, batch]) => [name, await output(batch)]);
-      const listings = Object.fromEntries(await Promise.all(lists)) as Listings;
-      const tables = tablesOf(listings);
+      const listings = await outputs(listCommands);
+      const tables = tablesOf({ ...listings, vxlan: await withDetails(listings.vxlan) });
       if (!this.#wasRead) await endLeftoverFlows(tables);
       this.#wasRead = true;
-      return { ...tables, tunnel: await this.#wireguard.read(listings) };
+      const tunnel = await this.#wireguard.read(listings);
+      const groups = [
+        ...(tables.hasUplink ? (["host", "balancer"] as const) : []),
+        ...(tunnel ? (["tunnel"] as const) : []),
+      ];
+      const hasIpv6 = tables.gateways.ipv6 !== "absent" && isIpv6Intact(await outputs(ipv6ListCommands));
+      const gateways = { ...tables.gateways, ...(hasIpv6 && { ipv6: "intact" as const }) };
+      return { ...tables, gateways, tunnel, wrongSysctls: await wrongSysctls(groups) };
     });
   }
 
@@ -63,6 +75,13 @@ export class HostKernel implements Kernel {
     return { count, max };
   }
 
+  async call(batch: Batch): Promise<string | undefined> {
+    if (batch.unless && (await execute(batch.unless)).code === 0) return undefined;
+    if (!batch.mayFail) return await output(batch);
+    const { code, stdout } = await execute(batch);
+    return code === 0 ? stdout : undefined;
+  }
+
   watch(onAltered: () => void, signal: AbortSignal): Promise<void> {
     return watchFirewall(onAltered, signal);
   }
@@ -72,6 +91,21 @@ export class HostKernel implements Kernel {
     this.#last = next;
     return next;
   }
+}
+
+async function outputs<K extends string>(commands: Readonly<Record<K, Batch>>): Promise<Readonly<Record<K, string>>> {
+  const lists = Object.entries<Batch>(commands).map(async ([name, batch]) => [name, await output(batch)]);
+  return Object.fromEntries(await Promise.all(lists)) as Record<K, string>;
+}
+
+/** Adds the settings of ports that have no alias, as far as `ip` can print them. */
+async function withDetails(aliases: string): Promise<string> {
+  return lacksAlias(aliases) ? `${(await execute(listDetails)).stdout}\n${aliases}` : aliases;
+}
+
+async function wrongSysctls(groups: readonly SysctlGroup[]): Promise<readonly SysctlGroup[]> {
+  const wrong = await Promise.all(groups.map((group) => output(checkSysctls(group))));
+  return groups.filter((_, at) => wrong[at]?.includes("/proc/sys/"));
 }
 
 /** Goes on after a failure, and returns all failures. */
@@ -87,7 +121,7 @@ async function carryOut(plan: Plan): Promise<readonly string[]> {
 async function failuresOf(batch: Batch): Promise<readonly string[]> {
   if (batch.unless && (await execute(batch.unless)).code === 0) return [];
   const { code, stderr } = await execute(batch);
-  return code === 0 || batch.mayFail ? [] : [`${batch.command[0]}: ${firstLine(stderr)}`];
+  return code === 0 || batch.mayFail ? [] : [`${batch.command[0]}: ${firstLine(stderr) || `exit code ${code}`}`];
 }
 
 async function hostNetwork({ towards }: DataPath): Promise<HostNetwork> {
@@ -96,10 +130,10 @@ async function hostNetwork({ towards }: DataPath): Promise<HostNetwork> {
     output({ command: ["ip", "-j", "-4", "route", "show", "table", "main"] }),
     towards === "" ? "" : output(optional({ command: ["ip", "-j", "route", "get", towards] })),
   ]);
-  const [first] = JSON.parse(route || "[]") as readonly { readonly prefsrc?: string }[];
+  const [first] = parseList<{ readonly prefsrc?: string }>(route);
   return {
-    links: JSON.parse(links || "[]") as HostNetwork["links"],
-    routes: JSON.parse(routes || "[]") as HostNetwork["routes"],
+    links: parseList(links),
+    routes: parseList(routes),
     source: first?.prefsrc ?? "",
   };
 }

@@ -18,7 +18,7 @@ export interface Tunnel {
   /** Public key → data-path address. A host has the same address inside and outside of the tunnel. */
   readonly peers: ReadonlyMap<string, string>;
   /** Whether the device, its key and its firewall rules are in place. */
-  readonly isWhole: boolean;
+  readonly isIntact: boolean;
 }
 
 /** `local`: this host's data-path address. Undefined: no network is encrypted. */
@@ -36,13 +36,14 @@ export function wantedTunnel(networks: readonly KnownNetwork[], local: string, u
     mtu: Math.max(...encrypted.map(({ head }) => head.mtu)) + vxlanBytes,
     vnis: new Set(encrypted.map(({ head }) => head.vni)),
     peers: new Map([...keys].map(([host, key]) => [key, host])),
-    isWhole: true,
+    isIntact: true,
   };
 }
 
 export function isSameTunnel(a: Tunnel | undefined, b: Tunnel | undefined): boolean {
   if (!a || !b) return a === b;
-  if (a.isWhole !== b.isWhole || a.udpPort !== b.udpPort || a.mtu !== b.mtu || !isSameSet(a.vnis, b.vnis)) return false;
+  if (a.isIntact !== b.isIntact || a.udpPort !== b.udpPort || a.mtu !== b.mtu || !isSameSet(a.vnis, b.vnis))
+    return false;
   return a.peers.size === b.peers.size && [...a.peers].every(([key, host]) => b.peers.get(key) === host);
 }
 

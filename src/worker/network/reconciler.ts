@@ -1,0 +1,315 @@
+// Makes the engine's bridges and the kernel's tables match the rows, round after round. `#round` has the steps.
+
+import {
+  backoffMs,
+  type Clock,
+  LastingTrouble,
+  type Log,
+  type Metrics,
+  messageOf,
+  type Random,
+  sleep,
+  Wake,
+} from "../../base/index.js";
+import type { Engine } from "../../engine/index.js";
+import { Bridges } from "./bridges.js";
+import { withBridgesInUse, withGateways } from "./gateway/wanted.js";
+import { FirewallMonitor } from "./host-firewall/monitor.js";
+import { type Publisher, withHostPorts } from "./host-ports/wanted.js";
+import { bridgeName, type Kernel, type Tables } from "./kernel.js";
+import { KernelTables } from "./kernel-tables.js";
+import { ChangeOver } from "./legacy/change-over.js";
+import { needsLegacyBridges } from "./legacy/config.js";
+import { Progress } from "./progress.js";
+import type { NetworkRows } from "./rows.js";
+import { wantedTables, withUnknown } from "./tables.js";
+import type { Warnings } from "./warnings.js";
+import { watchFirewall, watchNetworks } from "./watchers.js";
+
+/** Time between two sweeps. A sweep is a round that reads the engine and the kernel again. */
+const sweepMs = 20_000;
+/** Changes that come within this time are programmed together. */
+const gatherMs = 20;
+/** Time between two tries after a failure, such as a silent engine, or a bridge that still has a container. */
+const retry = { firstMs: 500, maxMs: 10_000 };
+/** While the engine takes longer than this to answer, the kernel gets its changes without the engine. */
+const engineMs = 100;
+/** After this many tries a bridge stays when the node leaves, because a container of somebody else uses it. */
+const removalTries = 10;
+
+export interface ReconcilerModules {
+  readonly engine: Engine;
+  /** Absent: this node's engine is simulated. */
+  readonly kernel: Kernel | undefined;
+  /** The rows of each network, by its id. */
+  readonly networks: ReadonlyMap<string, NetworkRows>;
+  /** This host's data-path address. */
+  readonly local: () => string;
+  readonly warnings: Pick<Warnings, "set">;
+  /** The containers with published ports. Undefined: the engine has not listed them yet. */
+  readonly publishers: () => readonly Publisher[] | undefined;
+  /** Called whenever the engine's bridges were compared with the rows, or could not be. */
+  readonly bridgesSeen: () => void;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly metrics: Metrics;
+}
+
+export class Reconciler {
+  readonly bridges: Bridges;
+  readonly progress: Progress;
+  readonly #modules: ReconcilerModules;
+  readonly #tables: KernelTables;
+  readonly #changeOver: ChangeOver;
+  readonly #wake = new Wake();
+  readonly #failureLog: LastingTrouble;
+  /** Whether a manager waits for the next round. */
+  #isUrgent = false;
+  /** Whether a leader has sent all networks. Only then are unknown bridges and entries removed. */
+  #isConfirmed = false;
+  #lastRound: Promise<unknown> = Promise.resolve();
+  #resolveUplinkReady: () => void = () => {};
+  /** Resolves once the balancer and its uplink exist. */
+  readonly uplinkReady = new Promise<void>((resolve) => {
+    this.#resolveUplinkReady = resolve;
+  });
+
+  constructor(modules: ReconcilerModules) {
+    this.#modules = modules;
+    this.bridges = new Bridges(modules);
+    this.#changeOver = new ChangeOver(modules, this.bridges);
+    this.progress = new Progress(modules.clock);
+    this.#tables = new KernelTables({ ...modules, faultChanged: () => this.#warn() });
+    const texts = { began: "cannot update overlay networks", over: "overlay networks are up to date again" };
+    this.#failureLog = new LastingTrouble(texts, modules.log);
+  }
+
+  /** The wanted state changed. An urgent round does not wait for more changes. */
+  schedule(isUrgent = false): void {
+    this.progress.nextGeneration();
+    this.#isUrgent ||= isUrgent;
+    this.#wake.ring();
+  }
+
+  /** Starts a sweep, because another program may have changed something. */
+  invalidate(): void {
+    this.#invalidateCaches();
+    this.schedule();
+  }
+
+  /** A leader has sent all networks, so entries that were kept until now may have to go. */
+  confirm(): void {
+    if (this.#isConfirmed) return;
+    this.#isConfirmed = true;
+    this.invalidate();
+  }
+
+  /** The level of the swarm's stored format decides which kind of bridge this node makes. */
+  setLevel(level: number | undefined): void {
+    if (this.bridges.makesLegacy === needsLegacyBridges(level)) return;
+    this.bridges.makesLegacy = needsLegacyBridges(level);
+    this.schedule();
+  }
+
+  /** The error of the engine or the kernel, if one of them rejects this network. */
+  errorOf({ id, head }: NetworkRows): string | undefined {
+    return this.bridges.errorOf(id) ?? this.#tables.errorOf(head.vni);
+  }
+
+  /** Whether the balancer is in this network. */
+  hasInterface({ head }: NetworkRows): boolean {
+    return this.#tables.hasInterface(head.vni);
+  }
+
+  /** Runs until the signal is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { engine } = this.#modules;
+    const onRemoved = (bridge: string): void => {
+      if (this.bridges.isOurs(bridge)) this.invalidate();
+    };
+    const onCreated = (): void => {
+      this.bridges.invalidate();
+      if (this.bridges.hasAny) this.schedule();
+    };
+    const onReload = (): void => {
+      this.#tables.invalidate();
+      this.#wake.ring();
+      monitor?.reloaded();
+    };
+    const call = this.#modules.kernel?.call?.bind(this.#modules.kernel);
+    const monitor = call && new FirewallMonitor({ ...this.#modules, call, onAltered: onReload });
+    await Promise.all([
+      this.#loop(signal),
+      watchNetworks(this.#modules, () => engine.removedNetworks(signal), onRemoved, signal),
+      engine.createdNetworks &&
+        watchNetworks(this.#modules, () => engine.createdNetworks?.(signal) ?? [], onCreated, signal),
+      this.uplinkReady.then(() => watchFirewall(this.#modules, onReload, signal)),
+      this.uplinkReady.then(() => monitor?.run(signal)),
+    ]);
+  }
+
+  /** Removes the bridges and entries of all networks that have no rows. */
+  async cleanUp(signal: AbortSignal): Promise<void> {
+    this.#isConfirmed = true;
+    this.#tables.forget();
+    this.invalidate();
+    for (let tries = 1; !(await this.#queueRound(signal)) && tries < removalTries; tries += 1) {
+      await sleep(this.#modules.clock, retry.firstMs, signal);
+    }
+  }
+
+  /** Starts a round after a change, after a failure, and when a sweep is due. */
+  async #loop(signal: AbortSignal): Promise<void> {
+    const { clock, random } = this.#modules;
+    for (let failures = 0; ; ) {
+      failures = (await this.#tryRound(signal)) ? 0 : failures + 1;
+      const waitMs = failures === 0 ? this.#untilSweepMs : backoffMs(retry, failures, random);
+      await this.#wake.waitAtMost(clock, waitMs, signal);
+      if (!this.#isUrgent) await sleep(clock, gatherMs, signal);
+    }
+  }
+
+  async #tryRound(signal: AbortSignal): Promise<boolean> {
+    try {
+      const isDone = await this.#queueRound(signal);
+      this.#failureLog.over();
+      return isDone && !this.#tables.hasFailed;
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#failureLog.happened({ error: messageOf(error) });
+      return false;
+    } finally {
+      this.#warn();
+    }
+  }
+
+  #warn(): void {
+    const { networks, warnings } = this.#modules;
+    const ofBridges = [...networks.values()].flatMap(({ id, head }) => {
+      const error = this.bridges.errorOf(id);
+      return error === undefined ? [] : `cannot create the bridge of network ${head.name}: ${error}`;
+    });
+    const { fault } = this.#tables;
+    warnings.set("kernel", fault === undefined ? ofBridges : [fault, ...ofBridges]);
+    warnings.set("bridge", this.#changeOver.warnings);
+  }
+
+  /** Starts a round when the previous round has ended. */
+  #queueRound(signal: AbortSignal): Promise<boolean> {
+    const round = this.#lastRound.then(() => this.#round(signal));
+    this.#lastRound = round.catch(() => undefined);
+    return round;
+  }
+
+  /** True when nothing is left to do. Rejects when the engine or the kernel failed. */
+  async #round(signal: AbortSignal): Promise<boolean> {
+    const { kernel, networks } = this.#modules;
+    if (!kernel) return true;
+    const { generation } = this.progress;
+    this.#isUrgent = false;
+
+    // 1. A sweep trusts nothing that earlier rounds have read.
+    if (this.#untilSweepMs <= 0) this.#invalidateCaches();
+
+    // 2. The engine creates and removes bridges. New rows reach the kernel meanwhile.
+    const bridging = this.#reconcileBridges(kernel, signal);
+    const outcome = bridging.then((isChanged) => (isChanged ? "changed" : "unchanged")).catch(() => "failed" as const);
+    const bridges = await this.#programDuring(outcome, kernel, signal);
+    this.#modules.bridgesSeen();
+    // A call that failed may have changed a bridge, too.
+    if (bridges !== "unchanged") this.#tables.forget();
+
+    // 3. The kernel gets its tables. That happens even when the engine failed, because containers run on without it.
+    try {
+      await this.#program(kernel);
+    } finally {
+      // 4. Waiting tasks start, or get the error of their network.
+      if (bridges !== "failed") this.progress.record("attempted", generation);
+    }
+
+    // 5. An error of the engine, or a bridge that is missing or surplus, leads to another round.
+    await bridging;
+    return this.bridges.isDone(networks, this.#isConfirmed) && !(this.#isConfirmed && this.#changeOver.due.length > 0);
+  }
+
+  /** True when a bridge came or went. */
+  async #reconcileBridges(kernel: Kernel, signal: AbortSignal): Promise<boolean> {
+    const reconcile = () => this.bridges.reconcile(this.#modules.networks, this.#isConfirmed, signal);
+    const isChanged = await reconcile();
+    // A replacement needs the firewall rules of this release.
+    const due = this.#isConfirmed && this.#tables.hasUplink ? this.#changeOver.due : [];
+    if (due.length === 0) return isChanged;
+    for (const network of due) await this.#changeOver.replace(network, kernel, signal);
+    await reconcile();
+    return true;
+  }
+
+  /** Keeps the balancer current while the engine works, so that a slow engine costs no request. */
+  async #programDuring<T>(work: Promise<T>, kernel: Kernel, signal: AbortSignal): Promise<T> {
+    const wake = new Wake();
+    let isOver = false;
+    void work.then(() => {
+      isOver = true;
+      wake.ring();
+    });
+    for (let generation = this.progress.reached("programmed"); ; ) {
+      await wake.waitAtMost(this.#modules.clock, engineMs, signal);
+      if (isOver) return await work;
+      if (generation === this.progress.generation) continue;
+      generation = this.progress.generation;
+      // The end of the round tries again, and reports the failure.
+      await this.#program(kernel).catch(() => undefined);
+    }
+  }
+
+  async #program(kernel: Kernel): Promise<void> {
+    const { generation } = this.progress;
+    await this.#tables.reconcile(kernel, (have) => {
+      if (have.hasUplink) this.#resolveUplinkReady();
+      return this.#wanted(have);
+    });
+    if (this.#tables.hasUplink) this.#resolveUplinkReady();
+    this.progress.record("programmed", generation);
+  }
+
+  /**
+   * Without a bridge a network has no port. While the engine is silent, an existing port shows that the bridge exists,
+   * too.
+   */
+  #wanted(have: Tables): Tables {
+    const { networks, local } = this.#modules;
+    const hasBridge = ({ id, head }: NetworkRows): boolean =>
+      this.bridges.errorOf(id) === undefined && (this.bridges.idOf(id) !== undefined || have.networks.has(head.vni));
+    const isLegacy = ({ id, head }: NetworkRows): boolean =>
+      this.bridges.isListed ? this.bridges.isLegacy(id) : !have.gateways.bridges.has(head.vni);
+    const bridged = [...networks.values()].filter(hasBridge);
+    const routed = bridged.filter((network) => !isLegacy(network));
+    const known = withGateways(wantedTables(bridged, local()), routed);
+    const heads = routed.map(({ head }) => head);
+    const all = withHostPorts(
+      this.#isConfirmed ? known : withUnknown(known, have),
+      have,
+      heads,
+      this.#modules.publishers(),
+    );
+    const engineBridges = this.bridges.otherDevices ?? have.firewall?.engineBridges;
+    const vnis = new Set([...networks.values()].map(({ head }) => head.vni));
+    const isInUse = (vni: number): boolean =>
+      !this.#isConfirmed || vnis.has(vni) || this.bridges.mayUse(bridgeName(vni));
+    return withBridgesInUse({ ...all, firewall: all.firewall && { ...all.firewall, engineBridges } }, have, isInUse);
+  }
+
+  #invalidateCaches(): void {
+    this.#tables.invalidate();
+    this.bridges.invalidate();
+    this.#changeOver.invalidate();
+  }
+
+  /** A node without networks has nothing to sweep. */
+  get #untilSweepMs(): number {
+    const { networks, clock } = this.#modules;
+    const hasAny = networks.size > 0 || this.bridges.hasAny;
+    return hasAny ? this.#tables.readAtMs + sweepMs - clock.monotonic() : sweepMs;
+  }
+}
