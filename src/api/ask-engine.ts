@@ -3,13 +3,8 @@
 
 import { type ApiVersion, earlier } from "../docker/index.js";
 import type { Call } from "./call.js";
-import { collect } from "./collect.js";
-import type { EngineHttp, EngineRequest, EngineResponse } from "./modules.js";
-
-interface EngineText {
-  readonly status: number;
-  readonly text: string;
-}
+import { type EngineText, withText } from "./collect.js";
+import type { EngineRequest, EngineResponse } from "./modules.js";
 
 /** `path` has no version. If the client's version is too old for the engine, the engine's oldest is used. */
 export async function openEngine({ version, shared }: Call, request: EngineRequest): Promise<EngineResponse> {
@@ -24,15 +19,6 @@ export async function openEngine({ version, shared }: Call, request: EngineReque
 
 export async function askEngine(call: Call, request: EngineRequest): Promise<EngineText> {
   return withText(await openEngine(call, request));
-}
-
-/** Sends the path as it is. */
-export async function fetchText(engine: EngineHttp, request: EngineRequest): Promise<EngineText> {
-  return withText(await engine.fetch(request));
-}
-
-async function withText({ status, body }: EngineResponse): Promise<EngineText> {
-  return { status, text: await collect({ kind: "stream", stream: body }) };
 }
 
 async function* once(text: string): AsyncGenerator<Uint8Array, void, void> {

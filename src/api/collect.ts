@@ -2,6 +2,7 @@
 
 import { readAll, SwarmError } from "../base/index.js";
 import type { ApiBody } from "./http.js";
+import type { EngineHttp, EngineRequest, EngineResponse } from "./modules.js";
 
 /** Far more than any `/info`. */
 const collectedBytesMax = 16 * 1024 * 1024;
@@ -22,4 +23,18 @@ function chunksOf(body: ApiBody): AsyncIterable<Uint8Array> | Iterable<Uint8Arra
     default:
       return body satisfies never;
   }
+}
+
+export interface EngineText {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** Sends the path as it is. */
+export async function fetchText(engine: EngineHttp, request: EngineRequest): Promise<EngineText> {
+  return withText(await engine.fetch(request));
+}
+
+export async function withText({ status, body }: EngineResponse): Promise<EngineText> {
+  return { status, text: await collect({ kind: "stream", stream: body }) };
 }

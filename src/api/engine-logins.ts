@@ -4,7 +4,7 @@ import { authConfigOf, messageOf, redactAuthConfig, SwarmError, within } from ".
 import { splitVersion } from "../docker/index.js";
 import type { AskedLogin } from "../manager/control/index.js";
 import { loginAuthFor, loginServer } from "../model/index.js";
-import { fetchText } from "./ask-engine.js";
+import { fetchText } from "./collect.js";
 import type { ApiModules, SwarmNode } from "./modules.js";
 import { unescape } from "./router.js";
 

@@ -4,8 +4,8 @@
 import { SwarmError, within } from "../base/index.js";
 import type { Network } from "../docker/index.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { fetchText } from "./ask-engine.js";
 import type { Call, Shared } from "./call.js";
+import { fetchText } from "./collect.js";
 import type { ApiRequest } from "./http.js";
 import { swarmIdOf } from "./swarm-ids.js";
 import { swarmNetwork } from "./swarm-network.js";

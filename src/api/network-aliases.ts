@@ -3,7 +3,7 @@
 
 import { SwarmError, within } from "../base/index.js";
 import type { Network } from "../docker/index.js";
-import { fetchText } from "./ask-engine.js";
+import { fetchText } from "./collect.js";
 import type { ApiModules } from "./modules.js";
 import { overlayIdOf, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
 

@@ -106,7 +106,8 @@ test("a follower sends the caller of a read to the leader, and not the client's 
   const control = node.leading;
   node.leading = undefined;
   node.following = {
-    forward: async ({ id, method, path, query, headers, body, closed }) => {
+    forward: async ({ id, method, path, query, headers, body }) => {
+      const closed = () => new AbortController().signal;
       node.leading = control;
       const answer = await server.answer({ id, method, path, query, headers, body, closed });
       if ("notLeading" in answer) throw new Error("the node leads");

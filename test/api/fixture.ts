@@ -10,8 +10,6 @@ import type {
   InitOptions,
   JoinOptions,
   LeaderProxy,
-  Logs,
-  RestoreOptions,
   SwarmNode,
   SwarmNodeState,
 } from "../../src/api/index.js";
@@ -21,7 +19,7 @@ import { Cluster, Node as NodeRow, NodeState as NodeStateValue } from "../../src
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
 import { Control, defaultIngress, predefinedNetworks } from "../../src/manager/control/index.js";
 import { createInsight } from "../../src/manager/insight/index.js";
-import { initialClusterSpec, type Quorum } from "../../src/model/index.js";
+import { initialClusterSpec } from "../../src/model/index.js";
 import { type ReplicatedLog, Store, type Writer } from "../../src/store/index.js";
 import { aNode } from "../support/memory.js";
 import { testCertificate } from "./certificate.js";

@@ -17,7 +17,9 @@ const rows = readFileSync("docs/coverage.md", "utf8")
 const listed = rows.flatMap(({ commands }) => commands);
 
 test("the table has each route of Docker's API once, and no other route", () => {
-  const served = routes.filter(({ path }) => !path.startsWith("/skep/")).map(({ method, path }) => `${method} ${path}`);
+  const served = routes
+    .filter(({ path, where }) => where !== "engine" && !path.startsWith("/skep/"))
+    .map(({ method, path }) => `${method} ${path}`);
   expect(rows.flatMap(({ endpoints }) => endpoints).sort()).toEqual(served.sort());
 });
 

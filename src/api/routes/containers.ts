@@ -1,8 +1,8 @@
 // Filters the engine's containers by whether they are tasks, and by the swarm's networks. The engine cannot, because it
 // is in no swarm.
 
-import { fetchText } from "../ask-engine.js";
 import { type Answer, type Call, passOn } from "../call.js";
+import { fetchText } from "../collect.js";
 import { engineNetworkFilter, withSwarmNetworks } from "../container-networks.js";
 import { taskLabel } from "../engine-networks.js";
 import { enginePath } from "../engine-path.js";

@@ -1,11 +1,8 @@
 // POST /swarm/leave: tells the user of a manager how its leaving would affect the quorum.
 
-import { within } from "../../base/index.js";
 import type { Node as NodeJson } from "../../docker/index.js";
 import type { Call } from "../call.js";
-import { collect } from "../collect.js";
 import { type ApiResponse, done } from "../http.js";
-import type { LeaderProxy } from "../modules.js";
 import { leaveLocked, type ManagerCounts, managerLeaves, notPartOfSwarm, unavailable } from "../texts.js";
 import { readFromLeader } from "../to-leader.js";
 

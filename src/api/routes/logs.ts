@@ -8,7 +8,6 @@ import { decodeLogQuery } from "../decode/log-query.js";
 import { encodeLogLine, encodeTrouble, type LogFormat } from "../encode/log-lines.js";
 import type { ApiResponse } from "../http.js";
 import { atLeader, type Route } from "../route.js";
-import { unavailable } from "../texts.js";
 import { whileLeading } from "../to-leader.js";
 
 export const logRoutes: readonly Route[] = [

@@ -5,7 +5,6 @@ import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import type { UsageSource } from "../modules.js";
 import { atLeader, type Route } from "../route.js";
-import { unavailable } from "../texts.js";
 import { whileLeading } from "../to-leader.js";
 
 const finders = { node: findNode, service: findService, task: findTask };

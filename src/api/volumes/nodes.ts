@@ -1,6 +1,5 @@
 // Asks the nodes for their copies, and removes copies from nodes and rows.
 
-import { SwarmError } from "../../base/index.js";
 import type { SwarmVolumeCopy, SwarmVolumeList, VolumeRemoval } from "../../docker/index.js";
 import type { GoneCopy } from "../../manager/control/index.js";
 import { isBindFolder, type NodeCopies, type NodeVolumes } from "../../model/index.js";

@@ -27,7 +27,7 @@ export function StacksPage({ board }: { board: Board }) {
       {found.length === 0 && (board.services.size === 0 ? <NoServices /> : <Empty>Nothing matches the filter.</Empty>)}
       <div class="stacks">
         {stacks.map((stack) => (
-          <Diagram key={stack.name} stack={stack} colours={colours} nowMs={board.atMs} />
+          <Diagram key={stack.name} stack={stack} colours={colours} />
         ))}
       </div>
       {more}
@@ -38,7 +38,7 @@ export function StacksPage({ board }: { board: Board }) {
 /** The class of each network by its id. A network has the same colour in all stacks. */
 type Colours = ReadonlyMap<string, string>;
 
-function Diagram({ stack, colours, nowMs }: { stack: Stack; colours: Colours; nowMs: number }) {
+function Diagram({ stack, colours }: { stack: Stack; colours: Colours }) {
   const { name, services, networks } = stack;
   const [rows, more] = useLimit(services, 30);
   const lastRows = networks.map(({ ID }) => services.findLastIndex(({ NetworkIDs }) => NetworkIDs.includes(ID)));
