@@ -109,10 +109,10 @@ export class Networks {
   }
 
   /**
-   * Applies a change, and calls `done` once kernel and name server have it. @throws SwarmError when the rows differ from the
+   * Applies a change, and calls `onApplied` once kernel and name server have it. @throws SwarmError when the rows differ from the
    * manager's afterwards: the next session then gets them whole.
    */
-  apply(change: NetworkChange, done: () => void): void {
+  apply(change: NetworkChange, onApplied: () => void): void {
     const unequal = this.#set.apply(change.parts);
     this.#modules.rowsChanged?.();
     this.#names.changed();
@@ -123,7 +123,7 @@ export class Networks {
     if (!change.wantsAnswer) return;
     // A leader that gets no answer goes on by itself.
     const programmed = this.#reconciler.progress.waitFor("programmed", new AbortController().signal);
-    void Promise.all([programmed, this.#names.current()]).then(done, () => undefined);
+    void Promise.all([programmed, this.#names.current()]).then(onApplied, () => undefined);
   }
 
   /** Takes a task of this node out of the balancer and the names, or puts it back. This needs no leader. */

@@ -42,7 +42,7 @@ const outcome = (expected: number | readonly string[]) =>
   typeof expected === "number" ? { code: expected, data: [] } : { code: 0, data: expected };
 
 describe("R-1112 a name", () => {
-  const pointer6 = `${[..."fd00000900000000000000000000000c"].reverse().join(".")}.ip6.arpa`;
+  const pointer6 = `${"fd00000900000000000000000000000c".split("").reverse().join(".")}.ip6.arpa`;
   test.each([
     ["10.0.1.11", "A", "web", ["10.0.1.2"]],
     ["10.0.1.11", "A", "WEB.", ["10.0.1.2"]],
@@ -259,6 +259,6 @@ describe("an answer", () => {
       },
     );
     await fc.assert(property, { seed: 24, numRuns: 5_000 });
-    expect([...codes].sort()).toEqual([0, 1]);
+    expect(codes).toEqual(new Set([0, 1]));
   });
 });

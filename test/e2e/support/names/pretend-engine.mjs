@@ -33,7 +33,7 @@ async function pretend(req, { pathname, searchParams }) {
   return [204];
 }
 
-createServer(async (req, res) => {
+async function serve(req, res) {
   const url = new URL(req.url, "http://engine");
   if (url.pathname.includes("/containers/")) {
     const [status, body] = await pretend(req, url);
@@ -45,4 +45,6 @@ createServer(async (req, res) => {
     answer.pipe(res);
   });
   req.pipe(passed.on("error", () => res.destroy()));
-}).listen(socket);
+}
+
+createServer((req, res) => void serve(req, res)).listen(socket);
