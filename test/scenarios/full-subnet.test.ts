@@ -4,8 +4,10 @@ import { describe, expect, test } from "vitest";
 import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { NetworkSpec, UpdateFailureAction } from "../../src/gen/skep/v1/specs.js";
 import { findService } from "../../src/manager/control/index.js";
+import { plan } from "../../src/manager/insight/index.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import type { ServiceWish } from "../../src/sim/cluster/spec.js";
+import { specOf } from "../../src/store/index.js";
 
 const nowhere = ["node.labels.missing==yes"];
 const networks = ["small"];
@@ -184,6 +186,16 @@ describe("R-417 an update in a full network", () => {
     await cluster.do(cluster.user.remove("web"));
     await cluster.throughout("two run", () => cluster.running("db").length >= 2, 60_000);
     expect(stateOf(cluster, "db")).toBe(UpdateState.COMPLETED);
+  });
+
+  test("is planned like any other stop-first update", async () => {
+    const cluster = await fullSwarm({ replicas: 3, hostPort: 5432 });
+    const { control } = cluster.leading ?? expect.unreachable();
+    const [nowMs, old] = [cluster.clock.now(), specOf(cluster.store, findService(cluster.store, "db"))];
+    const spec = { ...old, task: old.task && { ...old.task, forceUpdate: 1 } };
+    const options = { rollback: false, registryAuthFrom: "spec" as const, nowMs };
+    const planned = await plan(control, { service: "db", version: undefined, spec, options }, nowMs, async () => {});
+    expect(planned.plan).toMatchObject({ Tasks: { Replaced: 3, Added: 0 }, Unplaced: 0 });
   });
 
   test("replaces an old task that crashes meanwhile", async () => {
