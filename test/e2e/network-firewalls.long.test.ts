@@ -59,6 +59,24 @@ onRealHosts("hosts with a firewall", () => {
       await sh(ufw, `ufw route delete deny from ${outside.address}`);
     }, 120_000);
 
+    test("a node warns about an nft forward chain that drops, until it has the documented rules", async () => {
+      const load = (host: Host, chain: string) => sh(host, `nft 'table inet filter { chain ${chain} }'`);
+      await load(legacy, "forward { type filter hook forward priority 0; policy drop; };");
+      const remedy = "accept packets from and to skep0 in the nft chain inet filter forward";
+      await soon(async () => {
+        expect(await published(outside, legacy)).toBe("");
+        expect(await firewallWarnings(ufw, legacy)).toContain(
+          `the host's firewall drops all connections to published ports: ${remedy}`,
+        );
+      });
+      await load(
+        legacy,
+        'forward { iifname "skep0" accept; oifname "skep0" accept; iifname "skn*" oifname "skn*" accept; };',
+      );
+      await works(legacy);
+      await soon(async () => expect(await firewallWarnings(ufw, legacy)).toEqual([]));
+    }, 180_000);
+
     test("a node warns about legacy rules beside iptables-nft", async () => {
       await sh(ufw, "iptables-legacy -P FORWARD DROP");
       await soon(async () => {

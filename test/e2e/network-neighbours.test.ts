@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { sh } from "./support/firewalls.js";
 import { type Host, type Hosts, startHosts, web } from "./support/index.js";
-import { firewallWarnings, published, startWebSwarm, untilAllWorks } from "./support/neighbours.js";
+import { published, startWebSwarm, untilAllWorks } from "./support/neighbours.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { addressOf, docker, page, soon, taskOn } from "./support/plain-containers.js";
 
@@ -102,7 +102,7 @@ onRealHosts("a host with a life of its own", () => {
 
     test("does not fail a task that waits for its restart delay", async () => {
       await docker(h1, "network create -d overlay lone");
-      await docker(h1, `${service} db --network lone --restart-delay 8s --restart-max-attempts 1 web:1`);
+      await docker(h1, `${service} db --network lone --restart-delay 12s --restart-max-attempts 1 web:1`);
       const first = await taskOn(h1, "db");
       await h1.crashContainer(first);
       await soon(async () => expect(await atEngine(h1, "ps -aq -f name=^db[.] -f status=created")).not.toBe(""));
@@ -111,31 +111,28 @@ onRealHosts("a host with a life of its own", () => {
     }, 180_000);
   });
 
-  describe("nft chains with the policy drop", () => {
-    const load = (host: Host, chain: string) => sh(host, `nft 'table inet filter { chain ${chain} }'`);
+  test("in a full subnet, a task returns and is updated although replicas without a node hold the addresses", async () => {
+    await docker(h1, "network create -d overlay --attachable --ipv6 --subnet 10.9.0.0/28 small");
+    await docker(h1, `${service} store --network small --hostname kept --restart-delay 0s web:1`);
+    let task = await taskOn(h1, "store");
+    await docker(h1, `${service} stuck --network small --replicas 20 --constraint node.labels.none==1 web:1`);
+    await soon(async () =>
+      expect((await h1.skep(["service", "explain", "stuck"], { mayFail: true })).stdout).toContain("no free address"),
+    );
+    for (const replace of [() => h1.crashContainer(task), () => docker(h1, "service update -d --force store")]) {
+      await replace();
+      await soon(async () => expect(await taskOn(h1, "store")).not.toBe(task));
+      task = await taskOn(h1, "store");
+    }
+    expect(await docker(h2, "run --rm --network small --entrypoint timeout web:1 20 wget -qO- http://store/")).toBe(
+      "web 1 on kept",
+    );
+  }, 180_000);
 
-    test("leave names working when the documented ports are open", async () => {
-      const rules = "iif lo accept; ct state established,related accept; tcp dport 2377 accept; udp dport 4789 accept;";
-      for (const host of [h1, h2])
-        await load(host, `input { type filter hook input priority 0; policy drop; ${rules} };`);
-      await Promise.all([untilAllWorks(h1, h2, outside), untilAllWorks(h2, h1, outside)]);
-    }, 120_000);
-
-    test("cause a warning while they drop forwarded packets, and the documented rules end it", async () => {
-      await load(h2, "forward { type filter hook forward priority 0; policy drop; };");
-      const remedy = "accept packets from and to skep0 in the nft chain inet filter forward";
-      await soon(async () => {
-        expect(await published(outside, h2)).toBe("");
-        expect(await firewallWarnings(h1, h2)).toContain(
-          `the host's firewall drops all connections to published ports: ${remedy}`,
-        );
-      });
-      await load(
-        h2,
-        'forward { iifname "skep0" accept; oifname "skep0" accept; iifname "skn*" oifname "skn*" accept; };',
-      );
-      await untilAllWorks(h2, h1, outside);
-      await soon(async () => expect(await firewallWarnings(h1, h2)).toEqual([]));
-    }, 180_000);
-  });
+  test("names work behind an nft input chain that accepts only the documented ports", async () => {
+    const rules = "iif lo accept; ct state established,related accept; tcp dport 2377 accept; udp dport 4789 accept;";
+    const chain = `chain input { type filter hook input priority 0; policy drop; ${rules} };`;
+    for (const host of [h1, h2]) await sh(host, `nft 'table inet filter { ${chain} }'`);
+    await Promise.all([untilAllWorks(h1, h2, outside), untilAllWorks(h2, h1, outside)]);
+  }, 120_000);
 });
