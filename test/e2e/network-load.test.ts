@@ -1,5 +1,6 @@
 // Updates, drains and scale-downs cost no request: through the routing mesh, virtual addresses and dnsrr. The services
-// change side by side. SKEP_LOAD=full runs at least 100 updates, 20 drains and 20 scale-downs.
+// change side by side, and two keep the address of their clients.
+// SKEP_LOAD=full runs at least 100 updates, 20 drains and 20 scale-downs.
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import type { Task } from "../../src/docker/index.js";
@@ -18,10 +19,10 @@ const startFirst = { replicas: 1, flags: "--update-order start-first --constrain
 const stopFirst = { replicas: 3, flags: "--update-order stop-first --replicas-max-per-node 2" };
 const services = [
   { name: "vip1", ...startFirst, reach: "--network back --publish 8001:80" },
-  { name: "vip3", ...stopFirst, reach: "--network back --publish 8003:80" },
+  { name: "vip3", ...stopFirst, reach: "--network back --publish 8003:80 --label skep.client-address=keep" },
   { name: "dns1", ...startFirst, reach: "--network back --endpoint-mode dnsrr" },
   { name: "dns3", ...stopFirst, reach: "--network back --endpoint-mode dnsrr" },
-  { name: "edge", ...startFirst, reach: "--publish 8080:80" },
+  { name: "edge", ...startFirst, reach: "--publish 8080:80 --label skep.client-address=keep" },
 ];
 type Service = (typeof services)[number];
 
@@ -51,6 +52,9 @@ onRealHosts("no request is lost", () => {
       );
       await untilRun(name, replicas);
     });
+    for (const name of ["vip3", "edge"]) {
+      expect((await hosts.host(1).skep(["service", "explain", name])).stdout).toContain("client's address is kept");
+    }
     await startClient();
   }, 3 * waitMs);
   afterEach(({ task }) => {

@@ -2,15 +2,15 @@
 // the default gateway of h1, and has a client's address and all addresses of the overlay network `front`. h2 and h3 have
 // no default route. The tests share one cluster and build on one another.
 
-import { join, resolve } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { type Host, type Hosts, startHosts } from "./support/index.js";
+import { Hosts } from "./support/hosts.js";
+import { type Host, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { type Place, placeOf, untilClean } from "./support/overlay.js";
-import { addressOf, docker, soon, taskOn } from "./support/plain-containers.js";
+import { ask, names, serve, serveTask, sh } from "./support/peers.js";
+import { addressOf, docker, soon } from "./support/plain-containers.js";
 import { setHeartbeat, startSwarm } from "./support/swarm.js";
 
-const peer = [process.execPath, resolve("test/e2e/support/peer.mjs")];
 const inBalancer = "nsenter --net=/run/netns/skep-lb";
 const client = "192.0.2.7";
 const keep = "--label skep.client-address=keep";
@@ -33,7 +33,7 @@ onRealHosts("published ports", () => {
       await sh(host, "sysctl -w net.ipv4.conf.all.rp_filter=1");
       await sh(host, `ip route add ${host === h1 ? "default" : client} via ${outside.address}`);
     }
-    await startSwarm({ all: nodes, host: (number) => hosts.host(number) } as Hosts);
+    await startSwarm(new Hosts(hosts.run, nodes));
     await setHeartbeat(h1, "4s");
     // The default route goes by name, so it is not in the network with the lowest VXLAN id.
     await docker(h1, "network create -d overlay --subnet 10.0.2.0/24 side");
@@ -229,38 +229,6 @@ function create(on: Host, words: string): Promise<string> {
   return docker(h1, `service create ${flags} --name ${words} busybox sleep 3000`);
 }
 
-async function serveTask(host: Host, service: string): Promise<Place> {
-  const place = await placeOf(host, await taskOn(host, service));
-  await serve(place, service);
-  return place;
-}
-
-async function serve(at: Host | Place, name: string): Promise<void> {
-  await hostOf(at).start([...enter(at), ...peer, "serve", name], join(hostOf(at).folder, "servers.log"));
-  await soon(async () => expect(names(await ask(at, "tcp://127.0.0.1:80"))).toEqual([name]));
-}
-
-/** Each answer is `NAME CLIENT`, or an error code. */
-async function ask(from: Host | Place, ...targets: readonly string[]): Promise<readonly string[]> {
-  return (await hostOf(from).exec([...enter(from), ...peer, "ask", ...targets])).stdout.trim().split("\n");
-}
-
 function fromClient(...targets: readonly string[]): Promise<readonly string[]> {
   return ask(outside, ...targets.map((target) => `${target}${target.includes("?") ? "&" : "?"}from=${client}`));
-}
-
-function names(answers: readonly string[]): readonly string[] {
-  return answers.map((answer) => answer.split(" ")[0] ?? "");
-}
-
-function hostOf(at: Host | Place): Host {
-  return "pid" in at ? at.host : at;
-}
-
-function enter(at: Host | Place): readonly string[] {
-  return "pid" in at ? ["nsenter", `--target=${at.pid}`, "--net"] : [];
-}
-
-async function sh(host: Host, line: string): Promise<string> {
-  return (await host.exec(["sh", "-ec", line])).stdout;
 }

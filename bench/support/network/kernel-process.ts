@@ -27,6 +27,7 @@ for (let at = 0; at < 1_000; at += 1)
   put({ $case: "service", value: NetworkService.fromPartial({ id: `s${at}`, vip: ipAt(at) }) });
 for (let at = 0; at < 10_000; at += 1) putTask(at, SERVING);
 
+const networks = [network];
 const kernel = new HostKernel();
 let have = noTables;
 
@@ -34,15 +35,29 @@ const wholeMs = await timed(program);
 const leaveMs = await changeMs((at) => putTask(at, IDLE));
 const comeMs = await changeMs((at) => putTask(10_000 + at, IDLE));
 const serveMs = await changeMs((at) => putTask(10_000 + at, SERVING));
-const readMs = await timed(async () => {
-  if (changesBetween(await kernel.read(), have).length > 0) throw new Error("the kernel has other tables");
-});
+const readMs = await timed(readBack);
+const ingress = new NetworkRows(
+  "n0",
+  NetworkHead.fromPartial({ vni: 4096, subnet: "10.2.0.0/16", mtu: 1450, ingress: true }),
+);
+for (let at = 0; at <= 500; at += 1) {
+  const place = {
+    ip: ipAt(at).replace("10.1.", "10.2."),
+    host: at === 0 ? local : ipAt(at).replace("10.1.", "10.31."),
+  };
+  const value = NetworkEndpoint.fromPartial({ ...place, state: SERVING, returnsReplies: true });
+  ingress.put(NetworkRow.encode({ row: { $case: "endpoint", value } }).finish());
+}
+networks.push(ingress);
+const sendersMs = await timed(program);
+await readBack();
 const figures: readonly Figure[] = [
   { what: "1,000 services × 10 tasks from nothing", value: wholeMs, unit: "ms", atMost: 500 },
   { what: "one task leaves its service", value: leaveMs, unit: "ms", atMost: 40 },
   { what: "one task gets its address", value: comeMs, unit: "ms", atMost: 40 },
   { what: "one task joins its service", value: serveMs, unit: "ms", atMost: 40 },
   { what: "reading everything back", value: readMs, unit: "ms" },
+  { what: "an ingress network with 500 other nodes", value: sendersMs, unit: "ms" },
 ];
 console.log(JSON.stringify(figures));
 
@@ -71,9 +86,14 @@ async function changeMs(change: (at: number) => void): Promise<number> {
 }
 
 async function program(): Promise<void> {
-  const want = wantedTables([network], local);
+  const want = wantedTables(networks, local);
   await kernel.run(changesBetween(have, want));
   have = want;
+}
+
+async function readBack(): Promise<void> {
+  const kinds = new Set(changesBetween(await kernel.read(), have).map(({ kind }) => kind));
+  if (kinds.size > 0) throw new Error(`the kernel has other tables: ${[...kinds].join(", ")}`);
 }
 
 async function timed(work: () => Promise<void>): Promise<number> {

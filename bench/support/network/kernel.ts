@@ -4,7 +4,7 @@ import { run } from "../../../test/e2e/support/index.js";
 import { median } from "../cluster.js";
 import type { Figure } from "./figure.js";
 
-const setUp = "mount -t tmpfs tmpfs /run; ip link add skn4097 up type bridge";
+const setUp = "mount -t tmpfs tmpfs /run; for vni in 4096 4097; do ip link add skn$vni up type bridge; done";
 const program = [process.execPath, "scripts/run.mjs", "bench/support/network/kernel-process.ts"];
 
 export async function measureKernel(rounds: number): Promise<readonly Figure[]> {

@@ -2,6 +2,7 @@
 //   serve NAME     listens on TCP 80 and UDP 90 of both families, and answers `NAME CLIENT`
 //   ask TARGET…    prints the answer of each target, the error code, or "silence"
 // A target looks like tcp://[::1]:80?from=::1&port=4000&bytes=100. The request and the answer have that many more bytes.
+// With `pause=MS`, a TCP connection is idle before its request.
 
 import { createSocket } from "node:dgram";
 import { connect, createServer } from "node:net";
@@ -29,7 +30,8 @@ function ask(target, resolve) {
   const [localPort, bytes] = [Number(searchParams.get("port")), Number(searchParams.get("bytes") ?? 1)];
   const onAnswer = (text) => resolve(text.length - text.trim().length === bytes ? text.trim() : "a short answer");
   if (protocol === "tcp:") {
-    const socket = connect({ host, port, localAddress: from }).end(Buffer.alloc(bytes));
+    const socket = connect({ host, port, localAddress: from, localPort });
+    setTimeout(() => socket.end(Buffer.alloc(bytes)), Number(searchParams.get("pause")));
     return socket.toArray().then(
       (parts) => onAnswer(parts.join("")),
       ({ code }) => resolve(code),
@@ -50,7 +52,7 @@ else {
   const answerOf = (target) =>
     new Promise((resolve) => {
       ask(target, resolve);
-      setTimeout(resolve, Number(process.env.SILENCE_MS ?? 15_000), "silence");
+      setTimeout(resolve, 15_000 + Number(new URL(target).searchParams.get("pause")), "silence");
     });
   console.log((await Promise.all(words.map(answerOf))).join("\n"));
   process.exit(0);
