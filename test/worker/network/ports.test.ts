@@ -144,8 +144,8 @@ describe("the client's address", () => {
       { ip: "10.255.0.3", host: "10.30.0.2", ...peer },
       { ip: "10.255.0.9", ...task, ...ofTask },
     ]);
-    const ports = [MeshPort.fromPartial({ published: 8080 })] as const;
-    const value = NetworkService.fromPartial({ id: "s", keepsClientAddress: true, ports });
+    const ports = [MeshPort.fromPartial({ published: 8080 })];
+    const value = { ...NetworkService.fromPartial({ id: "s", keepsClientAddress: true }), ports };
     ingress.put(NetworkRow.encode({ row: { $case: "service", value } }).finish());
     return wantedTables([ingress, ...others], own).balancer;
   }
