@@ -35,7 +35,7 @@ function follow(answer: (request: ForwardedRequest) => Promise<ApiResponse>): Fo
 }
 
 describe("a manager that does not lead", () => {
-  test("hands a request on as it came and gives the answer back as it is", async () => {
+  test("forwards a request and returns the answer unchanged", async () => {
     const asked = follow(async () => bytes("[1]\n"));
     const reply = await fixture.ask("POST", "/v1.41/services/create?x=1", { Name: "a" }, { "X-Registry-Auth": "e30=" });
     expect(reply).toMatchObject({ status: 200, text: "[1]\n" });
@@ -66,7 +66,7 @@ describe("a manager that does not lead", () => {
     expect(info.at("Swarm.ControlAvailable")).toBe(true);
   });
 
-  test("asks a leader again that does not answer, for three seconds, then says why", async () => {
+  test("retries a silent leader for three seconds, then reports why it failed", async () => {
     let tries = 0;
     follow(() => {
       tries += 1;
@@ -80,7 +80,7 @@ describe("a manager that does not lead", () => {
     expect(tries).toBeLessThan(20);
   });
 
-  test("waits for a leader, and takes the one that comes", async () => {
+  test("waits for a leader to be elected, and uses it", async () => {
     const { leading } = fixture.node;
     fixture.node.leading = undefined;
     fastClock.after(500, () => {
@@ -89,7 +89,7 @@ describe("a manager that does not lead", () => {
     expect((await fixture.ask("GET", "/nodes")).json).toHaveLength(2);
   });
 
-  test("after three seconds without a leader says so in Docker's words", async () => {
+  test("returns Docker's error after three seconds without a leader", async () => {
     fixture.node.leading = undefined;
     const reply = await fixture.ask("GET", "/nodes");
     expect(reply.status).toBe(500);
@@ -97,18 +97,18 @@ describe("a manager that does not lead", () => {
   });
 });
 
-test("two managers are one too few or one too many: info warns", async () => {
+test("info warns when the swarm has two managers", async () => {
   follow(async () => bytes('{"Nodes":2,"Managers":2}'));
   expect(JSON.stringify((await fixture.ask("GET", "/info")).at("Warnings"))).toContain("two-manager configuration");
 });
 
-test("an internal failure is a 500 with its text, and the server lives on", async () => {
+test("an internal failure returns a 500 with its message, and the server keeps running", async () => {
   follow(() => Promise.reject(new Error("boom")));
   expect(await fixture.ask("GET", "/services")).toMatchObject({ status: 500, json: { message: "boom" } });
   expect((await fixture.ask("GET", "/_ping")).status).toBe(200);
 });
 
-test("/info of a manager whose leader is silent counts by its own store", async () => {
+test("/info counts from the manager's own store when the leader is silent", async () => {
   const { control } = fixture;
   follow(() => new Promise(() => undefined));
   fixture.node.localControl = () => control;
@@ -116,7 +116,7 @@ test("/info of a manager whose leader is silent counts by its own store", async 
   expect([info.at("Swarm.Nodes"), info.at("Swarm.Managers")]).toEqual([2, 1]);
 });
 
-describe("a client older than a field", () => {
+describe("a client that is older than a field", () => {
   const body = serviceBody("old", {
     TaskTemplate: {
       ContainerSpec: {
@@ -176,13 +176,13 @@ describe("a client older than a field", () => {
         options: 0,
       },
     ],
-  ])("at %s cannot have set it", (version, expected) => {
+  ])("cannot set the field at API %s", (version, expected) => {
     expect(seen(version)).toEqual(expected);
   });
 });
 
 describe("lists", () => {
-  test("of any length are in order of ids", () => {
+  test("are sorted by id at any length", () => {
     for (const count of [0, 1, 10, 5_000]) {
       const ids = Array.from({ length: count }, (_, at) => ((at * 7_919) % 100_003).toString(36).padStart(25, "0"));
       const reversed = ids.map((id) => id.split("").reverse().join(""));
@@ -191,7 +191,7 @@ describe("lists", () => {
     }
   });
 
-  test("of 5,000 tasks arrive whole, in slices", async () => {
+  test("of 5,000 tasks arrive complete, in slices", async () => {
     const serviceId = String((await fixture.ask("POST", "/services/create", serviceBody("many"))).at("ID"));
     const now = { seconds: 1, nanos: 0 };
     for (let part = 0; part < 5; part++) {
@@ -209,7 +209,7 @@ describe("lists", () => {
   });
 });
 
-describe("what holds a task back", () => {
+describe("the reason why a task waits", () => {
   const put = async (state: TaskState, wait: boolean, nodeId = ""): Promise<unknown> => {
     const serviceId = String((await fixture.ask("POST", "/services/create", serviceBody("w"))).at("ID"));
     const now = { seconds: 100, nanos: 0 };
@@ -222,7 +222,7 @@ describe("what holds a task back", () => {
     return (await fixture.ask("GET", `/tasks/${"t".repeat(25)}`)).at("Wait");
   };
 
-  test("is what the scheduler wrote", async () => {
+  test("comes from the scheduler at first", async () => {
     expect(await put(TaskState.PENDING, true)).toEqual({
       Stage: "scheduler",
       Reason: "no suitable node",
@@ -230,15 +230,15 @@ describe("what holds a task back", () => {
     });
   });
 
-  test("is its node's word from there on", async () => {
+  test("comes from the task's node after the assignment", async () => {
     expect(await put(TaskState.PREPARING, true, workerId)).toMatchObject({ Stage: "node", Reason: "pulling nginx" });
   });
 
-  test("is its node when that is gone", async () => {
+  test("names the node when the node is down", async () => {
     expect(await put(TaskState.ASSIGNED, false, "nobody")).toMatchObject({ Reason: "its node nobody is gone" });
   });
 
-  test("is nothing once it runs", async () => {
+  test("is empty once the task runs", async () => {
     expect(await put(TaskState.RUNNING, true, workerId)).toBeUndefined();
   });
 });

@@ -54,7 +54,7 @@ test("large numbers keep their digits, and any JSON keeps its text", () => {
   );
 });
 
-test.each(["default", "host", "container:db", 7])("the mode %s asks no manager", (NetworkMode) => {
+test.each(["default", "host", "container:db", 7])("the network mode %s needs no manager", (NetworkMode) => {
   expect(endpointsOf(read({ HostConfig: { NetworkMode } })).size).toBe(0);
 });
 

@@ -18,7 +18,7 @@ afterEach(() => fixture.close());
 
 const from = { from: "a local socket", at: "h1" };
 
-test("a service: created, changed, rolled back, removed", async () => {
+test("logs when a service is created, changed, rolled back and removed", async () => {
   const secret = "hunter2-in-the-environment";
   const credentials = Buffer.from(JSON.stringify({ username: "u", password: "hunter2" })).toString("base64url");
   const forged = { "X-Registry-Auth": credentials, "Skep-Asked-By": "somebody else", "Skep-Asked-At": workerId };

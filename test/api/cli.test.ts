@@ -70,7 +70,7 @@ describe.each(binaries)("docker $version", ({ path }) => {
     expect(await docker("node", "inspect", "nope")).toMatchObject({ code: 1, out: "[]\n" });
   });
 
-  test("service create waits until converged, in the CLI's own words", async () => {
+  test("service create waits for convergence and prints the CLI's own messages", async () => {
     const created = await docker(
       "service",
       "create",
@@ -119,7 +119,7 @@ describe.each(binaries)("docker $version", ({ path }) => {
     expect((await docker("service", "ls")).out.trim().split("\n")).toHaveLength(1);
   });
 
-  test("what a spec loses on its way through inspect and update is nothing: scaling keeps all tasks", async () => {
+  test("inspect followed by update loses nothing of a spec, so scaling keeps all tasks", async () => {
     const args = [
       "--env",
       "A=1",

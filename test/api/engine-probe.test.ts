@@ -27,7 +27,7 @@ function probed() {
   return { at, says, probe, later };
 }
 
-test("an engine that does not answer, or answers with an error, keeps the version it had", async () => {
+test("an engine that is silent or answers with an error keeps its last known version", async () => {
   const { at, says, probe, later } = probed();
   at.answer = says(200, { "api-version": "1.47" });
   expect((await probe.known()).apiVersion).toBe("1.47");
@@ -40,7 +40,7 @@ test("an engine that does not answer, or answers with an error, keeps the versio
   expect(at.pings).toBe(4);
 });
 
-test("one that never answered is taken for the newest: nothing that a user typed is dropped", async () => {
+test("an engine that never answered counts as the newest version, so no field is dropped", async () => {
   const { at, says, probe, later } = probed();
   await probe.known();
   expect(probe.advertised).toBe("1.56");

@@ -49,8 +49,8 @@ afterAll(async () => {
 const ask = (...request: Parameters<Fixture["ask"]>): Promise<Reply> => follower.ask(...request);
 const filters = (value: object): string => `filters=${encodeURIComponent(JSON.stringify(value))}`;
 
-describe("one name space of ids for networks", () => {
-  test.each(["host", "bridge", "none"])("%s by the id that GET /networks gives, and back", async (name) => {
+describe("network ids are the same in all routes", () => {
+  test.each(["host", "bridge", "none"])("%s accepts and returns the id from GET /networks", async (name) => {
     const list = (await ask("GET", "/networks")).json as readonly { readonly Name: string; readonly Id: string }[];
     const id = list.find((network) => network.Name === name)?.Id;
     const spec = { Name: `on-${name}`, TaskTemplate: { ContainerSpec: { Image: "app" }, Networks: [{ Target: id }] } };
@@ -63,7 +63,7 @@ describe("one name space of ids for networks", () => {
     expect((await ask("GET", `/networks/${name}`)).json).toMatchObject({ Name: name, Id: id, Scope: "local" });
   });
 
-  test("an id that nobody knows is refused, whatever a client says of it", async () => {
+  test("an unknown network id is refused, whatever the client claims", async () => {
     const id = "ab".repeat(32);
     const spec = { Name: "lost", TaskTemplate: { ContainerSpec: { Image: "app" }, Networks: [{ Target: id }] } };
     const refused = await ask("POST", "/services/create", spec, { "skep-local-networks": "{broken" });
@@ -89,12 +89,12 @@ describe("docker ps --filter is-task", () => {
     expect(await names(query)).toEqual(new Set(expected));
   });
 
-  test("a limit counts what is left", async () => {
+  test("a limit applies after the filter", async () => {
     expect(await names(`${filters({ "is-task": ["false"] })}&limit=2`)).toEqual(new Set(["/mine", "/other"]));
     expect(await names(`${filters({ "is-task": ["false"] })}&limit=1`)).toHaveProperty("size", 1);
   });
 
-  test("what is no word is the engine's to refuse", async () => {
+  test("an invalid value is left for the engine to refuse", async () => {
     expect(await ask("GET", `/containers/json?${filters({ "is-task": ["maybe"] })}`)).toMatchObject({ status: 400 });
   });
 });

@@ -47,22 +47,19 @@ const everything = ["s-one", "c-one", "s-two", "c-two", "s-three", "c-three"];
 const now = (): string => String(systemClock.now() / 1000);
 
 describe("history", () => {
-  test("is in one order, by time, whoever tells it", async () => {
+  test("is sorted by time across all sources", async () => {
     expect(names(await events(`since=1&until=${now()}`))).toEqual(everything);
   });
 
-  test.each(["0", "0.0", "-1", "-3600.5", "1.000000001", "+5"])(
-    "since=%s is everything that is kept",
-    async (since) => {
-      expect(names(await events(`since=${encodeURIComponent(since)}&until=${now()}`))).toEqual(everything);
-    },
-  );
+  test.each(["0", "0.0", "-1", "-3600.5", "1.000000001", "+5"])("since=%s returns all kept events", async (since) => {
+    expect(names(await events(`since=${encodeURIComponent(since)}&until=${now()}`))).toEqual(everything);
+  });
 
-  test("an end alone asks for what was before it", async () => {
+  test("until without since returns the earlier events", async () => {
     expect(names(await events(`until=${now()}`))).toEqual(everything);
   });
 
-  test("since the nanosecond after an event there is none twice", async () => {
+  test("since one nanosecond after an event does not repeat that event", async () => {
     const [first] = (await events(`since=0&until=${now()}`)).filter(({ scope }) => scope === "swarm");
     const text = await fixture.ask("GET", `/events?since=0&until=${now()}`).then((reply) => reply.text);
     const nano = /"s-one".*?"timeNano":(\d+)/.exec(text)?.[1] ?? "";
@@ -72,7 +69,7 @@ describe("history", () => {
     expect(names(await events(`since=${since}&until=${now()}`))).toEqual(everything.slice(1));
   });
 
-  test("what is no time, and an end before the beginning, are refused", async () => {
+  test("an invalid time, and an until before since, are refused", async () => {
     expect(await fixture.ask("GET", "/events?since=10m")).toMatchObject({
       status: 400,
       json: { message: "invalid value for since: 10m" },
@@ -84,7 +81,7 @@ describe("history", () => {
   });
 });
 
-test("an end in the future: what happens until then is told, then the stream ends", async () => {
+test("an until in the future streams events up to that time, then ends", async () => {
   const until = systemClock.now() / 1000 + 0.5;
   const told = events(`since=${now()}&until=${until}`);
   await sleep(systemClock, 100);

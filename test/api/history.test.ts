@@ -43,11 +43,11 @@ describe("the history of a service", () => {
     expect([reply.status, reply.at("message")]).toEqual([status, message]);
   });
 
-  test("of no service is Docker's 404", async () => {
+  test("of an unknown service returns Docker's 404", async () => {
     expect((await ask("GET", "/skep/v1/services/nope/history")).at("message")).toBe("service nope not found");
   });
 
-  test("goes back where it is told, and says how far it is", async () => {
+  test("rolls back to the requested revision, and reports the progress", async () => {
     expect((await ask("POST", "/skep/v1/services/web/rollback?to=1")).json).toEqual({ Warnings: null });
     const service = await ask("GET", "/services/web");
     expect(service.at("Spec.Labels")).toEqual({});
@@ -65,7 +65,7 @@ describe("the history of a service", () => {
   });
 });
 
-test("a task that was told to stop for a reason shows it where an error would be", async () => {
+test("a task that was stopped for a reason shows the reason in its error field", async () => {
   const reason = "node h3 is drained, and no replacement ran within 5m";
   await fixture.writer.update((tx) => {
     const now = { seconds: 1_700_000_000, nanos: 0 };
@@ -85,13 +85,13 @@ describe("a node's drain timeout", () => {
       ...fields,
     });
 
-  test("outlives a client that does not know it", async () => {
+  test("survives an update by a client that does not know the field", async () => {
     expect((await update({ DrainTimeout: 300e9 })).status).toBe(200);
     await update({});
     expect((await ask("GET", path)).at("Spec.DrainTimeout")).toBe(300e9);
   });
 
-  test("is not negative", async () => {
+  test("must not be negative", async () => {
     expect((await update({ DrainTimeout: -1 })).at("message")).toBe("DrainTimeout: cannot be negative");
   });
 });

@@ -17,7 +17,7 @@ async function withWeb(): Promise<string> {
 }
 
 describe("explain", () => {
-  test("by id, name or the beginning of an id", async () => {
+  test("finds a service by id, name or id prefix", async () => {
     const id = await withWeb();
     await fixture.writer.update((tx) => {
       tx.put("task", aTask({ id: "t1", serviceId: id, slot: 1, state: "PENDING" }));
@@ -36,7 +36,7 @@ describe("explain", () => {
     }
   });
 
-  test("of what is not there", async () => {
+  test("fails for an unknown service", async () => {
     await withWeb();
     const reply = await fixture.ask("GET", "/skep/v1/services/nope/explain");
     expect({ status: reply.status, message: reply.at("message") }).toEqual({
@@ -45,7 +45,7 @@ describe("explain", () => {
     });
   });
 
-  test("without a leader it is told from this manager's own store", async () => {
+  test("answers from this manager's own store when there is no leader", async () => {
     await withWeb();
     fixture.node.localControl = () => fixture.control;
     fixture.node.leading = undefined;
@@ -59,7 +59,7 @@ describe("explain", () => {
 describe("plan", () => {
   const plan = (body: object) => fixture.ask("POST", "/skep/v1/services/plan", body);
 
-  test("of an update: what changes, how many tasks, and nothing is written", async () => {
+  test("shows the changes and the number of tasks of an update, and writes nothing", async () => {
     const id = await withWeb();
     await fixture.writer.update((tx) => {
       tx.put("task", aTask({ id: "t1", serviceId: id, slot: 1, nodeId: workerId, state: "RUNNING" }));
@@ -87,7 +87,7 @@ describe("plan", () => {
     expect(fixture.store.version).toBe(revision);
   });
 
-  test("of a create", async () => {
+  test("previews a new service", async () => {
     await withWeb();
     const { version: revision } = fixture.store;
     const reply = await plan({ Spec: serviceBody("new", { Mode: { Replicated: { Replicas: 2 } } }) });
@@ -116,7 +116,7 @@ describe("plan", () => {
     ["a service that is not there", { Service: "nope", Spec: serviceBody("nope") }, 404, /^service nope not found$/],
     ["an old version", { Service: "web", Version: 1, Spec: serviceBody("web") }, 500, /update out of sequence/],
     ["a rollback without history", { Service: "web", Rollback: true }, 400, /does not have a previous spec/],
-  ])("refuses %s as the call itself does", async (_, body, status, message) => {
+  ])("refuses %s, as the real request does", async (_, body, status, message) => {
     await withWeb();
     const reply = await plan(body);
     expect(reply.status).toBe(status);

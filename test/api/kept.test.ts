@@ -130,7 +130,7 @@ describe("an update by a client that is older than some fields", () => {
     },
   );
 
-  test("still changes and removes what it knows", async () => {
+  test("can still change and remove the fields that the client knows", async () => {
     const { spec, version } = await inspected();
     const sent = structuredClone(spec) as { TaskTemplate: { ContainerSpec: Json; Placement?: Json } };
     const { ContainerSpec } = sent.TaskTemplate;
@@ -151,7 +151,7 @@ describe("an update by a client that is older than some fields", () => {
     expect(JSON.stringify(changed)).not.toContain("Subpath");
   });
 
-  test("a job stays a job for a client that has no word for it", async () => {
+  test("keeps a job a job although the client does not know that mode", async () => {
     const job = { Name: "job", TaskTemplate: { ContainerSpec: { Image: "a" } }, Mode: { ReplicatedJob: {} } };
     expect((await fixture.ask("POST", "/services/create", job)).status).toBe(201);
     const version = String((await fixture.ask("GET", "/services/job")).at("Version.Index"));

@@ -17,14 +17,14 @@ beforeEach(async () => {
 const idsAsked = (): readonly string[] => swarm.asked.map(({ request }) => request.id);
 const message = ({ text }: { readonly text: string }): string => (JSON.parse(text) as { message: string }).message;
 
-describe("a write asked of a follower", () => {
-  test("reaches the leader once, and what it says comes back", async () => {
+describe("a write sent to a follower", () => {
+  test("reaches the leader once, and returns the leader's answer", async () => {
     expect(await swarm.create(1, "web")).toMatchObject({ status: 201, tookMs: 0 });
     expect(swarm.serviceNames).toEqual(["web"]);
     expect(swarm.asked).toHaveLength(1);
   });
 
-  test("a refusal is an answer: nobody is asked twice", async () => {
+  test("is not retried when the leader refuses it", async () => {
     await swarm.create(1, "web");
     expect(await swarm.create(1, "web")).toMatchObject({ status: 409 });
     expect(swarm.asked).toHaveLength(2);
@@ -34,7 +34,7 @@ describe("a write asked of a follower", () => {
     ["lost", "before it reads it"],
     ["answer lost", "after it did it"],
     ["hangs", "while it holds it"],
-  ])("whose leader is gone (%s) %s is asked of the next with the same id, and happens once", async (fate) => {
+  ])("whose leader is gone (%s) %s is retried at the next leader with the same id, and applies once", async (fate) => {
     swarm.linkFates.push(fate);
     swarm.clock.after(1_400, () => swarm.elect(2));
     swarm.clock.after(fate === "hangs" ? Number.POSITIVE_INFINITY : 1, () => swarm.depose());
@@ -46,21 +46,21 @@ describe("a write asked of a follower", () => {
     expect(JSON.parse(reply.text)).toEqual({ ID: [...swarm.store.table("service").all()][0]?.id, Warnings: null });
   });
 
-  test("a leader that was given up is told", async () => {
+  test("cancels the request at the leader that it gave up on", async () => {
     swarm.linkFates.push("hangs");
     swarm.clock.after(100, () => swarm.elect(2));
     await swarm.create(1, "web");
     expect(swarm.asked.map(({ request }) => request.closed().aborted)).toEqual([true, false]);
   });
 
-  test("the next leader may be the one that was asked", async () => {
+  test("is retried when the same manager is elected again", async () => {
     swarm.linkFates.push("answer lost");
     swarm.clock.after(50, () => swarm.elect(1));
     expect(await swarm.create(1, "web")).toMatchObject({ status: 201 });
     expect(swarm.serviceNames).toEqual(["web"]);
   });
 
-  test("a broken connection to a leader that lives is no loss: it is asked again, within milliseconds", async () => {
+  test("is retried within milliseconds when only the connection to the leader broke", async () => {
     swarm.linkFates.push("answer lost");
     const reply = await swarm.create(1, "web");
     expect(reply.status).toBe(201);
@@ -68,7 +68,7 @@ describe("a write asked of a follower", () => {
     expect(swarm.serviceNames).toEqual(["web"]);
   });
 
-  test("a manager that leads no more says so, and the call looks for the next", async () => {
+  test("goes to the next leader when a manager reports that it no longer leads", async () => {
     swarm.elect(2);
     const answer = await swarm.apis[0]?.answer({
       id: "1",
@@ -83,7 +83,7 @@ describe("a write asked of a follower", () => {
   });
 });
 
-describe("a request handed on to a manager that was just elected", () => {
+describe("a request forwarded to a newly elected manager", () => {
   const handed: ForwardedRequest = {
     id: "1",
     method: "GET",
@@ -94,7 +94,7 @@ describe("a request handed on to a manager that was just elected", () => {
     closed: () => new AbortController().signal,
   };
 
-  test("waits until it leads", async () => {
+  test("waits until that manager has started to lead", async () => {
     swarm.depose();
     swarm.clock.after(30, () => swarm.elect(1));
     const answer = await swarm.clock.finish(swarm.apis[1]?.answer(handed) ?? Promise.reject(new Error()), 1_000);
@@ -102,7 +102,7 @@ describe("a request handed on to a manager that was just elected", () => {
     expect(swarm.clock.monotonic()).toBe(30);
   });
 
-  test("goes back at once when another leads, and soon when nobody does", async () => {
+  test("is returned at once when another manager leads, and soon when there is no leader", async () => {
     swarm.depose();
     swarm.clock.after(30, () => swarm.elect(2));
     const ask = () => swarm.clock.finish(swarm.apis[1]?.answer(handed) ?? Promise.reject(new Error()), 1_000);
@@ -118,20 +118,17 @@ describe("a write at the leader", () => {
   test.each([
     ["did not happen", false],
     ["happened", true],
-  ])(
-    "that loses the lead in the middle, when the write %s, is handed to the next with the same id",
-    async (_, isApplied) => {
-      swarm.fates.push({ isApplied, fail: new UnknownOutcome() });
-      swarm.clock.after(1, () => swarm.depose());
-      swarm.clock.after(30, () => swarm.elect(2));
-      const reply = await swarm.create(0, "web", { id: "the-id" });
-      expect(reply).toMatchObject({ status: 201, tookMs: 30 });
-      expect(swarm.serviceNames).toEqual(["web"]);
-      expect(idsAsked()).toEqual(["the-id"]);
-    },
-  );
+  ])("is forwarded with the same id when leadership is lost and the write %s", async (_, isApplied) => {
+    swarm.fates.push({ isApplied, fail: new UnknownOutcome() });
+    swarm.clock.after(1, () => swarm.depose());
+    swarm.clock.after(30, () => swarm.elect(2));
+    const reply = await swarm.create(0, "web", { id: "the-id" });
+    expect(reply).toMatchObject({ status: 201, tookMs: 30 });
+    expect(swarm.serviceNames).toEqual(["web"]);
+    expect(idsAsked()).toEqual(["the-id"]);
+  });
 
-  test("is taken up by the same manager when that is elected again", async () => {
+  test("is resumed by the same manager when it is elected again", async () => {
     swarm.fates.push({ isApplied: true, fail: new UnknownOutcome() });
     swarm.clock.after(1, () => swarm.depose());
     swarm.clock.after(30, () => swarm.elect(0));
@@ -139,7 +136,7 @@ describe("a write at the leader", () => {
     expect(swarm.serviceNames).toEqual(["web"]);
   });
 
-  test("whose disk is full says that, not that leadership was lost", async () => {
+  test("reports a full disk, and not a lost leadership", async () => {
     const full = Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC" });
     swarm.fates.push({ isApplied: false, fail: new UnknownOutcome(undefined, { cause: full }) });
     swarm.clock.after(1, () => swarm.depose());
@@ -148,7 +145,7 @@ describe("a write at the leader", () => {
     expect(text).not.toContain("leadership was lost");
   });
 
-  test("and the manager ends with it: its client reads the cause all the same", async () => {
+  test("reports the cause to the client although the manager fails", async () => {
     const full = Object.assign(new Error("read-only"), { code: "EROFS" });
     swarm.fates.push({ isApplied: false, fail: new UnknownOutcome(undefined, { cause: full }) });
     swarm.clock.after(1, () => {
@@ -163,7 +160,7 @@ describe("a write at the leader", () => {
 });
 
 describe("without a leader", () => {
-  test("a write is refused after three seconds, with who answers, who does not and what to do", async () => {
+  test("a write is refused after three seconds, with the reachable managers, the unreachable managers and a remedy", async () => {
     swarm.depose();
     for (const at of [1, 2]) swarm.nodes[0]?.unreachable.add(at);
     const reply = await swarm.create(0, "web");
@@ -174,7 +171,7 @@ describe("without a leader", () => {
     );
   });
 
-  test("one that may have reached the last leader says that it may have happened", async () => {
+  test("a write that may have reached the last leader reports that it may have been applied", async () => {
     swarm.linkFates.push("answer lost");
     swarm.clock.after(1, () => swarm.depose());
     const reply = await swarm.create(1, "web");
@@ -183,7 +180,7 @@ describe("without a leader", () => {
     expect(reply.tookMs).toBeLessThanOrEqual(3_020);
   });
 
-  test("a leader that holds a write and is lost is given up after three seconds", async () => {
+  test("a write held by a lost leader fails after three seconds", async () => {
     swarm.linkFates.push("hangs");
     swarm.clock.after(10, () => swarm.depose());
     const reply = await swarm.create(1, "web");
@@ -193,7 +190,7 @@ describe("without a leader", () => {
     );
   });
 
-  test("reads come from the own store, and say how old they may be", async () => {
+  test("reads come from the local store, and say how old they may be", async () => {
     await swarm.create(0, "web");
     swarm.depose();
     const [node] = swarm.nodes;
@@ -212,7 +209,7 @@ describe("without a leader", () => {
     expect(reply.headers).not.toHaveProperty("Skep-Stale");
   });
 
-  test("a read that has to be current is refused rather than old", async () => {
+  test("a consistent read fails instead of returning stale data", async () => {
     swarm.depose();
     const reply = await swarm.ask(0, "GET", "/services", { headers: { "skep-consistency": "linearizable" } });
     expect(reply).toMatchObject({ status: 500, tookMs: 3_000 });
@@ -231,7 +228,7 @@ describe("without a leader", () => {
   test.each([
     [{ local: "pending", nodeId: "", nodeAddr: "" }],
     [{ local: "active", nodeId: "h0", nodeAddr: "", manager: "starting", managers: [] }],
-  ] as const)("a manager that comes up makes calls wait, and then says that it comes up: %j", async (state) => {
+  ] as const)("requests wait for a starting manager, and then report that it is starting: %j", async (state) => {
     const [node] = swarm.nodes;
     swarm.depose();
     if (node) Object.assign(node, { current: state, hasStore: false });
@@ -242,7 +239,7 @@ describe("without a leader", () => {
     expect(await swarm.create(0, "web")).toMatchObject({ status: 201, tookMs: 700 });
   });
 
-  test("a client that leaves ends its call", async () => {
+  test("a request is cancelled when its client disconnects", async () => {
     swarm.depose();
     const gone = new AbortController();
     swarm.clock.after(500, () => gone.abort(new Error("the client has gone")));
@@ -250,7 +247,7 @@ describe("without a leader", () => {
   });
 });
 
-test("a leader that no majority confirms leaves the refusal of a write to the next leader", async () => {
+test("a leader without a confirmed majority lets the next leader refuse a write", async () => {
   const [deposed] = swarm.nodes;
   if (deposed) deposed.readIndex = () => Promise.reject(new SwarmError("Unavailable", "this member does not lead"));
   swarm.clock.after(40, () => swarm.elect(2));
@@ -258,10 +255,10 @@ test("a leader that no majority confirms leaves the refusal of a write to the ne
   expect(swarm.asked.map(({ to }) => to)).toEqual([2]);
 });
 
-describe("a read that has to be current", () => {
+describe("a consistent read", () => {
   const current = { headers: { "skep-consistency": "linearizable" } } satisfies Partial<ForwardedRequest>;
 
-  test("asks the other managers first", async () => {
+  test("confirms leadership with the other managers first", async () => {
     let rounds = 0;
     const [leader] = swarm.nodes;
     if (leader) {
@@ -283,7 +280,7 @@ describe("a read that has to be current", () => {
     expect(swarm.asked.map(({ to }) => to)).toEqual([2]);
   });
 
-  test("does not wait for others that are silent for ever", async () => {
+  test("does not wait for ever for silent managers", async () => {
     const [alone] = swarm.nodes;
     if (alone) {
       alone.readIndex = (signal) =>
@@ -297,15 +294,15 @@ describe("a read that has to be current", () => {
   });
 });
 
-describe("bounds", () => {
-  test("a leader that never answers holds a call for 25 seconds", async () => {
+describe("time limits", () => {
+  test("a request to a leader that never answers fails after 25 seconds", async () => {
     swarm.linkFates.push("hangs");
     const reply = await swarm.create(1, "web");
     expect(reply).toMatchObject({ status: 500, tookMs: 25_000 });
     expect(message(reply)).toBe("rpc error: code = DeadlineExceeded desc = context deadline exceeded");
   });
 
-  test("leaders that come and go for ever do not hold a call for ever", async () => {
+  test("a request fails in bounded time although leaders keep changing", async () => {
     swarm.linkFates.push(...Array.from({ length: 1_000 }, () => "lost" as const));
     let next = 0;
     const flap = (): void => {
@@ -320,7 +317,7 @@ describe("bounds", () => {
     expect(swarm.asked.length).toBeLessThan(600);
   });
 
-  test("nothing is left ticking soon after the answers", async () => {
+  test("no timer is left soon after the answers", async () => {
     swarm.linkFates.push("answer lost", "lost");
     swarm.clock.after(3, () => swarm.elect(2));
     await swarm.create(1, "web");
@@ -330,7 +327,7 @@ describe("bounds", () => {
   });
 });
 
-describe("a request that was handed on", () => {
+describe("a forwarded request", () => {
   const handed = (method: string, path: string): ForwardedRequest => ({
     id: "1",
     method,
@@ -351,12 +348,12 @@ describe("a request that was handed on", () => {
     ["GET", "/v1.99/services"],
     ["GET", "/%zz"],
     ["BREW", ""],
-  ])("is only ever one for the leader: %s %s is refused", async (method, path) => {
+  ])("must be a request for the leader, so %s %s is refused", async (method, path) => {
     const answer = await swarm.apis[0]?.answer(handed(method, path));
     expect(answer).toMatchObject({ status: path.startsWith("/v1.99") ? 400 : 404 });
   });
 
-  test("a predefined network is asked of the leader under a path of our own", async () => {
+  test("for a predefined network uses one of Skep's own routes", async () => {
     const reply = await swarm.ask(1, "GET", "/networks/host", { query: "scope=swarm" });
     expect(JSON.parse(reply.text)).toMatchObject({ Name: "host", Scope: "swarm" });
     expect(swarm.asked[0]?.request.path).toBe("/skep/v1/networks/host");

@@ -61,7 +61,7 @@ function framesOf(text: string): (readonly [number, string])[] {
   return frames;
 }
 
-describe("what is asked for", () => {
+describe("log requests", () => {
   test.each([
     ["stdout=1", { stdout: true, stderr: false, follow: false, since: "", tail: undefined }],
     ["stderr=true&tail=all&since=0", { stdout: false, stderr: true, follow: false, since: "", tail: undefined }],
@@ -76,7 +76,7 @@ describe("what is asked for", () => {
     expect(asked).toEqual([{ selector: { kind: "service", id: webId }, read }]);
   });
 
-  test("a task's", async () => {
+  test("can ask for the logs of one task", async () => {
     await get("/tasks/taskofw/logs?stdout=1");
     expect(asked[0]?.selector).toEqual({ kind: "task", id: "taskofweb" });
   });
@@ -96,7 +96,7 @@ describe("what is asked for", () => {
     expect(asked).toEqual([]);
   });
 
-  test("too many readers, and a swarm without a leader, are an answer before the first byte", async () => {
+  test("fail before the first byte when there are too many readers or there is no leader", async () => {
     fixture.node.logs = () => ({
       subscribe() {
         throw new SwarmError("ResourceExhausted", "too many");
@@ -120,7 +120,7 @@ describe("lines", () => {
     expect(framesOf(text)).toEqual([[1, payload]]);
   });
 
-  test("keep their streams apart; what the driver adds stands among the ids, by key", async () => {
+  test("keep stdout and stderr apart, and list the driver's details beside the ids, sorted by key", async () => {
     parts = [aLine("one", { details: "a=1%2C2,tag=x+y" }), aLine("two", { isStderr: true })];
     const { text } = await get("/services/web/logs?stdout=1&stderr=1&details=1");
     expect(framesOf(text)).toEqual([
@@ -136,17 +136,17 @@ describe("lines", () => {
     ["/services/shell", "raw"],
     ["/tasks/taskofweb", "multiplexed"],
     ["/tasks/taskofshell", "raw"],
-  ])("of %s are called a %s stream", async (path, kind) => {
+  ])("of %s have the content type of a %s stream", async (path, kind) => {
     const { headers } = await get(`${path}/logs?stdout=1`);
     expect(headers["content-type"]).toBe(`application/vnd.docker.${kind}-stream`);
   });
 
-  test("of a terminal are bare", async () => {
+  test("of a terminal have no frame headers", async () => {
     parts = [aLine("one"), aLine("two")];
     expect((await get("/services/shell/logs?stdout=1")).text).toBe("one\r\ntwo\r\n");
   });
 
-  test("what is missing in the end is the daemon's own word, at which a client ends", async () => {
+  test("missing logs end the stream with a system error, at which a client stops", async () => {
     parts = [aLine("one"), { kind: "incomplete", text: "warning: incomplete log stream" }];
     const { text } = await get("/services/web/logs?stdout=1");
     expect(framesOf(text)[1]).toEqual([
@@ -155,7 +155,7 @@ describe("lines", () => {
     ]);
   });
 
-  test("a stream that breaks off ends with a word too, whoever gave it", async () => {
+  test("an interrupted stream also ends with a system error, whatever its cause", async () => {
     const leading = fixture.node.leading;
     fixture.node.leading = undefined;
     fixture.node.following = {
@@ -177,7 +177,7 @@ describe("lines", () => {
     expect(text).toMatch(/Error grabbing logs: .* the connection to the leader was lost: request the logs again/);
   });
 
-  test("what is missing from here on is a line of errors, so that the stream goes on; not for who wants none", async () => {
+  test("a gap is reported on stderr so that the stream continues, unless the client asked for no stderr", async () => {
     parts = [warning, aLine("one")];
     const { text } = await get("/services/web/logs?stdout=1&stderr=1&follow=1&details=1");
     expect(framesOf(text)).toEqual([

@@ -36,7 +36,7 @@ describe("leaving as a manager", () => {
     expect(managerLeaves({ reachable, total })).toBe(leaving + text);
   });
 
-  test("when nobody can be asked", () => {
+  test("when no other manager answers", () => {
     expect(managerLeaves(undefined)).toBe(`${leaving}Doing so may lose the consensus of your cluster. ${restore}`);
   });
 
@@ -46,7 +46,7 @@ describe("leaving as a manager", () => {
     managers: reachable.map((each, at) => ({ nodeId: `h${at}`, hostname: `h${at}`, addr: "", reachable: each })),
   });
 
-  test("counts as the leader counts, from a follower too", async () => {
+  test("uses the leader's count of managers, also on a follower", async () => {
     fixture.node.leading = undefined;
     fixture.node.quorum = () => quorum(true, true, true);
     const managers = ["reachable", "unreachable", "reachable"].map((Reachability) => ({
@@ -62,13 +62,13 @@ describe("leaving as a manager", () => {
     expect((await fixture.ask("POST", "/swarm/leave")).at("message")).toBe(leaving + left(1, 3) + restore);
   });
 
-  test("counts what it knows itself when there is no leader", async () => {
+  test("uses its own count of managers when there is no leader", async () => {
     fixture.node.leading = undefined;
     fixture.node.quorum = () => quorum(true, false, false);
     expect((await fixture.ask("POST", "/swarm/leave")).at("message")).toBe(leaving + left(0, 3) + restore);
   });
 
-  test("a locked node says so in words of its own", async () => {
+  test("a locked node gets a specific error", async () => {
     fixture.node.current = { local: "locked", nodeAddr: "10.0.0.1" };
     expect(await fixture.ask("POST", "/swarm/leave")).toMatchObject({
       status: 503,
@@ -78,15 +78,15 @@ describe("leaving as a manager", () => {
     });
   });
 
-  test("with force asks nobody", async () => {
+  test("with force contacts no other manager", async () => {
     fixture.node.leading = undefined;
     expect((await fixture.ask("POST", "/swarm/leave?force=1")).status).toBe(200);
     expect(fixture.node.calls).toEqual([["leave", true]]);
   });
 });
 
-describe("a node whose manager is broken while its worker goes on", () => {
-  test("says why in its status, unless it has something to say of its own", async () => {
+describe("a node whose manager has failed while its worker runs", () => {
+  test("shows the failure in its status, unless the status has another message", async () => {
     const tell = (message: string): Promise<void> =>
       fixture.writer.update((tx) => {
         const node = tx.table("node").get(managerId);
@@ -102,7 +102,7 @@ describe("a node whose manager is broken while its worker goes on", () => {
   });
 });
 
-describe("a new cluster forced", () => {
+describe("--force-new-cluster", () => {
   const force = (body: object) => fixture.ask("POST", "/swarm/init", { ForceNewCluster: true, ...body });
   const asked = (): InitOptions => fixture.node.calls.at(-1)?.[1] as InitOptions;
 
@@ -111,12 +111,12 @@ describe("a new cluster forced", () => {
     expect(asked()).toMatchObject({ forceNewCluster: true, listenAddr: "", advertiseAddr: "", dataPathAddr: "" });
   });
 
-  test("takes those that are", async () => {
+  test("uses the addresses that are given", async () => {
     await force({ ListenAddr: "0.0.0.0:4000", AdvertiseAddr: "10.0.0.9" });
     expect(asked()).toMatchObject({ listenAddr: "0.0.0.0:4000", advertiseAddr: "10.0.0.9:4000" });
   });
 
-  test("on a broken member is the way out, on a locked one is not", async () => {
+  test("recovers a failed member, but not a locked member", async () => {
     fixture.node.leading = undefined;
     fixture.node.current = { local: "error", nodeId: "n", nodeAddr: "", error: "disk" };
     expect((await force({})).status).toBe(200);
@@ -124,7 +124,7 @@ describe("a new cluster forced", () => {
     expect((await force({})).status).toBe(503);
   });
 
-  test("on a node of no swarm is a new swarm like any other", async () => {
+  test("on a node outside a swarm creates an ordinary new swarm", async () => {
     fixture.node.current = { local: "inactive" };
     expect((await force({ ListenAddr: "", AdvertiseAddr: "" })).status).toBe(400);
     expect((await force({ ListenAddr: "0.0.0.0:2377" })).status).toBe(200);
@@ -136,14 +136,14 @@ describe("locking", () => {
   test.each([
     ["in the spec", { Spec: { EncryptionConfig: { AutoLockManagers: true } } }],
     ["beside it", { AutoLockManagers: true }],
-  ])("is asked for at init %s", async (_, body) => {
+  ])("can be requested at init %s", async (_, body) => {
     fixture.node.current = { local: "inactive" };
     await fixture.ask("POST", "/swarm/init", { ListenAddr: "0.0.0.0:2377", ...body });
     const options = fixture.node.calls.at(-1)?.[1] as InitOptions;
     expect(options.spec.encryption).toEqual({ autoLockManagers: true });
   });
 
-  test("is refused an unlock key that is none, and shows the node's words for a wrong one", async () => {
+  test("refuses a malformed unlock key, and shows the node's error for a wrong key", async () => {
     fixture.node.current = { local: "locked", nodeAddr: "" };
     const unlock = (UnlockKey: string) => fixture.ask("POST", "/swarm/unlock", { UnlockKey });
     expect(await unlock("SWMKEY-1-short")).toMatchObject({ status: 400, json: { message: "invalid key string" } });
@@ -152,7 +152,7 @@ describe("locking", () => {
     expect(fixture.node.calls).toEqual([["unlock", key]]);
   });
 
-  test("every other call says that it is locked", async () => {
+  test("makes every other request report that the node is locked", async () => {
     fixture.node.leading = undefined;
     fixture.node.current = { local: "locked", nodeAddr: "10.0.0.1" };
     for (const [method, path] of [
@@ -172,7 +172,7 @@ describe("locking", () => {
 describe("a backup", () => {
   const chunk = Buffer.alloc(64 * 1024, "s");
 
-  test("is sent as it is made", async () => {
+  test("is streamed while it is made", async () => {
     fixture.node.backup = async () =>
       (async function* () {
         for (let at = 0; at < 160; at += 1) yield chunk;
@@ -182,7 +182,7 @@ describe("a backup", () => {
     expect(reply.text).toHaveLength(160 * chunk.length);
   });
 
-  test("that breaks off never looks whole", async () => {
+  test("that is interrupted never looks complete", async () => {
     fixture.node.backup = async () =>
       (async function* () {
         yield chunk;
@@ -191,7 +191,7 @@ describe("a backup", () => {
     await expect(fixture.ask("GET", "/skep/v1/backup")).rejects.toThrow(/aborted|hang up/);
   });
 
-  test("that cannot be made is an error and not a file", async () => {
+  test("that cannot be made returns an error and no file", async () => {
     fixture.node.backup = () => Promise.reject(new SwarmError("Unavailable", "nothing of its swarm yet"));
     expect(await fixture.ask("GET", "/skep/v1/backup")).toMatchObject({
       status: 503,
@@ -233,7 +233,7 @@ describe("restoring", () => {
     });
   });
 
-  test("that is refused early is answered all the same, though nothing of a large file was read", async () => {
+  test("answers an early refusal although it has not read the large file", async () => {
     fixture.node.restore = () => Promise.reject(new SwarmError("FailedPrecondition", "this is not a backup"));
     const reply = await fixture.ask("POST", "/skep/v1/restore", Buffer.alloc(8 * 1024 * 1024));
     expect(reply).toMatchObject({ status: 400, json: { message: "this is not a backup" } });
@@ -245,7 +245,7 @@ describe("restoring", () => {
     expect(damaged).toMatchObject({ status: 400, json: { message: "damaged at byte 0" } });
   });
 
-  test("from a client that dies in the middle is a file that broke off, not a shorter one", async () => {
+  test("treats an upload from a dying client as interrupted, and not as a shorter file", async () => {
     let failure: unknown;
     const failed = new Promise<void>((resolve) => {
       fixture.node.restore = async (_, backup) => {

@@ -86,7 +86,7 @@ describe.each(binaries)("docker $version", ({ path }) => {
     expect((await docker("service", "rollback", "batch")).err).toContain("does not have a previous spec");
   });
 
-  test("its tasks count from 0, the first is named by its node, and are wanted complete", async () => {
+  test("a job's tasks count from 0, the first is named after its node, and their desired state is complete", async () => {
     await create("three", "replicated-job", "--replicas", "3");
     const rows = (await docker("service", "ps", "three", "--format", "{{.Name}} {{.DesiredState}}")).out.trim();
     const shown = rows.split("\n").map((row) => row.replace(/three\.(manager|worker)0+/, "three.NODE"));
@@ -100,7 +100,7 @@ describe.each(binaries)("docker $version", ({ path }) => {
     expect(await listed("sweep")).toBe("global job|0/0 (2/2 completed)");
   });
 
-  test("a mode is for ever", async () => {
+  test("the mode of a service cannot change", async () => {
     await create("fixed", "global", "--detach");
     const spec = (await inspected("fixed", "Spec")) as object;
     const version = await inspected("fixed", "Version.Index");

@@ -187,7 +187,7 @@ describe("overlay networks (R-1111)", () => {
     await manager.writer.update((tx) => tx.delete("network", brief));
   });
 
-  test("stand where the engine has a bridge for them, with its containers", async () => {
+  test("replace the engine's bridge in lists, and show its containers", async () => {
     engine.networks = [...bridges, bridgeFor(id, "web")];
     expect(namesIn((await manager.ask("GET", "/networks")).json)).toEqual(["web", "bridge", "host", "none"]);
     const shown = {
@@ -221,7 +221,7 @@ describe("overlay networks (R-1111)", () => {
     });
   });
 
-  test("a manager without its engine shows the swarm's", async () => {
+  test("a manager without an engine shows the swarm's networks", async () => {
     const alone = await apiFixture();
     try {
       await alone.ask("POST", "/networks/create", { Name: "web", Driver: "overlay" });
@@ -233,7 +233,7 @@ describe("overlay networks (R-1111)", () => {
     }
   });
 
-  test("any manager may be asked", async () => {
+  test("every manager answers", async () => {
     const created = await follower.ask("POST", "/networks/create", { Name: "other", Driver: "overlay" });
     expect(created.status).toBe(201);
     const list = (await follower.ask("GET", "/networks")).json;
@@ -254,7 +254,7 @@ describe("overlay networks (R-1111)", () => {
     expect((await follower.ask("DELETE", `/networks/${String(created.at("Id"))}`)).status).toBe(204);
   });
 
-  test("a worker tells what its engine knows, and changes nothing", async () => {
+  test("a worker shows the networks of its engine, and changes nothing", async () => {
     expect(namesIn((await worker.ask("GET", "/networks")).json)).toEqual(["web", "bridge", "host", "none"]);
     for (const name of ["web", id, id.slice(0, 10)]) {
       expect((await worker.ask("GET", `/networks/${name}`)).json).toMatchObject({
@@ -373,7 +373,7 @@ describe("overlay networks (R-1111)", () => {
     await manager.writer.update((tx) => tx.delete("task", taskId));
   });
 
-  test("are refused in Docker's words", async () => {
+  test("are refused with Docker's messages", async () => {
     const create = async (body: object): Promise<readonly unknown[]> => {
       const reply = await manager.ask("POST", "/networks/create", body);
       return [reply.status, reply.at("message")];
@@ -408,7 +408,7 @@ describe("overlay networks (R-1111)", () => {
     expect((await manager.ask("DELETE", "/networks/plain")).status).toBe(204);
   });
 
-  test("one of the engine's with the same name makes the name ambiguous", async () => {
+  test("an engine network with the same name makes the name ambiguous", async () => {
     const before = engine.networks;
     engine.networks = [...bridges, local("a".repeat(64), "web")];
     for (const [method, message] of [
@@ -420,7 +420,7 @@ describe("overlay networks (R-1111)", () => {
     engine.networks = before;
   });
 
-  test("events tell of them, and pruning takes what nobody uses", async () => {
+  test("appear in events, and prune removes the unused networks", async () => {
     const other = await manager.ask("POST", "/networks/create", { Name: "unused", Driver: "overlay" });
     const old = await manager.ask("POST", `/networks/prune?${filters({ until: ["24h"] })}`);
     expect(old.json).toEqual({ NetworksDeleted: ["old"] });

@@ -6,7 +6,7 @@ import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import { newTask } from "../../src/model/index.js";
 import { apiFixture, type Fixture, managerId, serviceBody, workerId } from "./fixture.js";
 
-describe("trap", () => {
+describe("the quirks of Docker's API", () => {
   let fixture: Fixture;
   let serviceId = "";
   const ask: Fixture["ask"] = (...request) => fixture.ask(...request);
@@ -40,7 +40,7 @@ describe("trap", () => {
     expect(reply.text).toBe('{"message":"service nope not found"}\n');
   });
 
-  test("2: keys in any case, unknown ones ignored, null is nothing, the last of two counts, nothing may follow", async () => {
+  test("2: JSON keys match in any case, unknown keys and nulls are ignored, the last duplicate wins, and trailing data is refused", async () => {
     const body =
       '{"NAME":"no","name":"two","extra":{"a":[1]},"labels":null,"tasktemplate":{"containerspec":{"IMAGE":"busybox"}},"Mode":{"replicated":{"Replicas":2}}}';
     expect((await ask("POST", "/services/create", body)).status).toBe(201);
@@ -88,7 +88,7 @@ describe("trap", () => {
     });
   });
 
-  test("7: what comes from the cluster's store keeps its prefix", async () => {
+  test("7: errors from the cluster's store keep their prefix", async () => {
     const reply = await ask("POST", "/services/create", serviceBody("a b"));
     expect(reply.at("message")).toBe(
       "rpc error: code = InvalidArgument desc = name must be valid as a DNS name component",
@@ -128,7 +128,7 @@ describe("trap", () => {
     expect(await ask("GET", "/_ping")).toMatchObject({ status: 200, text: "OK" });
   });
 
-  test("12: /info says whether this node can be asked, and who it is", async () => {
+  test("12: /info shows this node's id and whether it is a manager", async () => {
     expect((await ask("GET", "/info")).at("Swarm")).toMatchObject({
       ControlAvailable: true,
       NodeID: managerId,
@@ -196,7 +196,7 @@ describe("trap", () => {
     ["worker", "Worker nodes can't be used"],
     ["starting", "Manager is being prepared"],
     ["locked", "Swarm is encrypted"],
-  ])("19: a node that is no manager answers 503: %s", async (kind, words) => {
+  ])("19: a node that is not a manager answers 503: %s", async (kind, words) => {
     const { current, leading } = fixture.node;
     const active = { local: "active", nodeId: "n", nodeAddr: "10.0.0.2", managers: [] } as const;
     fixture.node.leading = undefined;
@@ -213,7 +213,7 @@ describe("trap", () => {
     fixture.node.leading = leading;
   });
 
-  test("20: a network that is not there is named, with status 500", async () => {
+  test("20: a missing network is named in an error with status 500", async () => {
     const body = serviceBody("net", {
       TaskTemplate: { ContainerSpec: { Image: "a" }, Networks: [{ Target: "nope" }] },
     });
@@ -223,7 +223,7 @@ describe("trap", () => {
     });
   });
 
-  test("21: whole id, then exact name, then the start of an id that is nobody else's", async () => {
+  test("21: a lookup tries the full id, then the exact name, then a unique id prefix", async () => {
     const id = serviceId;
     expect((await ask("GET", `/services/${id}`)).at("ID")).toBe(id);
     expect((await ask("GET", "/services/Web")).at("ID")).toBe(id);
@@ -242,12 +242,12 @@ describe("trap", () => {
     await fixture.writer.update((tx) => tx.delete("node", `worker${"1".repeat(19)}`));
   });
 
-  test("22: names clash without regard to case and are found with regard to it", async () => {
+  test("22: name conflicts ignore case, but lookups do not", async () => {
     expect((await ask("POST", "/services/create", serviceBody("wEB"))).status).toBe(409);
     expect((await ask("GET", "/services/wEB")).status).toBe(404);
   });
 
-  test("23: a create moves the version by one: the first after init is 11 where init left 10", async () => {
+  test("23: a create raises the version by one, from 10 after init to 11", async () => {
     const before = fixture.store.version;
     await ask("POST", "/services/create", serviceBody("next"));
     expect((await ask("GET", "/services/next")).at("Version.Index")).toBe(before + 1);
@@ -262,7 +262,7 @@ describe("trap", () => {
     });
   });
 
-  test("25: X-Registry-Auth without credentials is taken, real ones are kept and never shown", async () => {
+  test("25: X-Registry-Auth may be empty, and real credentials are stored but never shown", async () => {
     const auth = { "X-Registry-Auth": "e30=" };
     expect((await ask("POST", "/services/create", serviceBody("auth"), auth)).status).toBe(201);
     const secret = Buffer.from('{"username":"u","password":"hunter2"}').toString("base64url");

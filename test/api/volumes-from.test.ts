@@ -64,7 +64,7 @@ test.each([
   [["second"], false],
   [["second:ro"], true],
   [["plain", "web.1.t1"], false],
-])("%j hands on only the volume", async (VolumesFrom, isReadOnly) => {
+])("%j passes on only the volume", async (VolumesFrom, isReadOnly) => {
   expect((await create({ HostConfig: { VolumesFrom } })).json).toEqual({ HostConfig: onlyData(isReadOnly) });
 });
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
-describe("the sum that CI ends with", () => {
+describe("the summary line of CI", () => {
   const good = { numPassedTests: 7, numFailedTests: 0, numPendingTests: 2, numTodoTests: 1 };
   const red = { numPassedTests: 3, numFailedTests: 2, numPendingTests: 0, numTodoTests: 0 };
 

@@ -22,7 +22,7 @@ describe("docs/limits.md", () => {
     expect(amountOf(said, name)).toBe(constantOf(read(`src/${file}`), name));
   });
 
-  test("a number that is not the code's is found", () => {
+  test("a number that differs from the code is detected", () => {
     const source =
       "/** Why. */\nexport const idleMs = 10 * 60_000;\nconst mib = 1024 * 1024;\n  segmentBytes: 8 * mib,\n";
     expect(constantOf(source, "idleMs")).toBe(amountOf("10 min", "idleMs"));
@@ -43,7 +43,7 @@ describe("docs/rules.md", () => {
 describe("docs/docker-swarm.md", () => {
   const page = read("docs/docker-swarm.md");
 
-  test("points at rules that there are", () => {
+  test("cites only rules that exist", () => {
     const rules = new Set(foundIn([read("docs/rules.md")], /^- \*\*(R-\d+)\*\*/gm));
     const cited = foundIn([page], /(R-\d+)/g);
     expect(cited.length).toBeGreaterThan(20);
@@ -54,7 +54,7 @@ describe("docs/docker-swarm.md", () => {
 describe("docs/troubleshooting.md", () => {
   const page = read("docs/troubleshooting.md");
 
-  test("lists every metric there is, and no other", () => {
+  test("lists exactly the metrics that exist", () => {
     const counted = foundIn(daemonSource(), /\.(?:counter|gauge|histogram|collected)\(\s*"(skep_\w+)"/g);
     expect(counted.length).toBeGreaterThan(10);
     expect(foundIn([page], /^\| `(skep_\w+)` \|/gm)).toEqual(counted);
@@ -72,7 +72,7 @@ describe("docs/troubleshooting.md", () => {
 });
 
 describe("every page", () => {
-  test.each(pages)("%s links to files that are there", (page) => {
+  test.each(pages)("%s links to files that exist", (page) => {
     const links = [...read(page).matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)].map(([, link = ""]) => link);
     const local = links.filter((link) => !/^\w+:/.test(link));
     expect(local.filter((link) => !existsSync(join(root, dirname(page), link)))).toEqual([]);

@@ -8,11 +8,11 @@ const root = fileURLToPath(new URL("../../src", import.meta.url));
 const files = readSources(root);
 
 describe("the source tree", () => {
-  test("keeps the rules of the house", () => {
+  test("follows the import rules", () => {
     expect(violations(files)).toEqual([]);
   });
 
-  test("was seen: files, areas and every import statement", () => {
+  test("was fully scanned: files, areas and every import statement", () => {
     expect(files.length).toBeGreaterThan(40);
     const unknown = files
       .map(({ path }) => areaOf(path))
@@ -107,7 +107,7 @@ describe("a planted violation is found", () => {
   });
 });
 
-describe("what is allowed passes", () => {
+describe("allowed imports pass", () => {
   const allowed: readonly { readonly title: string; readonly tree: Record<string, string> }[] = [
     { title: "the cli reading Docker's JSON", tree: { "cli/a.ts": 'import { x } from "../docker/index.js";' } },
     { title: "node: in a host folder", tree: { "worker/network/host/a.ts": 'import { x } from "node:net";' } },

@@ -7,7 +7,7 @@ test.each([
   ["has come true", () => Promise.resolve(), 0],
   ["has failed", () => Promise.reject(new Error("no")), 0],
   ["does neither", () => new Promise(() => {}), 2_000],
-] as const)("a wait with a bound for what %s leaves no timer behind", async (_what, promise, tookMs) => {
+] as const)("a wait with a timeout for a promise that %s leaves no timer behind", async (_what, promise, tookMs) => {
   const clock = new VirtualClock();
   await clock.finish(settledWithin(clock, 2_000, promise()), 10_000);
   expect(clock.monotonic()).toBe(tookMs);

@@ -9,7 +9,7 @@ test("a child gets the reason of its parent, also when the parent was aborted be
   expect([early.signal.reason, childController(parent.signal).signal.reason]).toEqual(["stop", "stop"]);
 });
 
-test("the parent forgets an aborted child and goes on", () => {
+test("the parent forgets an aborted child and stays active", () => {
   const { signal } = new AbortController();
   childController(signal).abort();
   expect([signal.aborted, getEventListeners(signal, "abort")]).toEqual([false, []]);

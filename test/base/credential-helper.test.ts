@@ -41,7 +41,7 @@ test.each([
   expect(error).not.toContain("hush");
 });
 
-test("a silent helper is given up", async () => {
+test("a silent helper times out", async () => {
   const asked = ask("exec sleep 100");
   await clock.advance(10_000);
   expect(await asked).toContain("did not answer within 10 s");

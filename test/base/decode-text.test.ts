@@ -24,7 +24,7 @@ describe("text is read in the encoding it was saved in", () => {
   });
 });
 
-describe("what is no such text is refused with its line, and without what stands there", () => {
+describe("invalid text is refused with its line number, and without its content", () => {
   it.each([
     ["an old code page", Buffer.from("A=1\nB=é\nC=ü", "latin1"), "line 2 is not valid UTF-8: save the file as UTF-8"],
     [

@@ -18,7 +18,7 @@ function aRoot(): string {
 
 diskContract(() => openDisk(aRoot()));
 
-test("files and folders are for their owner alone", async () => {
+test("only the owner can access files and folders", async () => {
   const root = path.join(aRoot(), "deep/down");
   const disk = openDisk(root);
   await disk.makeFolder("x");
@@ -27,11 +27,11 @@ test("files and folders are for their owner alone", async () => {
   expect([mode(""), mode("x"), mode("x/a")]).toEqual([0o700, 0o700, 0o600]);
 });
 
-test("a path out of the disk is refused", async () => {
+test("a path outside the data folder is refused", async () => {
   await expect(openDisk(aRoot()).readFile("../x")).rejects.toThrow(/inside the disk/);
 });
 
-test("what is written through is in the file under its new name, by calls that sync", async () => {
+test("a write-through syncs the data, and the file has it under its new name", async () => {
   const root = aRoot();
   const disk = openDisk(root);
   const file = await disk.open("a", { create: true });

@@ -40,7 +40,7 @@ test("a collected metric has only its current samples", async () => {
   expect(await metrics.render()).toBe(heads.join("\n"));
 });
 
-test("one name is one kind of instrument", () => {
+test("a name cannot be used for two kinds of metric", () => {
   const metrics = openMetrics();
   metrics.counter("a_total", "A.");
   expect(() => metrics.gauge("a_total", "A.")).toThrow(/a_total/);

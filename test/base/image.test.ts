@@ -48,7 +48,7 @@ describe("an image reference", () => {
     "b/a".repeat(5_000),
     "ä",
     `a@${digest}@${digest}`,
-  ])("%s is none", (text) => {
+  ])("%s is invalid", (text) => {
     expect(parseImage(text)).toBeUndefined();
   });
 });

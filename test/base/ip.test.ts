@@ -15,7 +15,7 @@ import { parseStoredIpv4, parseSubnet } from "../../src/model/index.js";
 const seeded = { seed: 1, numRuns: 5_000 };
 
 test.each(["10.1", "010.0.0.1", "0x7f.0.0.1", "999.2.3.4", "1", ":1::", "00001::", "::01.2.3.4", "1:2:3:4:5:6:7::8"])(
-  "%s is no address, as in Go",
+  "%s is not an address, as in Go",
   (text) => expect(isAddress(text)).toBe(false),
 );
 

@@ -12,7 +12,7 @@ const cases: readonly [string, Record<string, unknown>, string][] = [
   ["quotes", { text: 'say "x"=y' }, 'INFO  quotes text="say \\"x\\"=y"'],
 ];
 
-it.each(cases)("a text line reads at 3 a.m.: %s", (message, fields, expected) => {
+it.each(cases)("a text line is easy to read: %s", (message, fields, expected) => {
   const lines: string[] = [];
   openLog({ level: "info", format: "text", write: (line) => lines.push(line) }).info(message, fields);
   expect(lines.map((line) => line.replace(/^\S+ /, ""))).toEqual([`${expected}\n`]);

@@ -11,7 +11,7 @@ beforeEach(() => {
   log = { ...silentLog, info: say("info"), warn: say("warn") };
 });
 
-test("what lasts is one line when it begins and one when it is over", () => {
+test("a lasting problem logs one line when it starts and one when it ends", () => {
   const trouble = new ProblemLog({ began: "it is gone", over: "it is back" }, log);
   trouble.over();
   for (let time = 0; time < 1_000; time += 1) trouble.happened({ error: `try ${time}` });
@@ -25,7 +25,7 @@ test("what lasts is one line when it begins and one when it is over", () => {
   ]);
 });
 
-test("the same refusal of the same peer is one line an hour", async () => {
+test("the same error from the same peer is logged once an hour", async () => {
   const clock = new VirtualClock();
   const once = new ThrottledLog({ log, clock });
   for (let time = 0; time < 5; time += 1) once.warn("refused", { address: "a" });

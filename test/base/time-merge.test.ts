@@ -7,7 +7,7 @@ const lines = (...times: number[]) => times.map((time) => ({ timestamp: String(t
 const timesOf = (some: readonly { readonly timestamp: string }[]) => some.map(({ timestamp }) => Number(timestamp));
 
 describe("lines of several sources", () => {
-  test("go out in the order of time as soon as every source has shown its next one", () => {
+  test("are emitted in time order as soon as every source has shown its next line", () => {
     const merge = opened("a", "b");
     merge.push("a", lines(1, 4), 0);
     expect(merge.take(0, 10)).toEqual({ lines: [], waitMs: 100 });
@@ -18,7 +18,7 @@ describe("lines of several sources", () => {
     expect(timesOf(merge.take(0, 10).lines)).toEqual([5]);
   });
 
-  test("are held for a silent source no longer than the window, and a late one goes out late", () => {
+  test("wait at most one window for a silent source, and a late line is emitted late", () => {
     const merge = opened("a", "b");
     merge.push("a", lines(5), 0);
     expect(merge.take(99, 10)).toEqual({ lines: [], waitMs: 1 });
@@ -27,7 +27,7 @@ describe("lines of several sources", () => {
     expect(timesOf(merge.take(250, 10).lines)).toEqual([3]);
   });
 
-  test("are held longer for a source that is expected, until it shows itself or is given up", () => {
+  test("wait longer for an expected source, until it appears or times out", () => {
     const merge = opened("a");
     merge.expect("b", 0);
     merge.push("a", lines(5), 0);
@@ -44,7 +44,7 @@ describe("lines of several sources", () => {
     expect(timesOf(merge.take(1_999, 10).lines)).toEqual([6]);
   });
 
-  test("are given so many at a time", () => {
+  test("are emitted in batches of a given size", () => {
     const merge = opened("a");
     merge.push("a", lines(1, 2, 3), 0);
     expect(timesOf(merge.take(0, 2).lines)).toEqual([1, 2]);
@@ -52,7 +52,7 @@ describe("lines of several sources", () => {
     expect(merge.take(0, 2)).toEqual({ lines: [], waitMs: undefined });
   });
 
-  test("of a source that ended still go out", () => {
+  test("of a finished source are still emitted", () => {
     const merge = opened("a");
     merge.push("a", lines(1), 0);
     merge.end("a");
@@ -60,7 +60,7 @@ describe("lines of several sources", () => {
     expect(merge.isOver).toBe(true);
   });
 
-  test("whatever they are: all go out, each source's in its order, and sorted if all came at once", () => {
+  test("are all emitted in each source's order, and sorted if they all arrived at once", () => {
     const random = new SeededRandom(7);
     for (let round = 0; round < 200; round += 1) {
       const merge = new TimeMerge(options);
@@ -85,7 +85,7 @@ function opened(...names: string[]) {
 }
 
 describe("sources read into one stream", () => {
-  test("are read no further than what went out", async () => {
+  test("are not read ahead of the consumer", async () => {
     const clock = new VirtualClock();
     const stream = newStream(clock, 10);
     let given = 0;
@@ -103,7 +103,7 @@ describe("sources read into one stream", () => {
     expect(given).toBeLessThanOrEqual(12);
   });
 
-  test("wait while their share of what is held for the order is used up", async () => {
+  test("pause while their share of the sorting buffer is full", async () => {
     const clock = new VirtualClock();
     const stream = newStream(clock, 80);
     let given = 0;
@@ -124,7 +124,7 @@ describe("sources read into one stream", () => {
     await first;
   });
 
-  test("end the stream with their last line once no more are to come", async () => {
+  test("end the stream after their last line when no more sources are expected", async () => {
     const stream = newStream(new VirtualClock());
     void stream.attach("a", batches(lines(1), lines(3)));
     void stream.attach("b", batches(lines(2)));
@@ -134,7 +134,7 @@ describe("sources read into one stream", () => {
     expect(new Set(read)).toEqual(new Set([1, 2, 3]));
   });
 
-  test("reject with their own error, and the others go on", async () => {
+  test("fail with their own error, while the other sources continue", async () => {
     const stream = newStream(new VirtualClock());
     const failing = stream.attach(
       "a",
@@ -167,4 +167,4 @@ test.each([
   ["2026-11-20T14:43:29Z", "1795185809.000000001"],
   ["2026-11-20T14:43:29.5Z", "1795185809.500000001"],
   ["nonsense", ""],
-])("what comes after %s is asked for since %s", (timestamp, since) => expect(secondsAfter(timestamp)).toBe(since));
+])("the lines after %s are requested with since %s", (timestamp, since) => expect(secondsAfter(timestamp)).toBe(since));

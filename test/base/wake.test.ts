@@ -4,7 +4,7 @@ import { VirtualClock } from "../../src/sim/index.js";
 
 const never = new AbortController().signal;
 
-test("a ring before the wait is heard, and heard once", async () => {
+test("a notification before the wait is delivered exactly once", async () => {
   const wake = new Wake();
   wake.ring();
   wake.ring();
@@ -17,7 +17,7 @@ test("a ring before the wait is heard, and heard once", async () => {
   expect(heard).toBe(false);
 });
 
-test("a wait with a bound ends without a ring, and leaves no timer after one", async () => {
+test("a wait with a timeout ends without a notification, and leaves no timer after a notification", async () => {
   const clock = new VirtualClock();
   const wake = new Wake();
   await clock.finish(wake.waitAtMost(clock, 100, never), 200);

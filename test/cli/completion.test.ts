@@ -30,8 +30,8 @@ async function offered(words: readonly string[], transport = cluster): Promise<r
 
 const words = (lines: readonly string[]): readonly string[] => lines.map((line) => line.split("\t")[0] ?? "");
 
-describe("commands and flags are those of the command tree", () => {
-  it("the nouns, the verbs that stand alone, and help", async () => {
+describe("completion offers the commands and flags of the command tree", () => {
+  it("nouns, top-level verbs and help", async () => {
     const expected = [...nouns, ...topVerbs].map(({ name, about }) => `${name}\t${about}`);
     expect(await offered([""])).toEqual([...expected, "help\tHelp about any command"]);
   });
@@ -45,14 +45,14 @@ describe("commands and flags are those of the command tree", () => {
     }
   });
 
-  it("those of the daemon are in its own bundle", async () => {
+  it("the daemon's flags come from the daemon's bundle", async () => {
     expect(await offered(["daemon", "--"])).toContain("--tlsverify\trequire client certificates on TCP sockets");
     expect(await offered(["daemon", "--log-format", ""])).toEqual(["text", "json"]);
     expect(await offered(["daemon", "--data-dir", ""])).toEqual([":files"]);
   });
 });
 
-describe("what comes next", () => {
+describe("the next word", () => {
   it.each<[string, readonly string[]]>([
     ["node update --role ", ["worker", "manager"]],
     ["node update --role=", ["--role=worker", "--role=manager"]],
@@ -111,8 +111,8 @@ function prefixed(flag: string): (word: string) => string {
   return (word) => `--${flag}=${word}`;
 }
 
-describe("nothing is offered, and soon, by a daemon that", () => {
-  it("is not there", async () => {
+describe("completion quickly offers nothing when the daemon", () => {
+  it("is not running", async () => {
     const nobody = async (): Promise<never> => {
       throw Object.assign(new Error("connect ENOENT"), { code: "ENOENT" });
     };

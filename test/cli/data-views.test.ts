@@ -55,7 +55,7 @@ describe("service plan", () => {
   });
 });
 
-test("stack plan tells of a renamed volume, and of the data of a service that goes", async () => {
+test("stack plan reports a renamed volume, and the data of a removed service", async () => {
   const { skep } = await start("pin");
   const run = (verb: string, volume: string, service = "db") =>
     skep(`stack ${verb} --prune --resolve-image=never shop`, {

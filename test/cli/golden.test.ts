@@ -20,7 +20,7 @@ function withoutDataPolicy(help: string): string {
   return help.replace(/ +--data-policy [^)]*\)\n/, "");
 }
 
-describe("the same calls, the same output as docker", () => {
+describe("skep sends the same requests and prints the same output as docker", () => {
   it.each(recordings())("%s", async (_, recording) => {
     const { transport, missing } = replay(recording.exchanges);
     const world = fakeWorld({
@@ -38,7 +38,7 @@ describe("the same calls, the same output as docker", () => {
     expect(missing()).toEqual([]);
   });
 
-  it("has something to compare", () => {
+  it("recordings exist", () => {
     expect(recordings().length).toBeGreaterThan(40);
   });
 });
@@ -51,7 +51,7 @@ const recordedRows = JSON.parse(
 /** Unlike docker, skep publishes a port on one address. host-access.test.ts has these cases. */
 const rows = recordedRows.filter(([, , , error]) => !error.endsWith("hostip is not supported"));
 
-describe("service create takes and refuses what docker takes and refuses, in its words", () => {
+describe("service create accepts and refuses the same input as docker, with the same messages", () => {
   it.each(rows.map((row) => [`${row[0]} ${JSON.stringify(row[1])}`, row] as const))("%s", async (_, row) => {
     const [flags, value, exit, error, calls] = row;
     const seen: string[] = [];
@@ -87,7 +87,7 @@ const pages = JSON.parse(readFileSync(new URL("./fixtures/help.json", import.met
   string
 >;
 
-describe("help pages read as docker's", () => {
+describe("help pages match docker's", () => {
   it.each(Object.entries(pages))("%s", async (command, page) => {
     const world = fakeWorld({ transport: daemon(() => answer(404, {})) });
     expect(await runCli([...command.split(" "), "--help"], world)).toBe(0);

@@ -37,7 +37,7 @@ async function run(argv: readonly string[], answers: Readonly<Record<string, unk
   return { exit, out: world.out(), err: world.err(), calls };
 }
 
-it("shows the kept revisions, and which of them count", async () => {
+it("shows the kept revisions, and marks those in use", async () => {
   const { out } = await run(["service", "history", "web"], { "GET /skep/v1/services/web/history": history });
   expect(out).toBe(
     "REV       CREATED             IMAGE        CHANGED               MARK\n" +
@@ -55,7 +55,7 @@ it("prints them as JSON, a line each", async () => {
 
 const service = { ID: "s1", Version: { Index: 9 }, Spec: { Name: "web" } };
 
-it("goes back to the revision asked for, from the version it saw", async () => {
+it("rolls back to the requested revision, based on the version that it read", async () => {
   const { exit, out, calls } = await run(["service", "rollback", "-d", "--to", "3", "web"], {
     "GET /services/web": service,
     "POST /skep/v1/services/s1/rollback": { Warnings: null },
@@ -64,7 +64,7 @@ it("goes back to the revision asked for, from the version it saw", async () => {
   expect(calls.at(-1)).toBe("POST /skep/v1/services/s1/rollback?to=3&version=9");
 });
 
-it("tells a node how long its drain waits", async () => {
+it("sets a node's drain timeout", async () => {
   const { exit, calls } = await run(["node", "update", "--availability", "drain", "--drain-timeout", "5m", "h1"], {
     "GET /nodes/h1": aNode(1),
     "POST /nodes/node1/update": {},

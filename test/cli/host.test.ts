@@ -6,7 +6,7 @@ import { tlsFiles } from "../../src/cli/tls.js";
 import type { Address } from "../../src/cli/world.js";
 import { answer, daemon, fakeWorld } from "./support/world.js";
 
-describe("which daemon", () => {
+describe("choosing the daemon", () => {
   it.each([
     ["-H before all", ["unix:///a"], { SKEP_HOST: "unix:///b", DOCKER_HOST: "unix:///c" }, "unix:///a"],
     ["SKEP_HOST next", undefined, { SKEP_HOST: "unix:///b", DOCKER_HOST: "unix:///c" }, "unix:///b"],
@@ -65,7 +65,7 @@ describe("which daemon", () => {
   });
 });
 
-describe("nobody there", () => {
+describe("no daemon listens", () => {
   it.each([
     ["ENOENT", "Cannot connect to the Skep daemon at unix:///x.sock. Is the skep daemon running?\n"],
     ["ECONNREFUSED", "Cannot connect to the Skep daemon at unix:///x.sock. Is the skep daemon running?\n"],
@@ -85,7 +85,7 @@ describe("nobody there", () => {
   });
 });
 
-describe("an answer that is none", () => {
+describe("an invalid answer", () => {
   it.each([
     [500, "<html>", "Error response from daemon: <html>\n"],
     [500, { message: "boom" }, "Error response from daemon: boom\n"],
@@ -118,7 +118,7 @@ describe("versions", () => {
     return paths;
   };
 
-  it("assumes no version of a daemon that answers with a failure", async () => {
+  it("assumes no version when the daemon answers with an error", async () => {
     const paths: string[] = [];
     const world = fakeWorld({
       transport: async (_, { path }) => {
@@ -131,7 +131,7 @@ describe("versions", () => {
     expect(world.err()).toContain("answered 502 when it was asked for its API version");
   });
 
-  it("speaks the lower of both, an old one where none is named, a pinned one when told", async () => {
+  it("uses the lower of both versions, an old version if the daemon names none, or the pinned version", async () => {
     expect(await pathsWith({ "api-version": "1.41" })).toEqual(["/_ping", "/v1.41/services"]);
     expect(await pathsWith({ "api-version": "1.99" })).toEqual(["/_ping", "/v1.50/services"]);
     expect(await pathsWith({})).toEqual(["/_ping", "/v1.24/services"]);

@@ -76,7 +76,7 @@ async function run(
 describe("service explain", () => {
   const answers = { "GET /skep/services/web/explain": explanation };
 
-  it("tells what waits, where it is refused, and what would help", async () => {
+  it("shows the waiting tasks, the nodes that refuse them, and a remedy", async () => {
     const reply = await run(["service", "explain", "web"], answers);
     expect(reply).toMatchObject({ exit: 0, err: "" });
     expect(reply.out).toBe(
@@ -91,7 +91,7 @@ describe("service explain", () => {
     );
   });
 
-  it("paints only on a terminal, and not where colour is not wanted", async () => {
+  it("uses colour only on a terminal, and only if colour is wanted", async () => {
     const painted = await run(["service", "explain", "web"], answers, { isTerminal: true });
     expect(painted.out).toContain("\x1b[32mconstraint ok\x1b[0m");
     expect(painted.out).toContain("\x1b[31mport: 8080/tcp is held by old-web.1\x1b[0m");
@@ -106,7 +106,7 @@ describe("service explain", () => {
     expect(part.out).toBe("2\n");
   });
 
-  it("says that there is no such service", async () => {
+  it("reports an unknown service", async () => {
     expect(await run(["service", "explain", "nope"], answers)).toMatchObject({
       exit: 1,
       out: "",
@@ -114,7 +114,7 @@ describe("service explain", () => {
     });
   });
 
-  it("tells failures, updates, jobs and nodes without a task in their own words", async () => {
+  it("has specific texts for failures, updates, jobs and nodes without a task", async () => {
     const told: Explanation = {
       ...explanation,
       Waits: [],
@@ -221,7 +221,7 @@ describe("service plan", () => {
   };
   const answers = { "GET /services/web": aService(), "POST /skep/services/plan": plan };
 
-  it("says what changes, how, and how to do it", async () => {
+  it("shows the changes, their effect, and the command that applies them", async () => {
     const reply = await run(
       ["service", "plan", "web", "--update-order", "start-first", "--no-resolve-image", "--image", "nginx:1.29"],
       answers,
@@ -243,7 +243,7 @@ describe("service plan", () => {
     );
   });
 
-  it("asks about exactly what the update would send, and changes nothing", async () => {
+  it("sends exactly the spec that the update would send, and changes nothing", async () => {
     const asked = await run(["service", "plan", "--image", "nginx:2", "--no-resolve-image", "web"], answers);
     const done = await run(["service", "update", "-d", "--image", "nginx:2", "--no-resolve-image", "web"], {
       ...answers,
@@ -255,7 +255,7 @@ describe("service plan", () => {
     expect(asked.calls.filter((call) => call.startsWith("POST"))).toHaveLength(1);
   });
 
-  it("of a new service: create --plan sends what create would, and creates nothing", async () => {
+  it("create --plan sends the spec that create would send, and creates nothing", async () => {
     const planned: Plan = {
       ...plan,
       Action: "create",
@@ -279,7 +279,7 @@ describe("service plan", () => {
     );
   });
 
-  it("warns of what would wait, node by node", async () => {
+  it("warns of tasks that would wait, node by node", async () => {
     const waiting: Plan = {
       ...plan,
       Changes: [],
@@ -298,7 +298,7 @@ describe("service plan", () => {
     ]);
   });
 
-  it("says that there is no such service, as JSON what the daemon said", async () => {
+  it("reports an unknown service, and prints the daemon's answer as JSON", async () => {
     expect(await run(["service", "plan", "nope"], answers)).toMatchObject({ exit: 1, err: "no such service: nope\n" });
     const json = await run(["service", "plan", "--force", "--format", "json", "web"], answers);
     expect(JSON.parse(json.out)).toEqual(plan);
@@ -322,7 +322,7 @@ describe("service ps", () => {
     expect(await run(["service", "ps", ...flags, "web"], answers, options)).toMatchObject({ exit: 0, err });
   });
 
-  it("shows what a task waits for where it has no error of its own", async () => {
+  it("shows why a task waits if the task has no error", async () => {
     expect((await run(["service", "ps", "web"], answers)).out).toContain('"no suitable node"');
   });
 });
@@ -336,7 +336,7 @@ describe("system status", () => {
     State: "active",
     Engine: { Address: "e", Version: "28" },
   };
-  it("tells what tasks wait for, and since when any fails", () => {
+  it("shows why tasks wait, and since when tasks have been failing", () => {
     const Waiting = [
       { Stage: "scheduler", Count: 2, OldestSince: "2026-11-20T12:00:00Z" },
       { Stage: "node", Count: 1, OldestSince: "2026-11-20T12:00:31Z" },

@@ -64,7 +64,7 @@ describe("service logs", () => {
     expect(world.out()).toBe(line);
   });
 
-  it("shows what the logger added with --details, the ids left out", async () => {
+  it("shows the log driver's details with --details, without the ids", async () => {
     const { world } = logWorld([frame(1, `${details},tag=a%20b x\n`)]);
     expect(await runCli(["service", "logs", "--details", "web"], world)).toBe(0);
     expect(world.out()).toBe("web.1.task1@h1     | tag=a b x\n");
@@ -84,7 +84,7 @@ describe("service logs", () => {
     expect(world.err()).toMatch(text);
   });
 
-  it("goes on when a task was forgotten meanwhile, and ends the stream when it fails", async () => {
+  it("continues when a task was deleted meanwhile, and closes the stream when it fails", async () => {
     let stream: AbortSignal | undefined;
     const broken = [frame(1, `${details} one\n`), new TextEncoder().encode("no frame, no ids at all")];
     const world = fakeWorld({

@@ -50,7 +50,7 @@ const ok = (body: unknown) => () => answer(200, body);
 const done = () => answer(200, undefined);
 
 describe("swarm unlock", () => {
-  it("sends the first line of what is piped in, and says nothing", async () => {
+  it("sends the first line of standard input, and prints nothing", async () => {
     const reply = await run(
       ["swarm", "unlock"],
       { "GET /info": ok(info("locked")), "POST /swarm/unlock": done },
@@ -68,7 +68,7 @@ describe("swarm unlock", () => {
     expect({ exit: reply.exit, err: reply.err }).toEqual({ exit: 1, err });
   });
 
-  it("shows the daemon's words for a wrong key, and never the key", async () => {
+  it("shows the daemon's error for a wrong key, and never the key", async () => {
     const reply = await run(
       ["swarm", "unlock"],
       {
@@ -85,7 +85,7 @@ describe("swarm unlock", () => {
 });
 
 describe("the unlock key", () => {
-  it("is shown with what to do, or alone", async () => {
+  it("is shown with instructions, or alone", async () => {
     const answers = { "GET /swarm/unlockkey": ok({ UnlockKey: key }) };
     expect((await run(["swarm", "unlock-key"], answers)).out).toBe(unlockText);
     expect((await run(["swarm", "unlock-key", "-q"], answers)).out).toBe(`${key}\n`);
@@ -156,7 +156,7 @@ describe("swarm init --force-new-cluster", () => {
 describe("node ls", () => {
   const broken = "the manager on this node is broken: no space left on device";
 
-  it("says who leads, who can be reached and who cannot", async () => {
+  it("shows the leader, and the reachable and unreachable managers", async () => {
     const managers = [
       { Leader: true, Reachability: "reachable", Addr: "10.0.0.1:2377" },
       { Reachability: "reachable", Addr: "10.0.0.2:2377" },
@@ -180,14 +180,14 @@ describe("a swarm without a leader", () => {
   const message =
     "rpc error: code = Unknown desc = The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.\n1 of 3 answers (h1); unreachable: h2 (10.0.0.2:2377) since 09:20:11 UTC.";
 
-  it("is told of in the daemon's words, whole", async () => {
+  it("is reported with the daemon's full message", async () => {
     const reply = await run(["service", "rm", "web"], { "DELETE /services/web": answer(500, { message }) });
     expect(reply).toMatchObject({ exit: 1, err: `Error response from daemon: ${message}\n` });
   });
 });
 
 describe("system backup", () => {
-  it("writes what the daemon sends, and warns of what it is", async () => {
+  it("writes the daemon's backup, and warns about its contents", async () => {
     const written = new Map<string, string>();
     const reply = await run(["system", "backup", "/b"], { "GET /skep/v1/backup": ok("x".repeat(2048)) }, { written });
     expect(reply).toMatchObject({ exit: 0, out: "Swarm state written to /b (2KiB).\n" });
@@ -260,7 +260,7 @@ describe("system restore", () => {
     expect(reply.out + reply.err + reply.calls.join()).not.toContain(key);
   });
 
-  it("of a file that is not there says so", async () => {
+  it("reports a missing file", async () => {
     const reply = await run(["system", "restore", "/none"], {}, { files });
     expect(reply).toMatchObject({ exit: 1, err: "open /none: no such file or directory\n", calls: [] });
   });

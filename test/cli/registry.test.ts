@@ -12,7 +12,7 @@ const sentFor = async (files: Readonly<Record<string, string>>, env = {}) => {
   return { auth, err: world.err() };
 };
 
-test("a login file that cannot be read is told, and nothing of it is shown; none at all is no login", async () => {
+test("an unreadable login file is reported without its content, and a missing file means no login", async () => {
   expect(await sentFor({})).toEqual({ auth: {}, err: "" });
   expect(await sentFor({ "/c/config.json": '{"auths":{"r.example:5000":{"auth":"YTpzZWNyZXQ="' })).toEqual({
     auth: {},
@@ -32,7 +32,7 @@ test.each(["https://r.example:5000", "http://r.example:5000/", "https://r.exampl
 );
 
 test.each(["r.example", "https://r.example:50001", "https://other.example/r.example:5000"])(
-  "the login under %s stays away from this registry",
+  "the login under %s is not sent to this registry",
   async (key) => expect((await sentFor({ "/c/config.json": auths(key, "s") })).auth).toEqual({}),
 );
 

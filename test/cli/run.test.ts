@@ -9,7 +9,7 @@ async function run(argv: readonly string[], options: Partial<FakeWorldOptions> =
   return { exit, out: world.out(), err: world.err() };
 }
 
-describe("only Skep", () => {
+describe("commands that need Skep", () => {
   const plain = daemon((_, path) =>
     answer(200, path === "/version" ? { Components: [{ Name: "Engine", Version: "28" }] } : []),
   );
@@ -27,11 +27,11 @@ describe("only Skep", () => {
     expect(err).toMatch(/^this is a Docker Engine, not Skep\.\nStart 'skep daemon'/);
   });
 
-  it("version works there too", async () => {
+  it("version also works at a plain engine", async () => {
     expect((await run(["version"], { env, transport: plain })).exit).toBe(0);
   });
 
-  it("Skep is known by the version it says with every answer", async () => {
+  it("Skep is recognised by the version header of its answers", async () => {
     const asked: string[] = [];
     const { exit } = await run(["service", "ls"], {
       env,
@@ -46,7 +46,7 @@ describe("only Skep", () => {
   });
 });
 
-describe("a command or flag that is not there", () => {
+describe("an unknown command or flag", () => {
   const docker = (command: string) => `Use the docker CLI: docker -H unix:///run/skep/skep.sock ${command}`;
 
   it.each<[string, readonly string[]]>([
@@ -84,7 +84,7 @@ describe("a command or flag that is not there", () => {
 });
 
 describe("the daemon", () => {
-  it("gets its command line as it is", async () => {
+  it("gets its command line unchanged", async () => {
     const seen: (readonly string[])[] = [];
     const world = fakeWorld({ transport: daemon(() => answer(404, {})) });
     const exit = await runCli(["daemon", "--data-dir", "/x", "--help", "-H", "unix:///y"], {
@@ -102,7 +102,7 @@ describe("the daemon", () => {
 });
 
 describe("waiting", () => {
-  it("says after a second for what", async () => {
+  it("prints the reason after a second", async () => {
     let release = (): void => undefined;
     const world = fakeWorld({
       transport: async (_, { path }) => {
@@ -125,7 +125,7 @@ describe("waiting", () => {
   });
 });
 
-it("never shows a stack, and shows one on request", async () => {
+it("shows a stack trace only on request", async () => {
   const transport = async (): Promise<never> => {
     throw new TypeError("odd");
   };
@@ -165,7 +165,7 @@ describe("system status", () => {
     Warnings: ["two managers can lose none"],
   };
 
-  it("tells the cluster, its tasks and this node in a few lines", async () => {
+  it("summarises the cluster, its tasks and this node in a few lines", async () => {
     const { exit, out } = await run(["system", "status"], { transport: daemon(() => answer(200, status)) });
     expect(exit).toBe(0);
     expect(out).toBe(
@@ -180,7 +180,7 @@ describe("system status", () => {
     );
   });
 
-  it("speaks of a node that is in no cluster and has no engine", async () => {
+  it("describes a node that is in no cluster and has no engine", async () => {
     const { Node } = status;
     const alone = {
       Node: {
@@ -203,7 +203,7 @@ describe("system status", () => {
     expect(told.out).toContain("this node is locked, and starts no containers until 'skep swarm unlock'");
   });
 
-  it("tells a worker's place in its cluster", async () => {
+  it("shows a worker's membership", async () => {
     const Member = {
       ClusterID: "q7d8e9f0a1b2c3d4",
       Managers: ["10.0.0.1:2377", "10.0.0.2:2377"],

@@ -81,7 +81,7 @@ describe("a replacement that no node can take", () => {
       "tty: true, deploy: {replicas: 3, placement: {max_replicas_per_node: 1}}",
       2,
     ],
-  ])("%s is no loss", async (_, before, after, running) => {
+  ])("%s does not count as a lost task", async (_, before, after, running) => {
     const { cluster, stack, containers } = await start();
     await stack("deploy -d", web(before));
     await cluster.advance(10_000);

@@ -214,7 +214,7 @@ describe("deploy", () => {
     expect(cluster.store.version).toBe(version);
   });
 
-  test("removes a service only with --prune, and hands its port on", async () => {
+  test("removes a service only with --prune, and frees its port for another service", async () => {
     const { deploy, containersOf } = await start();
     await deploy(fileOf("old: {image: a, ports: [80:80]}"), "-d");
     expect((await deploy(fileOf("new: {image: a}"), "-d")).err).toContain("shop_old is not in the file: --prune");
@@ -222,7 +222,7 @@ describe("deploy", () => {
     expect([containersOf("old").length, containersOf("new").length]).toEqual([0, 1]);
   });
 
-  test("takes back the keys that a file no longer has", async () => {
+  test("removes the keys that a file no longer has", async () => {
     const { deploy, skep } = await start();
     const keys =
       "privileged: true, shm_size: 1m, mem_limit: 9m, memswap_limit: 20m, mem_swappiness: 1, oom_score_adj: 3";

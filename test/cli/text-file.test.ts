@@ -33,7 +33,7 @@ const swarm = {
 
 const create = ["service", "create", "-d", "--no-resolve-image"];
 
-describe("a text file in UTF-16 is read as what it says", () => {
+describe("a text file in UTF-16 is decoded", () => {
   it("--env-file", async () => {
     const { body } = await bodyOf([...create, "--env-file", "x.env", "img"], {
       files: { "x.env": utf16("A=1\r\n# Kommentar\r\n\tNAME=Zoë") },
@@ -63,7 +63,7 @@ describe("a text file in UTF-16 is read as what it says", () => {
   });
 });
 
-describe("what cannot be read names the file", () => {
+describe("an error for an unreadable file names the file", () => {
   it.each([
     [
       "an old code page",

@@ -35,7 +35,7 @@ afterEach(() => {
 });
 
 describe("HTTP over a unix socket", () => {
-  it("sends bodies with their length in bytes and hands the answer on as it comes", async () => {
+  it("sends bodies with their length in bytes, and streams the answer", async () => {
     const send = httpTransport();
     const address = { kind: "unix", path: path.join(folder, "s.sock") } as const;
     const response = await send(address, { method: "POST", path: "/x?a=b", headers: {}, body: '{"ü":1}' });
@@ -49,14 +49,14 @@ describe("HTTP over a unix socket", () => {
     expect(seen).toEqual([{ method: "POST", url: "/x?a=b", body: '{"ü":1}', length: "8" }]);
   });
 
-  it("rejects with the system's code where nobody listens", async () => {
+  it("rejects with the system's error code when nothing listens", async () => {
     const missing = { kind: "unix", path: path.join(folder, "none.sock") } as const;
     await expect(httpTransport()(missing, { method: "GET", path: "/", headers: {} })).rejects.toMatchObject({
       code: "ENOENT",
     });
   });
 
-  it("stops when told to", async () => {
+  it("stops when the signal aborts", async () => {
     const stop = new AbortController();
     stop.abort(new Error("enough"));
     const address = { kind: "unix", path: path.join(folder, "s.sock") } as const;
@@ -65,7 +65,7 @@ describe("HTTP over a unix socket", () => {
     ).rejects.toThrow();
   });
 
-  it("gives up a daemon that falls silent, and waits where it may be silent", async () => {
+  it("times out a silent daemon, unless the request allows silence", async () => {
     const address = { kind: "unix", path: path.join(folder, "s.sock") } as const;
     const call = { method: "GET", headers: {} };
     const send = httpTransport();

@@ -195,7 +195,7 @@ describe("warnings", () => {
     ["data:/d:Z", "only Z is ignored"],
     ["data:/d:rshared", "only the propagation is ignored"],
     ["data:/d:fast", 'only the unknown option "fast" is ignored'],
-  ])("the mount %s is not called ignored", async (mount, text) => {
+  ])("the mount %s is not reported as ignored", async (mount, text) => {
     const { container, warnings } = await read(web(`volumes: ['${mount}']`, "volumes: {data: }"));
     expect(container?.Mounts).toMatchObject([{ Target: "/d" }]);
     expect(warnings).toEqual(line(`services.web.volumes[0]: ${text}`));
@@ -210,7 +210,7 @@ describe("warnings", () => {
   });
 });
 
-describe("braces that are no template", () => {
+describe("braces that are not a template", () => {
   const service = (lines: string) => `services:\n  web:\n    image: a\n    ${lines}`;
 
   test.each<[string | FileSet, string]>([

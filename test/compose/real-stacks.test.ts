@@ -91,7 +91,7 @@ describe.skipIf(!hasPublicStacks)(`real stacks ${whereAbsent}`, () => {
     }
   });
 
-  test("mail-geek is no YAML", async () => {
+  test("mail-geek is invalid YAML", async () => {
     await expect(loadReal("mail-geek")).rejects.toThrow(/^mail-geek.yml:33: invalid YAML: .*Check the indentation/);
   });
 });

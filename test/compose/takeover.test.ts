@@ -67,13 +67,13 @@ describe("several files", () => {
     ]);
   });
 
-  test("an edit of the later file is no such change", async () => {
+  test("an edit of the later file is not reported as such a change", async () => {
     const files = { "/app/over": web("user: you, environment: [A=3]") };
     const stock = web("user: me, environment: [A=2]");
     expect(await warningsOf(stock, web("environment: [A=1]"), files, ["-", "over"])).toEqual([]);
   });
 
-  test("an override file is named only if Skep reads it unasked", async () => {
+  test("an override file is named only if Skep reads it by default", async () => {
     const files = { "/app/compose.yaml": web("user: me"), "/app/compose.override.yaml": web("user: root") };
     expect(await warningsOf(web("user: me"), "", files, [])).toEqual([
       expect.stringMatching(/\(user\).* does not read compose.override.yaml/),

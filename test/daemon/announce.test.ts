@@ -11,7 +11,7 @@ const member: Standing = {
   ownAddr: "10.0.0.1:2377",
 };
 
-describe("a manager asks to be taken in", () => {
+describe("a manager registers with the leader", () => {
   test.each([
     ["is a member under its address", {}, false],
     ["is none yet", { isMember: false }, true],
@@ -56,7 +56,7 @@ describe("a manager asks to be taken in", () => {
     return { clock, asked, events, stop: () => life.abort(new Error("stopped")), run };
   }
 
-  test("until one answers, with growing pauses; then it asks no more", async () => {
+  test("with growing pauses until a manager answers, and then stops", async () => {
     const down = (): Error => new SwarmError("Unavailable", "nobody there");
     const { clock, asked, events, stop, run } = aManager([down, down, down]);
     await clock.advance(60_000);
@@ -67,7 +67,7 @@ describe("a manager asks to be taken in", () => {
     expect(await run).toBe("stopped");
   });
 
-  test("and becomes another member when this one was removed for good", async () => {
+  test("and becomes a new member if it was removed permanently", async () => {
     const { clock, events, stop } = aManager([() => new SwarmError("AlreadyExists", "it was a member before")]);
     await clock.advance(50);
     expect(events).toEqual(["replaced"]);

@@ -61,7 +61,7 @@ async function startAgain(node: TestNode): Promise<TestNode> {
 
 const isConnected = ({ node }: TestNode): boolean => node.member?.isConnected === true;
 
-test("three managers and a worker go on by themselves, and the leader knows the new certificates", async () => {
+test("three managers and a worker recover by themselves, and the leader knows the new certificates", async () => {
   const worker = await joined("worker");
   await joined("manager");
   await joined("manager");
@@ -82,7 +82,7 @@ test("three managers and a worker go on by themselves, and the leader knows the 
   await expect.poll(() => again.every(recorded)).toBe(true);
 });
 
-test("one of three goes on alone when it is forced to", async () => {
+test("one of three managers continues alone when it is forced to", async () => {
   await joined("manager");
   const third = await joined("manager");
   await offFor100Days(managers);
@@ -92,7 +92,7 @@ test("one of three goes on alone when it is forced to", async () => {
   await expect.poll(() => identityOf(again)?.isInForce).toBe(true);
 });
 
-test("a manager that was removed while it was off gets nothing, not even with a certificate it signs for itself", async () => {
+test("a manager that was removed while it was off gets no access, even with a certificate that it signs itself", async () => {
   await joined("manager");
   const third = await joined("manager");
   const nodeId = identityOf(third)?.nodeId ?? "";

@@ -19,7 +19,7 @@ it("uses the defaults when no flag is given", () => {
   });
 });
 
-it("serves the sockets that were handed to it, unless it is told otherwise", () => {
+it("serves inherited sockets, unless a flag names other addresses", () => {
   const handed = [
     { kind: "fd", fd: 3 },
     { kind: "fd", fd: 4 },
@@ -51,11 +51,11 @@ it.each([
   ["10.0.0.9", { host: "10.0.0.9", port: 0 }],
   ["10.0.0.9:2400", { host: "10.0.0.9", port: 2400 }],
   ["fd00::9", { host: "fd00::9", port: 0 }],
-])("a node that has moved is told so: --advertise-addr %s", (text, expected) => {
+])("a node that has moved accepts its new address: --advertise-addr %s", (text, expected) => {
   expect(parseDaemonFlags(["--advertise-addr", text]).advertiseAddr).toEqual(expected);
 });
 
-it("takes several addresses, with TLS on those that leave the machine", () => {
+it("takes several addresses, and uses TLS on those that other machines can reach", () => {
   const options = parseDaemonFlags(
     "-H unix:///a.sock --host tcp://10.0.0.1:2376 --tlsverify --tlscacert ca --tlscert crt --tlskey key --metrics-addr [::1]:9323".split(
       " ",

@@ -21,7 +21,7 @@ function links(addrs: string[]) {
   return { clock, events, all, addrs };
 }
 
-test("every other manager is connected to before it leads, and again when that broke", async () => {
+test("a manager connects to every other manager in advance, and reconnects after a break", async () => {
   const { clock, events } = links(["a", "b"]);
   await clock.advance(0);
   expect(events).toEqual(["link1 → a", "link2 → b"]);
@@ -29,7 +29,7 @@ test("every other manager is connected to before it leads, and again when that b
   expect(events.slice(2)).toEqual(["link1 → a", "link2 → b"]);
 });
 
-test("who is a manager no more is let go, and at the end all are", async () => {
+test("the connection to a demoted manager is closed, and all are closed at shutdown", async () => {
   const { clock, events, all, addrs } = links(["a", "b"]);
   await clock.advance(0);
   addrs.pop();
@@ -40,7 +40,7 @@ test("who is a manager no more is let go, and at the end all are", async () => {
   expect(clock.pending).toBe(0);
 });
 
-test("the link to a leader is the one that was made before", async () => {
+test("a new leader is reached over the existing connection", async () => {
   const { clock, all } = links(["a"]);
   await clock.advance(0);
   expect(all.to("a")).toBe(all.to("a"));

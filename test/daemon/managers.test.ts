@@ -31,7 +31,7 @@ const idOf = ({ node }: TestNode): string => {
   return "nodeId" in state ? state.nodeId : "";
 };
 
-test("a node that joins with a manager's token is a manager that can be asked when the join returns", async () => {
+test("a node that joins with a manager's token answers as a manager when the join returns", async () => {
   const second = await nodes.start();
   await second.join(first, "manager");
   expect(managerOf(second)).toBe("ready");
@@ -41,7 +41,7 @@ test("a node that joins with a manager's token is a manager that can be asked wh
   await expect.poll(() => reachable()).toBe(2);
 });
 
-test("one that does not say where it is finds out by itself", async () => {
+test("a node that gives no address detects its own address", async () => {
   const second = await nodes.start();
   await second.join(first, "manager", { advertiseAddr: "" });
   const row = first.node.localControl()?.view.table("node").get(idOf(second));
@@ -64,7 +64,7 @@ describe("a crash while joining", () => {
   test.each([
     ["before it has a place in the consensus", 2],
     ["when its log has begun, before anybody knows of it", 3],
-  ])("%s: it goes on when it is started again", async (_title, nth) => {
+  ])("%s: the join continues after a restart", async (_title, nth) => {
     const dies = await nodes.start(undefined, dyingAt(nth));
     await expect(dies.join(first, "manager")).rejects.toThrow("the process died");
     await dies.stop();
@@ -74,7 +74,7 @@ describe("a crash while joining", () => {
     await expect.poll(() => reachable()).toBe(2);
   });
 
-  test("before it remembers anything: it is of no swarm", async () => {
+  test("before anything is stored: the node is in no swarm", async () => {
     const dies = await nodes.start(undefined, dyingAt(1));
     await expect(dies.join(first, "manager")).rejects.toThrow("the process died");
     await dies.stop();
@@ -84,7 +84,7 @@ describe("a crash while joining", () => {
   });
 });
 
-test("two of three are gone: the third goes on alone when it is forced to, with all it had, and another joins it", async () => {
+test("after the loss of two of three managers, a forced new cluster keeps all data and accepts a new manager", async () => {
   const [second, third] = [await nodes.start(), await nodes.start()];
   await second.join(first, "manager");
   await third.join(first, "manager");
@@ -100,7 +100,7 @@ test("two of three are gone: the third goes on alone when it is forced to, with 
   await expect.poll(() => reachable()).toBe(2);
 });
 
-test("a forced manager that died before it had written the others off goes on forcing at its next start", async () => {
+test("a manager that crashed while it forced a new cluster finishes that at its next start", async () => {
   const [second, third] = [await nodes.start(), await nodes.start()];
   await second.join(first, "manager");
   await third.join(first, "manager");
@@ -121,7 +121,7 @@ test("a forced manager that died before it had written the others off goes on fo
   await after.close();
 });
 
-test("only a manager can be forced to go on alone", async () => {
+test("only a manager can force a new cluster", async () => {
   const worker = await nodes.start();
   await worker.join(first, "worker");
   await expect(worker.init({ forceNewCluster: true })).rejects.toThrow(/only a manager can force/);

@@ -87,8 +87,8 @@ async function* pieces(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += 1_000) yield bytes.subarray(at, at + 1_000);
 }
 
-describe("a swarm that is lost", () => {
-  test("is made again of its backup, on a folder that had none, and survives the next start", async () => {
+describe("a lost swarm", () => {
+  test("is restored from its backup into an empty folder, and survives a restart", async () => {
     const { nodeId, backup } = await lostSwarm(false);
     const restored = await start();
     expect(await restore(restored, backup)).toBe(nodeId);
@@ -100,7 +100,7 @@ describe("a swarm that is lost", () => {
     expect((await restored.state.membership())?.raftId).toBe(raftId);
   });
 
-  test("and was locked is locked again, from the first file on", async () => {
+  test("that was locked is restored locked, and no file is written unencrypted", async () => {
     const { backup, key } = await lostSwarm(true);
     expect(key).toMatch(/^SWMKEY-1-/);
     const restored = await start();
@@ -112,7 +112,7 @@ describe("a swarm that is lost", () => {
   });
 });
 
-test("a locked node that is started again is what it was as soon as it has the key", async () => {
+test("a locked node resumes its role after a restart as soon as it has the key", async () => {
   const { backup, key } = await lostSwarm(true);
   const first = await start();
   const nodeId = await restore(first, backup, key);
@@ -150,7 +150,7 @@ describe("a restore that fails", () => {
     expect(daemon.node.state()).toMatchObject({ local: "active" });
   });
 
-  test("because the node is in a swarm changes nothing of that", async () => {
+  test("because the node is in a swarm leaves that swarm unchanged", async () => {
     const { backup } = await lostSwarm(false);
     const daemon = await start();
     const nodeId = await restore(daemon, backup);

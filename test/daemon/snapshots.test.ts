@@ -26,7 +26,7 @@ async function update({ node }: TestNode, raft: { snapshotInterval: number; keep
   await control?.cluster.update(`update ${updates}`, cluster?.meta?.version ?? 0, spec, rotate);
 }
 
-test("are honoured, also when they change", async () => {
+test("the swarm's snapshot settings apply, also after a change", async () => {
   const first = await nodes.start();
   await first.init();
   const second = await nodes.start();

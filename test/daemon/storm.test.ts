@@ -141,7 +141,7 @@ describe("a thousand agents that lose their leader at once", () => {
     { perSecond: 50, behind: "one address", withinMs: 30_000, wasted: 0.1 },
   ];
   test.each(table)(
-    "are back as fast as a manager that serves $perSecond a second can, behind $behind, and nearly nothing it does is in vain",
+    "reconnect as fast as a manager that serves $perSecond a second allows, behind $behind, with little wasted work",
     async ({ perSecond, behind, withinMs, wasted }) => {
       const { clock, doors, backAtMs } = aStorm(perSecond, (agent) => (behind === "one address" ? "nat" : `n${agent}`));
       await clock.runUntil(() => backAtMs.length === agentsCount, 10 * withinMs, "all sessions");
@@ -152,7 +152,7 @@ describe("a thousand agents that lose their leader at once", () => {
   );
 
   test.each([1_000, 200, 50])(
-    "do not keep managers of %d handshakes a second apart: a line of Raft stands within the second it has",
+    "do not keep managers with %d handshakes a second from opening a Raft connection within one second",
     async (perSecond) => {
       const { clock, doors } = aStorm(perSecond, (agent) => `n${agent}`);
       await clock.advance(600);
@@ -163,7 +163,7 @@ describe("a thousand agents that lose their leader at once", () => {
   );
 
   // A naive strategy: all handshakes begin at once, an attempt ends after 2 s, and the next follows within 1 s.
-  test("never came back when all handshakes began at once and agents gave up after 2 s", async () => {
+  test("never reconnect if all handshakes start at once and agents time out after 2 s", async () => {
     const clock = new VirtualClock();
     const random = new SeededRandom(7);
     const processor = new Processor(clock, 200);

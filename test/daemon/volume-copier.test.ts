@@ -54,7 +54,7 @@ describe.skipIf(process.geteuid?.() !== 0)(...needs(treePrograms, "the copier, a
     ["changed attributes", "setfattr -x user.colour .; setfacl -b large; chown -h 9 absolute fifo; chmod 700 d"],
     ["a new hard link", "ln large y/large"],
     ["a new hole and a shorter file", "truncate -s 100M sparse; truncate -s 10 large"],
-  ])("the final pass brings %s without starting again", async (_title, change) => {
+  ])("the final pass copies %s without starting again", async (_title, change) => {
     const { source, target, copy, seen } = await rig(
       `${makeTree} mkdir x y; echo 1 > x/f; echo 2 > y/f; touch -r x/f y/f x y`,
     );
@@ -144,7 +144,7 @@ describe.skipIf(process.geteuid?.() !== 0)(...needs(treePrograms, "the copier, a
     expect(sh(target, "cat file")).toBe("live\n");
   });
 
-  test("refuses what cannot move, with the node and the reason", async () => {
+  test("refuses a volume that cannot move, with the node and the reason", async () => {
     const { a, b, copy, levels } = await rig();
     a.use("data", "running");
     await expect(copy(true)).rejects.toThrow("node a: container db.1 runs on volume data");

@@ -42,7 +42,7 @@ function unpacked(bytes: Buffer) {
   return { into, result: unpack(into, { ...step, pipe }) };
 }
 
-test("an archive gives back its facts, and any cut or changed byte is refused", () => {
+test("an archive returns its metadata, and any truncation or changed byte is refused", () => {
   const at = fc.nat({ max: archive.length - 1 });
   const property = fc.property(at, fc.integer({ min: 100, max: 5_000 }), (index, pieceBytes) => {
     expect(checked(archive, pieceBytes)).toEqual(facts);

@@ -6,8 +6,8 @@ import { onRealHosts } from "./support/on-real-hosts.js";
 const FAULTS_MS = Number(process.env["SKEP_CHAOS_MS"] ?? 30_000);
 const seed = Number(process.env["SKEP_CHAOS_SEED"] ?? Date.now() % 2 ** 31);
 
-onRealHosts("five managers under faults, written to all the time", () => {
-  test(`seed ${seed}: every answer fits into one order, and all hold the same in the end`, async () => {
+onRealHosts("five managers under faults and constant writes", () => {
+  test(`seed ${seed}: the history is linearizable, and all managers have the same state in the end`, async () => {
     const report = await runChaos({ seed, forMs: FAULTS_MS, say: (line) => console.log(line) });
     console.log(`seed ${seed}: ${JSON.stringify(report)}`);
     expect(report.operations).toBeGreaterThan(FAULTS_MS / 300);

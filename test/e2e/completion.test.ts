@@ -60,7 +60,7 @@ const shells = [
 ];
 
 describe.each(shells)("$shell", ({ shell, command, setUp }) => {
-  test(...needs([shell, "script"], "completes what is typed"), async () => {
+  test(...needs([shell, "script"], "completes the typed words"), async () => {
     await using terminal = new Terminal(command);
     await terminal.type(`PS1='re''ady> '; ${setUp}\n`, "ready> ");
     for (const [typed, completed] of lines) {
@@ -71,7 +71,7 @@ describe.each(shells)("$shell", ({ shell, command, setUp }) => {
   });
 });
 
-test(...needs(["fish"], "fish offers the same, and says what each is"), async () => {
+test(...needs(["fish"], "fish offers the same words, with descriptions"), async () => {
   const typed = [...lines.map(([line]) => line), "skep -H unix:///nobody service ps s"];
   const asked = typed.map((line) => `complete -C '${line}'; echo .`).join("; ");
   const { stdout } = await run(["fish", "--no-config", "-c", `skep completion fish | source; ${asked}`], { env });

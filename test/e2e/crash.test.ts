@@ -43,7 +43,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test(`killed ${kills} times at random moments, it is right after every restart`, async () => {
+test(`a daemon that is killed ${kills} times at random moments has the right state after every restart`, async () => {
   const restarts: number[] = [];
   for (let round = 0; round < kills; round += 1) {
     const stop = new AbortController();

@@ -18,7 +18,7 @@ import { onRealHosts } from "./support/on-real-hosts.js";
 useDemoFolder();
 
 describe("npm run demo, without a Docker Engine", () => {
-  test("stays up for the stock CLI until Ctrl-C, and that is a good end", async () => {
+  test("keeps running for the stock CLI until Ctrl-C, and then exits with 0", async () => {
     const demo = new Demo(noEngine, []);
     await demo.said("Ctrl-C cleans everything up.", storyMs);
     expect(demo.output).toMatch(/export DOCKER_HOST=unix:\/\/\/.*m1\.sock/);
@@ -27,7 +27,7 @@ describe("npm run demo, without a Docker Engine", () => {
     nothingIsLeft();
   });
 
-  test("fails when a step is not seen, tells why, and keeps only the logs", async () => {
+  test("fails with the reason when a step does not happen, and keeps only the logs", async () => {
     const demo = new Demo(noEngine, ["--once"]);
     await demo.said("A service of 3 replicas", storyMs);
     kill("m1");
@@ -68,7 +68,7 @@ onRealHosts("npm run demo, with a Docker Engine", () => {
     engine.expectOnlyOtherContainer();
   });
 
-  test("leaves only logs when its manager is killed under it", async () => {
+  test("leaves only logs when its manager is killed", async () => {
     const demo = new Demo(engine.address(), ["--once"]);
     await demo.said("A worker dies", storyMs);
     expect(engine.containers().length).toBeGreaterThan(1);

@@ -14,7 +14,7 @@ const steps = [
 useDemoFolder();
 
 describe("npm run demo, without a Docker Engine", () => {
-  test("tells the whole story on the embedded engine, and says that it does", async () => {
+  test("runs all steps on the embedded engine, and names that engine", async () => {
     const demo = new Demo(noEngine, ["--once"]);
     expect(await demo.ended(storyMs), demo.output).toBe(0);
     expect(demo.output).toContain(`No Docker Engine answers at ${noEngine}: the demo runs on the embedded engine`);
@@ -26,7 +26,7 @@ describe("npm run demo, without a Docker Engine", () => {
 onRealHosts("npm run demo, with a Docker Engine", () => {
   const engine = useEngine();
 
-  test("tells the whole story on it", async () => {
+  test("runs all steps on the Docker Engine", async () => {
     const demo = new Demo(engine.address(), ["--once"]);
     expect(await demo.ended(storyMs), demo.output).toBe(0);
     expect(demo.output).toContain(`The demo runs on the Docker Engine at ${engine.address()}`);

@@ -9,7 +9,7 @@ const clis = await dockerClis();
 const waitMs = 60_000;
 
 onRealHosts("the stock docker CLI", () => {
-  test("there is more than one version of it to try", () => {
+  test("at least one version of the CLI is installed", () => {
     console.log(`docker CLIs: ${clis.map(({ path, version }) => `${version} (${path})`).join(", ")}`);
     expect(clis.length).toBeGreaterThan(0);
   });

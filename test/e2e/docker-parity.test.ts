@@ -130,7 +130,7 @@ onRealHosts("Docker's answers", { timeout: 240_000 }, () => {
     await soon(async () => expect(await lookUp(worker, "box", "cache")).toEqual([ip]));
   });
 
-  test("--volumes-from a task hands on its mounts without its secrets and configs", async () => {
+  test("--volumes-from a task passes on its mounts without its secrets and configs", async () => {
     const task = await taskOn(manager, "site");
     expect(await docker(manager, `exec ${task} sh -c`, "echo kept >/data/file; cat /run/secrets/token")).toBe("hush");
     const script =

@@ -30,7 +30,7 @@ if (why) {
     };
   });
 
-  describe("docker: what only a real engine does", () => {
+  describe("docker: behaviour of a real engine", () => {
     let dockerd: Dockerd;
     let engine: DockerEngine;
     const signal = new AbortController().signal;
@@ -51,18 +51,18 @@ if (why) {
       return id;
     };
 
-    test("a command that is not there is named in the engine's words", async () => {
+    test("a missing command is reported with the engine's message", async () => {
       await expect(start("nowhere", ["/no/such/program"])).rejects.toThrow(/\/no\/such\/program.*no such file/);
     });
 
-    test("a line longer than the engine's pieces comes whole, with one time", async () => {
+    test("a line longer than the engine's log chunks arrives whole, with one timestamp", async () => {
       const id = await start("long", ["sh", "-c", "head -c 50000 /dev/zero | tr '\\0' x; echo; echo end"]);
       const lengths: number[] = [];
       for await (const { line } of engine.logs(id, { follow: true }, signal)) lengths.push(line.length);
       expect(lengths).toEqual([50_000, 3]);
     });
 
-    test("a process killed for its memory shows it", async () => {
+    test("a process that is killed for lack of memory is reported as such", async () => {
       const limit = { Memory: 8 * 1024 * 1024, MemorySwap: 8 * 1024 * 1024 };
       const id = await start("hungry", ["sh", "-c", "x=a; while true; do x=$x$x; done"], { HostConfig: limit });
       for await (const _ of engine.logs(id, { follow: true }, signal));
@@ -70,7 +70,7 @@ if (why) {
       expect(container?.state).toMatchObject({ kind: "exited", exitCode: 137, oomKilled: true });
     });
 
-    test("a frozen engine fails its callers within the bound, and answers again", async () => {
+    test("calls to a frozen engine time out, and work again afterwards", async () => {
       dockerd.freeze();
       const startMs = performance.now();
       await expect(engine.info(signal)).rejects.toMatchObject({ kind: "Unavailable" });
@@ -79,7 +79,7 @@ if (why) {
       await engine.info(signal);
     });
 
-    test("ten containers, four at a time: how many a second", async () => {
+    test("ten containers start, four at a time", async () => {
       const names = Array.from({ length: 10 }, (_, n) => `rate-${n}`);
       const startMs = performance.now();
       const lane = async (): Promise<void> => {

@@ -58,7 +58,7 @@ onRealHosts("service exec", () => {
     expect(new Set(places.map(([, node]) => node))).toEqual(new Set(["h1", "h2", "h3"]));
   });
 
-  test("keeps the outputs apart, ends with the exit code, and logs who asked but no values", async () => {
+  test("keeps stdout and stderr apart, returns the exit code, and logs the caller but no values", async () => {
     const args = [
       "-u",
       "7",

@@ -10,7 +10,7 @@ const BROKEN = 150;
 /** The creates at each manager. Some begin before the leader goes, and some after. */
 const CREATES = 8;
 
-onRealHosts("the leader of three managers goes", () => {
+onRealHosts("the leader of three managers stops", () => {
   let managers: Managers;
   let load: WriteLoad;
 
@@ -30,32 +30,37 @@ onRealHosts("the leader of three managers goes", () => {
     { what: "stopped", go: (leader) => ended(leader, "SIGTERM") },
   ];
 
-  test.each(strokes)("$what: the others take writes again, and each create makes one service", async ({ what, go }) => {
-    const leader = await managers.untilHealthy();
-    const others = managers.all.filter((host) => host !== leader);
-    load.close([leader.name]);
-    const creates = others.flatMap((door) =>
-      Array.from({ length: CREATES }, (_, at) => createOne(door, `${what.split(" ")[0]}-${door.name}-${at}`, 10 * at)),
-    );
-    await sleep(30);
-    const from = performance.now();
-    const back = await go(leader);
-    const isAccepted = (): boolean =>
-      load.writes.some(({ outcome, begunAt }) => outcome === "yes" && begunAt > from + back.tookMs);
-    await eventually(isAccepted, { what: "a write is accepted", withinMs: BACK_MS, everyMs: 5 });
-    expect((await managers.leader(others[0]))?.name).not.toBe(leader.name);
-    const made = await Promise.all(creates);
-    await back.heal();
-    const leaderNow = await managers.untilHealthy();
-    const { json } = await leaderNow.http.ok("GET", "/services");
-    for (const { name, id } of made) {
-      const found = (json as readonly { ID: string; Spec: { Name: string } }[]).filter(
-        ({ Spec }) => Spec.Name === name,
+  test.each(strokes)(
+    "$what: the other managers accept writes again, and each create makes one service",
+    async ({ what, go }) => {
+      const leader = await managers.untilHealthy();
+      const others = managers.all.filter((host) => host !== leader);
+      load.close([leader.name]);
+      const creates = others.flatMap((door) =>
+        Array.from({ length: CREATES }, (_, at) =>
+          createOne(door, `${what.split(" ")[0]}-${door.name}-${at}`, 10 * at),
+        ),
       );
-      expect(found.map(({ ID }) => ID)).toEqual([id ?? expect.any(String)]);
-    }
-    load.close([]);
-  });
+      await sleep(30);
+      const from = performance.now();
+      const back = await go(leader);
+      const isAccepted = (): boolean =>
+        load.writes.some(({ outcome, begunAt }) => outcome === "yes" && begunAt > from + back.tookMs);
+      await eventually(isAccepted, { what: "a write is accepted", withinMs: BACK_MS, everyMs: 5 });
+      expect((await managers.leader(others[0]))?.name).not.toBe(leader.name);
+      const made = await Promise.all(creates);
+      await back.heal();
+      const leaderNow = await managers.untilHealthy();
+      const { json } = await leaderNow.http.ok("GET", "/services");
+      for (const { name, id } of made) {
+        const found = (json as readonly { ID: string; Spec: { Name: string } }[]).filter(
+          ({ Spec }) => Spec.Name === name,
+        );
+        expect(found.map(({ ID }) => ID)).toEqual([id ?? expect.any(String)]);
+      }
+      load.close([]);
+    },
+  );
 
   test(`${BROKEN} connections between managers break: there is no election`, async () => {
     const leader = await managers.untilHealthy();
@@ -68,7 +73,7 @@ onRealHosts("the leader of three managers goes", () => {
     expect(highestTerm(managers)).toBe(term);
   });
 
-  test("a manager stops though another one is paused and answers nothing", async () => {
+  test("a manager can stop while another manager is frozen", async () => {
     const leader = await managers.untilHealthy();
     const [paused, stopped] = managers.all.filter((host) => host !== leader);
     if (paused === undefined || stopped === undefined) throw new Error("there are three");
@@ -82,7 +87,7 @@ onRealHosts("the leader of three managers goes", () => {
     load.close([]);
   });
 
-  test("in the end nothing that was acknowledged is gone", async () => {
+  test("no acknowledged write is lost", async () => {
     await load.stop();
     const { acknowledged, lost, belied } = await load.account(await managers.untilHealthy());
     expect(acknowledged).toBeGreaterThan(100);

@@ -20,7 +20,7 @@ let stoppedAtMs = 0;
 /** The number of lines in the log of h4's daemon. */
 let linesBeforeKill = 0;
 
-onRealHosts("going away", () => {
+onRealHosts("a node goes away", () => {
   const manager = () => hosts.host(1);
   const [h2, h3, h4] = [() => hosts.host(2), () => hosts.host(3), () => hosts.host(4)];
   const tell = (what: string, tookMs: number): void => console.log(`${what}: ${Math.round(tookMs)} ms`);
@@ -34,7 +34,7 @@ onRealHosts("going away", () => {
   });
   afterAll(() => hosts?.end());
 
-  test("SIGTERM: the daemon restarts; its node is ready and says so, its tasks are kept, nothing new comes", async () => {
+  test("SIGTERM: the node stays ready with a restart message, keeps its tasks and gets no new tasks", async () => {
     const before = await idsOf(h2());
     expect(await h2().killDaemon("SIGTERM")).toBe(0);
     await eventually(async () => (await statusOf("h2")).message.startsWith("daemon restarting since "), {
@@ -65,7 +65,7 @@ onRealHosts("going away", () => {
     await totalBecomes(3, [h2(), h3(), h4()]);
   });
 
-  test("silence: down after 3 s and replaced; back again, its surplus is stopped", async () => {
+  test("silence: the node is down after 3 s and its tasks are replaced; on its return the surplus tasks stop", async () => {
     const pinned = [
       "--name",
       "pinned",
@@ -119,7 +119,7 @@ onRealHosts("going away", () => {
     expect(await totalOn([h2(), h3(), h4()])).toBe(3);
   });
 
-  test("leave: replaced at once, its containers are gone; joined again it is a new node", async () => {
+  test("leave: the tasks are replaced at once and the containers removed; after a new join it is a new node", async () => {
     await spread();
     const from = performance.now();
     await h2().skep(["swarm", "leave"]);
@@ -134,7 +134,7 @@ onRealHosts("going away", () => {
     await spread();
   });
 
-  test("an engine that is killed: its node says so at once and gets nothing new, and keeps its tasks for 15 s", async () => {
+  test("a killed engine: the node reports it at once, gets no new tasks, and keeps its tasks for 15 s", async () => {
     stoppedAtMs = performance.now();
     linesBeforeKill = h4().daemon.log(10_000).split("\n").length - 1;
     // Meanwhile, the daemon of h3 is stopped and does not come back.
@@ -156,7 +156,7 @@ onRealHosts("going away", () => {
     expect((await statusOf("h3")).state).toBe("ready");
   });
 
-  test("and is ready again with its engine: what was replaced meanwhile is stopped", async () => {
+  test("the node is ready again when its engine returns, and stops the tasks that were replaced", async () => {
     await h4().startEngine();
     await isReady("h4");
     await eventually(async () => (await totalOn([h2(), h4()])) === 3, {
@@ -169,7 +169,7 @@ onRealHosts("going away", () => {
     expect(lines.filter((line) => /docker\.sock|ECONNREFUSED|ENOENT/.test(line)).length).toBeLessThanOrEqual(2);
   });
 
-  test("SIGTERM and not back within 30 s: replaced; back again, its surplus is stopped", async () => {
+  test("SIGTERM without a return in 30 s: the tasks are replaced; on its return the surplus tasks stop", async () => {
     await eventually(async () => (await statusOf("h3")).state === "down", { what: "h3 is down", withinMs: 40_000 });
     const downMs = performance.now() - stoppedAtMs;
     tell("SIGTERM → DOWN", downMs);

@@ -54,7 +54,7 @@ onRealHosts("real hosts", () => {
     });
   });
 
-  test("an image made of this machine's Node serves, and stops when asked", async () => {
+  test("an image built from this machine's Node serves requests, and stops on request", async () => {
     await using hosts = await startHosts(1, { images: [nodeWeb] });
     const host = hosts.host(1);
     await host.docker(["run", "-d", "--name", "server", "-p", "8080:80", nodeWeb.name], { to: "engine" });
@@ -83,7 +83,7 @@ onRealHosts("real hosts", () => {
     }
   });
 
-  test("hosts die with the process that started them, and the next run removes what is left", async () => {
+  test("hosts end with the process that started them, and the next run removes the leftovers", async () => {
     const script = fileURLToPath(new URL("support/killed-run.ts", import.meta.url));
     const killed = spawn(process.execPath, ["scripts/run.mjs", script], { stdio: ["ignore", "pipe", "inherit"] });
     const said = await new Promise<string>((resolve) =>

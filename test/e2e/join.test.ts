@@ -33,7 +33,7 @@ onRealHosts("joining and leaving", () => {
   });
   afterAll(() => hosts?.end());
 
-  describe("a join that cannot be is refused", () => {
+  describe("an invalid join is refused", () => {
     const at = () => `${manager().address}:2377`;
     test.each([
       ["a wrong token", () => [wrongSecret(token), at()], /A valid join token is necessary to join this cluster/],
@@ -52,7 +52,7 @@ onRealHosts("joining and leaving", () => {
       expect(await localState(joiner())).toBe("inactive ");
     });
 
-    test("Docker's CLI says the same", async () => {
+    test("Docker's CLI prints the same error", async () => {
       const join = ["swarm", "join", "--token", foreignToken, at()];
       const { stderr } = await joiner().docker(join, { to: "skep", mayFail: true });
       expect(stderr).toContain("Error response from daemon: ");
@@ -80,7 +80,7 @@ onRealHosts("joining and leaving", () => {
     });
   });
 
-  test("the right token lets it in; a second join and a second init are refused", async () => {
+  test("a node joins with the right token, and a second join or init is refused", async () => {
     await join(joiner());
     for (const host of [joiner(), manager()]) {
       const again = await host.skep(["swarm", "join", "--token", token, `${manager().address}:2377`], {
@@ -93,7 +93,7 @@ onRealHosts("joining and leaving", () => {
     expect(await nodeStates(manager())).toEqual({ h1: "Ready Active", h2: "Ready Active" });
   });
 
-  test("a rotated token is refused, the new one is good", async () => {
+  test("a rotated token is refused, and the new token works", async () => {
     await leave();
     const old = token;
     token = (await manager().skep(["swarm", "join-token", "--rotate", "-q", "worker"])).stdout.trim();
@@ -107,7 +107,7 @@ onRealHosts("joining and leaving", () => {
     expect(await nodeStates(manager())).toEqual({ h1: "Ready Active", h2: "Ready Active" });
   });
 
-  test("node rm refuses a node that is ready; with --force it is out, its containers stop and it says why", async () => {
+  test("node rm refuses a ready node; with --force the node is removed, stops its containers and logs why", async () => {
     await manager().skep(["node", "update", "--availability", "drain", "h1"]);
     await manager().skep(["service", "create", "-d", "--name", "web", "--stop-grace-period", "1s", "web:1"]);
     await untilRunning(hosts, "web", 1, 15_000);
@@ -132,7 +132,7 @@ onRealHosts("joining and leaving", () => {
     expect(Object.keys(await nodeStates(manager()))).toEqual(["h1"]);
   });
 
-  test("it is refused after a restart, too, and comes back as a new node after leaving", async () => {
+  test("a removed node is still refused after a restart, and joins as a new node after leaving", async () => {
     await joiner().killDaemon("SIGKILL");
     await joiner().startDaemon();
     await eventually(async () => /removed/.test(await localState(joiner())), {
@@ -146,7 +146,7 @@ onRealHosts("joining and leaving", () => {
     expect(await joiner().containers()).toHaveLength(1);
   });
 
-  test("removed while its daemon is away, it hears so when it is back and stops its containers", async () => {
+  test("a node that was removed while its daemon was down stops its containers when it returns", async () => {
     await joiner().killDaemon("SIGKILL");
     await eventually(async () => (await nodeStates(manager()))["h2"] === "Down Active", {
       what: "h2 is down",
@@ -167,7 +167,7 @@ onRealHosts("joining and leaving", () => {
     await join(joiner());
   });
 
-  test("a worker that leaves while its manager is silent is free at once", async () => {
+  test("a worker leaves at once although its manager is silent", async () => {
     await joiner().linkDown();
     const from = performance.now();
     await joiner().skep(["swarm", "leave"]);

@@ -49,7 +49,7 @@ onRealHosts("locked managers and backups", () => {
     await untilRunning(hosts, "web", 4, comesUpMs);
   });
 
-  test("a manager that is started again is locked until it is given the key; its containers run on", async () => {
+  test("a restarted manager is locked until it gets the key, and its containers keep running", async () => {
     const containers = await idsOn(host(2));
     await host(2).killDaemon();
     await host(2).startDaemon();
@@ -90,7 +90,7 @@ onRealHosts("locked managers and backups", () => {
     await untilRunning(hosts, "web", 4, comesUpMs);
   });
 
-  test("a backup of a locked swarm, made while it works, shows nothing without the key", async () => {
+  test("a backup of a running locked swarm is unreadable without the key", async () => {
     before = await seen(host(1));
     await host(1).skep(["system", "backup", backupOf(host(1))]);
     expect((await host(1).exec(["stat", "-c", "%a", backupOf(host(1))])).stdout.trim()).toBe("600");
@@ -107,7 +107,7 @@ onRealHosts("locked managers and backups", () => {
     expect((await host(2).skep(["swarm", "unlock-key"], { mayFail: true })).stderr).toContain("no unlock key is set");
   });
 
-  test("when all managers are lost the swarm is restored where one was: ids are the same, no container notices", async () => {
+  test("a swarm that lost all managers is restored on one of their hosts with the same ids, and no container restarts", async () => {
     const containers = [...(await idsOn(host(1))), ...(await idsOn(host(4)))];
     for (const number of [1, 2, 3]) await host(number).killDaemon();
     await wipe(host(1));
@@ -140,7 +140,7 @@ onRealHosts("locked managers and backups", () => {
     expect(await managerStates(host(1))).toEqual({ h1: "Leader", h2: "", h3: "", h4: "" });
   });
 
-  test("a manager of before that comes back with its disk is a worker, and promoted as any other", async () => {
+  test("a former manager that returns with its disk becomes a worker, and can be promoted", async () => {
     await host(3).startDaemon();
     await eventually(async () => (await states(host(1)))["h3"] === "Ready", {
       what: "h3 is back",
@@ -158,7 +158,7 @@ onRealHosts("locked managers and backups", () => {
     await host(3).killDaemon();
   });
 
-  test("the same backup makes the swarm again at another address", async () => {
+  test("the same backup restores the swarm at another address", async () => {
     await host(1).killDaemon();
     await wipe(host(2));
     await host(2).startDaemon();

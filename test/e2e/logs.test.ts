@@ -43,7 +43,7 @@ onRealHosts("service logs", () => {
   });
   afterAll(() => hosts?.end());
 
-  test.each(clis)("$name shows every task's lines, named, each in its order", async (cli) => {
+  test.each(clis)("$name shows the lines of every task in order, with the task's name", async (cli) => {
     const { stdout, stderr } = await logs(cli, "web");
     const lines = stdout.split("\n").filter((line) => line.includes("line "));
     expect(lines).toHaveLength(30);
@@ -89,13 +89,13 @@ onRealHosts("service logs", () => {
     ).toBe(true);
   });
 
-  test.each(clis)("$name: what a terminal says is had with --raw only", async (cli) => {
+  test.each(clis)("$name: the output of a terminal needs --raw", async (cli) => {
     const refused = await logs(cli, "shell");
     expect(refused).toMatchObject({ code: 1, stderr: "tty service logs only supported with --raw\n" });
     expect((await logs(cli, "--raw", "shell")).stdout).toBe("on a terminal\r\n");
   });
 
-  test.each(clis)("$name: --follow goes on, with tasks that come later", async (cli) => {
+  test.each(clis)("$name: --follow includes tasks that start later", async (cli) => {
     const following = logs(cli, ["timeout", "5"], "--follow", "--tail", "1", "grows");
     const slot = 4 + clis.indexOf(cli);
     await hosts.host(1).skep(["service", "scale", "--detach", `grows=${slot}`]);
@@ -106,7 +106,7 @@ onRealHosts("service logs", () => {
     expect(ofTheNew.filter((line) => /\| line \d/.test(line))).toHaveLength(10);
   });
 
-  test("a host that is silent is named, and nobody hangs", async () => {
+  test("a silent host is named, and no command hangs", async () => {
     const following = logs(clis[0] ?? skep, ["timeout", "8"], "--follow", "--tail", "1", "web");
     await new Promise((resolve) => setTimeout(resolve, 1_000));
     await hosts.host(3).linkDown();

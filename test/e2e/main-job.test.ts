@@ -43,7 +43,7 @@ onRealHosts("the main job", () => {
     await setHeartbeat(manager(), "4s");
   });
 
-  test("a node knows no more of the swarm than it must: a worker refuses what managers answer", async () => {
+  test("a worker refuses the requests that need a manager", async () => {
     const { code, stderr } = await hosts.host(2).skep(["node", "ls"], { mayFail: true });
     expect(code).toBe(1);
     expect(stderr).toContain("This node is not a swarm manager. Worker nodes can't be used to view or modify");
@@ -90,7 +90,7 @@ onRealHosts("the main job", () => {
     await stays(before);
   });
 
-  test("a manager daemon that is killed comes back with everything it knew", async () => {
+  test("a killed manager daemon restarts with its whole state", async () => {
     const before = await serviceContainers(hosts, "web");
     const services = (await manager().skep(["service", "inspect", "web"])).stdout;
     await manager().killDaemon("SIGKILL");
@@ -115,7 +115,7 @@ onRealHosts("the main job", () => {
     await stays(before);
   });
 
-  test("drain moves its tasks away, and active again takes new ones", async () => {
+  test("drain moves a node's tasks away, and active lets it take new tasks", async () => {
     await setHeartbeat(manager(), "1s");
     const [victim] = (await serviceContainers(hosts, "web")).filter(({ host }) => host !== "h1");
     const drained = victim?.host ?? "";
@@ -132,7 +132,7 @@ onRealHosts("the main job", () => {
     await manager().skep(["node", "update", "--availability", "active", drained]);
   });
 
-  test("pause holds new tasks and leaves those that run", async () => {
+  test("pause blocks new tasks and keeps the running tasks", async () => {
     const before = await serviceContainers(hosts, "web");
     const paused = before.find(({ host }) => host !== "h1")?.host ?? "";
     const ofPaused = (all: typeof before) => all.filter(({ host }) => host === paused).map(({ id }) => id);

@@ -41,7 +41,7 @@ onRealHosts("several managers", () => {
     for (const { name, daemon } of hosts?.all ?? []) console.log(`--- ${name}\n${daemon.log(60)}`);
   });
 
-  test("each of them answers what the others answer, to skep and to the stock docker", async () => {
+  test("all managers give the same answers to skep and to the stock docker", async () => {
     await statesBecome({ h1: "Leader", h2: "Reachable", h3: "Reachable", h4: "", h5: "" });
     const create = ["service", "create", "--detach", "--name", "web", "--replicas", "5", "--stop-grace-period", "1s"];
     await host(3).docker([...create, "web:1"], { to: "skep" });
@@ -77,7 +77,7 @@ onRealHosts("several managers", () => {
     expect(await idsOfAll()).toEqual(before);
   });
 
-  test("a clean stop of the leader hands over first", async () => {
+  test("a clean stop of the leader transfers leadership first", async () => {
     const before = await idsOfAll();
     const leader = await leaderOf(hosts, host(1));
     const [next] = managers().filter((each) => each !== leader) as [Host];
@@ -90,7 +90,7 @@ onRealHosts("several managers", () => {
     expect(await idsOfAll()).toEqual(before);
   });
 
-  test("a worker is promoted and demoted again, and its containers never notice", async () => {
+  test("a worker is promoted and demoted again, and its containers keep running", async () => {
     const before = await idsOfAll();
     await host(2).skep(["node", "promote", "h4"]);
     const { tookMs } = await eventually(async () => (await managerStates(host(4)))["h4"] === "Reachable", {
@@ -106,7 +106,7 @@ onRealHosts("several managers", () => {
     expect(await idsOfAll()).toEqual(before);
   });
 
-  test("the leader is demoted: another leads, and it goes on as a worker until it is promoted again", async () => {
+  test("a demoted leader transfers leadership, and runs as a worker until it is promoted again", async () => {
     const before = await idsOfAll();
     const leader = await leaderOf(hosts, host(1));
     const [next] = managers().filter((each) => each !== leader) as [Host];
@@ -124,7 +124,7 @@ onRealHosts("several managers", () => {
     expect(await idsOfAll()).toEqual(before);
   });
 
-  test("one leaves for good and is a new one when it joins again", async () => {
+  test("a manager that leaves is a new node when it joins again", async () => {
     const leader = await leaderOf(hosts, host(1));
     const [leaver, other] = managers().filter((each) => each !== leader) as [Host, Host];
     const refused = await leaver.skep(["swarm", "leave"], { mayFail: true });
@@ -143,7 +143,7 @@ onRealHosts("several managers", () => {
     await untilRunning(hosts, "web", 5, 20_000);
   });
 
-  test("two of three are dead: reads are answered and say how old they are, writes say what to do", async () => {
+  test("with two of three managers dead, reads report their age and writes report the remedy", async () => {
     const before = await idsOf([host(4), host(5)]);
     const [alive, one, two] = managers() as [Host, Host, Host];
     await Promise.all([one.killDaemon(), two.killDaemon()]);
@@ -166,7 +166,7 @@ onRealHosts("several managers", () => {
     expect(await idsOf([host(4), host(5)])).toEqual(before);
   });
 
-  test("two are lost for good: the third goes on alone, nothing else changes, and those that come back join anew", async () => {
+  test("after the loss of two managers the third continues alone, and returning managers join as new members", async () => {
     const before = await idsOf([host(4), host(5)]);
     const swarmId = await idOf(host(1));
     const [alive, one, two] = managers() as [Host, Host, Host];
@@ -187,7 +187,7 @@ onRealHosts("several managers", () => {
     await statesBecome(allReachable, 60_000);
   });
 
-  test(...needs(["libfaketime"], "all were off for 100 days: they go on by themselves"), async () => {
+  test(...needs(["libfaketime"], "managers that were all off for 100 days recover by themselves"), async () => {
     await Promise.all(hosts.all.map((each) => each.killDaemon("SIGTERM")));
     const before = await idsOfAll();
     const from = performance.now();

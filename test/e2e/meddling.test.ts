@@ -13,7 +13,7 @@ const random = new SeededRandom(seed);
 
 let hosts: Hosts;
 
-onRealHosts("with other hands on the engine", () => {
+onRealHosts("somebody else uses the engine", () => {
   const manager = () => hosts.host(1);
 
   beforeAll(async () => {
@@ -50,7 +50,7 @@ onRealHosts("with other hands on the engine", () => {
     });
   });
 
-  test("containers that are not ours are never touched, though they look like it", async () => {
+  test("foreign containers are never touched, even if they look like tasks", async () => {
     const labels = ["--label", "com.docker.swarm.service.name=web", "--label", "com.docker.swarm.task.id=abc"];
     await manager().docker(["run", "-d", "--name", "web.9.abc", ...labels, "web:1"], { to: "engine" });
     await manager().killDaemon("SIGKILL");
@@ -61,7 +61,7 @@ onRealHosts("with other hands on the engine", () => {
     await manager().docker(["rm", "-f", "web.9.abc"], { to: "engine" });
   });
 
-  test("an engine that is stopped takes its containers with it; when it is back they are replaced", async () => {
+  test("a stopped engine stops its containers, and they are replaced when it returns", async () => {
     const host = hosts.host(2);
     await host.engine.stop();
     await new Promise((resolve) => setTimeout(resolve, 1_000));
@@ -106,7 +106,7 @@ onRealHosts("with other hands on the engine", () => {
     );
   }
 
-  test("and rm leaves nothing", async () => {
+  test("service rm then leaves nothing", async () => {
     await manager().skep(["service", "rm", "web"]);
     await eventually(async () => (await allContainers(hosts)).length === 0, {
       what: "no container is left",

@@ -32,7 +32,7 @@ onRealHosts("modes", () => {
   describe("jobs", jobs);
   describe("a host that loses power", hostsLost);
   describe("placement and health", placement);
-  test("every docker tells of each mode when it is done", async () => {
+  test("every docker CLI reports the completion of each mode", async () => {
     await Promise.all(clis.map(({ path, version }) => tellsWhenDone(path, version)));
   });
 });
@@ -44,7 +44,7 @@ function globalServices(): void {
     await untilListed("each", "global 3/3");
   });
 
-  test("follows labels and constraints, and touches nobody else", async () => {
+  test("follows labels and constraints, and leaves the other nodes' tasks alone", async () => {
     const before = await idsByHost("each");
     await docker(["service", "update", "-d", "--constraint-add", "node.labels.zone!=off", "each"]);
     await docker(["node", "update", "--label-add", "zone=off", "h3"]);
@@ -57,7 +57,7 @@ function globalServices(): void {
     expect(after["h3"]).not.toBe(before["h3"]);
   });
 
-  test("leaves a drained node, stays on a paused one, where what ends is followed once it is active", async () => {
+  test("leaves a drained node, stays on a paused node, and replaces an ended task once that node is active", async () => {
     await setAvailability("h2", "drain");
     await untilOn("each", ["h1", "h3"]);
     await setAvailability("h3", "pause");
@@ -75,7 +75,7 @@ function globalServices(): void {
     await untilOn("later", ["h1", "h2", "h3"]);
   });
 
-  test("starts nothing where the engine is dead, and adopts what lived on when it is back", async () => {
+  test("starts nothing while an engine is dead, and adopts the surviving containers when it returns", async () => {
     const before = await idsByHost("later");
     await hosts.host(2).killEngine();
     await createGlobal("late");
@@ -98,7 +98,7 @@ function globalServices(): void {
 }
 
 function jobs(): void {
-  test("a replicated job never runs more at once than it may, and runs again when it is forced", async () => {
+  test("a replicated job respects its concurrency limit, and runs again with --force", async () => {
     const sinceMs = Date.now();
     await createJob("five", "replicated-job", ["--replicas", "5", "--max-concurrent", "2"], "sleep 1");
     await untilListed("five", "replicated job 0/2 (5/5 completed)");
@@ -112,7 +112,7 @@ function jobs(): void {
     expect(await ranSince(hosts, "five", sinceMs, 0)).toEqual({ least: 0, most: 2, started: 10, completed: 10 });
   });
 
-  test("a job that fails is tried as often as it may", async () => {
+  test("a failing job is retried up to its limit of attempts", async () => {
     const sinceMs = Date.now();
     const attempts = ["--restart-condition", "on-failure", "--restart-max-attempts", "2", "--restart-delay", "100ms"];
     await createJob("fails", "replicated-job", attempts, "exit 3");
@@ -128,7 +128,7 @@ function jobs(): void {
     await docker(["service", "rm", "five", "fails", "after"]);
   });
 
-  test("a global job runs once on each node, on one that is active or joins later at once", async () => {
+  test("a global job runs once on each node, and at once on a node that becomes active or joins later", async () => {
     const sinceMs = Date.now();
     await setAvailability("h3", "pause");
     await createJob("sweep", "global-job", [], "true");
@@ -145,7 +145,7 @@ function jobs(): void {
 }
 
 function hostsLost(): void {
-  test("has its run of a job replaced, and runs what is global when it is back", async () => {
+  test("has its job task replaced, and runs the global tasks when it returns", async () => {
     await createJob("pair", "replicated-job", ["--replicas", "2", "--constraint", "node.role==worker"], untilTold);
     const { containers } = await untilRuns("pair", 2);
     const [lost, stays] = containers.map(({ host }) => hosts.all.find(({ name }) => name === host));
@@ -169,7 +169,7 @@ function hostsLost(): void {
 }
 
 function placement(): void {
-  test("runs once its healthcheck says so, and is replaced when that says no", async () => {
+  test("a task runs once it is healthy, and is replaced when it becomes unhealthy", async () => {
     const often = ["--health-interval", "1s", "--health-retries", "1", "--health-start-period", "50s"];
     const check = ["--health-cmd", "test -e /tmp/told", ...often];
     const create = ["service", "create", "-d", "--name", "well", "--restart-delay", "100ms"];
@@ -192,7 +192,7 @@ function placement(): void {
     await docker(["service", "rm", "well"]);
   });
 
-  test("a generic resource is given by its name, and the next in line waits for it", async () => {
+  test("a named generic resource is assigned to one task, and the next task waits for it", async () => {
     const wants = ["service", "create", "-d", "--generic-resource", "gpu=1", "--stop-grace-period", "1s"];
     await docker([...wants, "--name", "first", "web:1"]);
     await untilOn("first", ["h4"]);
@@ -206,7 +206,7 @@ function placement(): void {
     await docker(["service", "rm", "second"]);
   });
 
-  test("spreads over a label, and no node has more than it may", async () => {
+  test("tasks spread over a label, and no node exceeds its maximum", async () => {
     await docker(["node", "update", "--label-add", "zone=b", "h4"]);
     const create = ["service", "create", "-d", "--stop-grace-period", "1s"];
     await docker([

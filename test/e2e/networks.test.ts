@@ -73,21 +73,21 @@ onRealHosts("overlay networks", () => {
     await bothReach("at first");
   });
 
-  test("whether or not bridged frames pass iptables", async () => {
+  test("tasks reach each other whether or not bridged frames pass iptables", async () => {
     for (const value of ["0", "1"]) {
       for (const host of hosts.all) await host.exec(["sysctl", "-w", `net.bridge.bridge-nf-call-iptables=${value}`]);
       await bothReach(`br_netfilter=${value}`);
     }
   });
 
-  test("packets as large as the network's, and none that are larger", async () => {
+  test("packets up to the network's MTU pass, and larger packets do not", async () => {
     const [one, two] = places;
     if (!one || !two) throw new Error("there are no two containers");
     expect(await reaches(one, two.ip, ["-s", String(1450 - 28)])).toBe(true);
     expect((await inside(one, ["ip", "-o", "link", "show", "eth0"])).stdout).toContain(" mtu 1450 ");
   });
 
-  test("by name, also after a task has moved; other names are none of ours", async () => {
+  test("tasks reach each other by name, also after a move, and other names go upstream", async () => {
     const create = ["service", "create", "-d", "--network", "web", "--endpoint-mode", "dnsrr"];
     const onFirstHost = places.find(({ host }) => host.number === 1)?.ip;
     const pingAtStart = ["busybox", "sh", "-c", `busybox ping -c 1 ${onFirstHost}; sleep 86400`];
@@ -113,7 +113,7 @@ onRealHosts("overlay networks", () => {
     await docker("service", "rm", "site");
   });
 
-  test("while daemon and engine are dead, and after both came back", async () => {
+  test("traffic continues while daemon and engine are dead, and after both return", async () => {
     for (const host of hosts.all.slice(0, 2)) {
       await host.killDaemon();
       await host.killEngine();
@@ -128,7 +128,7 @@ onRealHosts("overlay networks", () => {
     expect(pidsOf(await placesOf("web", 2))).toEqual(pidsOf(places));
   });
 
-  test("after somebody has removed the rules and the VXLAN devices", async () => {
+  test("traffic resumes after somebody removes the rules and the VXLAN devices", async () => {
     for (const { host } of places) {
       const [device = ""] = await devices(host, "skx");
       await host.exec(["ip", "link", "del", device]);
@@ -142,7 +142,7 @@ onRealHosts("overlay networks", () => {
     });
   });
 
-  test("a host that takes no part gets no frame in", async () => {
+  test("a host outside the network cannot send frames into it", async () => {
     const [target] = places;
     const stranger = hosts.host(3);
     if (!target) throw new Error("there is no container");
@@ -177,7 +177,7 @@ onRealHosts("overlay networks", () => {
     await stranger.exec(["ip", "link", "del", "fake"]);
   });
 
-  test("nothing stays when the network goes, and nobody else's rules are touched", async () => {
+  test("removing a network leaves nothing behind, and touches no foreign rules", async () => {
     await docker("service", "rm", "web");
     await eventually(() => docker("network", "rm", "web"), {
       what: "the network is removed",
@@ -199,7 +199,7 @@ onRealHosts("overlay networks", () => {
     );
   });
 
-  test("a node that leaves takes its networks along", async () => {
+  test("a node that leaves removes its networks", async () => {
     await docker("network", "create", "-d", "overlay", "--internal", "db");
     await docker(
       "service",

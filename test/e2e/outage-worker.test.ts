@@ -45,7 +45,9 @@ onRealHosts("a worker in an outage", () => {
     const [old] = await idsOf("db");
     await h1().skep(["service", "rm", "db"]);
     await createDb();
-    await until("the new task waits", () => h2().daemon.log(100).includes("task waits for another writer"));
+    await until("the new task waits", () =>
+      h2().daemon.log(100).includes("task is waiting for another writer of its volume to stop"),
+    );
     await h2().killDaemon();
     await h2().startDaemon();
     await expectHandOver(old);

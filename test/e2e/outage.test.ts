@@ -82,7 +82,7 @@ onRealHosts("a short outage", { timeout: 4 * withinMs }, () => {
     expect(await containers()).toEqual(before);
   });
 
-  test("a task that can run elsewhere does so, and its old container stops when the node returns", async () => {
+  test("a task that can run elsewhere is replaced, and its old container stops when the node returns", async () => {
     await create("web", "--replicas", "4");
     const { containers: before } = await untilRunning(hosts, "web", 4, withinMs);
     expect(before.map(({ host }) => host)).toContain("h4");

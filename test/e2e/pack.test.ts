@@ -26,7 +26,7 @@ describe("the package that npm pack makes", () => {
     await installation.install(join(folder, `skep-${version}.tgz`));
   }, installMs);
 
-  test("holds what a host needs and nothing of the workshop, and needs no other package", () => {
+  test("contains the files that a host needs and no development files, and has no dependencies", () => {
     expect(filesBelow(installation.file("")).filter((path) => !/^dist\/(prebuilds|ui)\//.test(path))).toEqual([
       ...[
         "LICENSE",
@@ -46,7 +46,7 @@ describe("the package that npm pack makes", () => {
     expect(Object.keys(manifest)).not.toContain("dependencies");
   });
 
-  test("holds all of dist/ui", () => {
+  test("contains all of dist/ui", () => {
     expect(readdirSync(installation.file("dist/ui"))).toEqual(readdirSync("dist/ui"));
   });
 

@@ -28,7 +28,7 @@ onRealHosts("through Skep's socket to the engine", () => {
   describe.each(clis)("docker $version", ({ path: cli }) => {
     const docker = dockerOn(cli);
 
-    test("runs a container, tells its exit code and feeds its stdin", async () => {
+    test("runs a container, returns its exit code and feeds its stdin", async () => {
       expect((await docker(["run", "--rm", "busybox", "echo", "hello"])).stdout).toBe("hello\n");
       const piped = await docker(["run", "--rm", "-i", "busybox", "sh", "-c", "cat; echo e >&2; exit 3"], {
         input: "one\ntwo\n",
@@ -52,7 +52,7 @@ onRealHosts("through Skep's socket to the engine", () => {
       await docker(["rm", "term"]);
     });
 
-    test("logs -f follows to the end, wait answers when it is over", async () => {
+    test("logs -f follows to the end, and wait returns when the container exits", async () => {
       await docker([
         "run",
         "-d",
@@ -115,7 +115,7 @@ onRealHosts("through Skep's socket to the engine", () => {
       await host.exec(["rm", "/run/big2", "/run/saved.tar"]);
     });
 
-    test("lists what the engine has", async () => {
+    test("lists the engine's objects", async () => {
       await docker(["run", "-d", "--name", "shown", "-v", "vol1:/v", "busybox", "sleep", "60"]);
       expect((await docker(["ps", "--format", "{{.Names}} {{.Image}}"])).stdout).toBe("shown busybox\n");
       expect((await docker(["images", "--format", "{{.Repository}}:{{.Tag}}"])).stdout).toContain("busybox:latest\n");
@@ -129,7 +129,7 @@ onRealHosts("through Skep's socket to the engine", () => {
       await docker(["volume", "rm", "vol1"]);
     });
 
-    test("events are the swarm's and the engine's in one stream", async () => {
+    test("events of the swarm and of the engine come in one stream", async () => {
       const format = "{{.Scope}} {{.Type}} {{.Action}}";
       const nowS = Math.floor(Date.now() / 1000);
       const followed = docker(["events", "--since", `${nowS}`, "--until", `${nowS + 4}`, "--format", format]);
@@ -142,7 +142,7 @@ onRealHosts("through Skep's socket to the engine", () => {
     });
   });
 
-  test("without the engine its paths name its socket, and the swarm's still answer; it works again when it is back", async () => {
+  test("without the engine, its routes name its socket and the swarm's routes still answer, until it returns", async () => {
     await host.killEngine();
     const ps = await host.docker(["ps"], { to: "skep", mayFail: true });
     expect(ps.stderr).toContain(`Cannot connect to the Docker Engine at unix://${host.engine.socketPath}`);

@@ -53,9 +53,9 @@ onRealHosts("a task that cannot be placed", () => {
   });
   afterAll(() => hosts?.end());
 
-  test.each(Object.keys(specs).slice(0, -1))("says the same as Docker's: %s", (what) => saysTheSame(what));
+  test.each(Object.keys(specs).slice(0, -1))("gets the same message as in Docker: %s", (what) => saysTheSame(what));
 
-  test("is explained node by node with what would help, which helps; and a plan changes nothing", async () => {
+  test("is explained node by node with a remedy that works, and a plan changes nothing", async () => {
     const create = ["service", "create", "--detach", "--name", "explained", "--constraint", "node.labels.zone==a"];
     await skep().skep([...create, "--reserve-memory", "8MB", "busybox", "sleep", "600"]);
     const explained = async () => (await skep().skep(["service", "explain", "explained"])).stdout;
@@ -97,7 +97,7 @@ onRealHosts("a task that cannot be placed", () => {
     expect(status.stdout).toMatch(/\ntasks {3}\d+ running · \d+ pending .*· 0 failing\n/);
   });
 
-  test("says the same as Docker's: a node that is drained", async () => {
+  test("gets the same message as in Docker on a drained node", async () => {
     for (const [host, to] of [
       [skep(), "skep"],
       [docker(), "engine"],

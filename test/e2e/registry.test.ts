@@ -57,7 +57,7 @@ onRealHosts("images from a registry", () => {
     expect(image.stdout).toMatch(/@sha256:[0-9a-f]{64}\n$/);
   });
 
-  describe("a task that cannot have its image is rejected in the registry's words", () => {
+  describe("a task whose image cannot be pulled is rejected with the registry's message", () => {
     const missing = `${registry}/missing:1`;
     test.each([
       ["no credentials", `${registry}/web:1`, [], /no basic auth credentials/],
@@ -83,7 +83,7 @@ onRealHosts("images from a registry", () => {
     });
   });
 
-  test("an image that is here starts within seconds although its registry says nothing", async () => {
+  test("a local image starts within seconds although its registry is silent", async () => {
     for (const host of hosts.all) await host.docker(["tag", "web:1", `${silentRegistry}/web:1`], { to: "engine" });
     const from = performance.now();
     await docker([

@@ -9,7 +9,7 @@ import { serviceContainers, startSwarm, untilRunning } from "./support/swarm.js"
 const waitMs = 60_000;
 
 onRealHosts("a rollout", () => {
-  test("is shown, goes back to any kept revision, and drains without a gap", async () => {
+  test("shows its progress, rolls back to any kept revision, and drains without a gap", async () => {
     await using hosts = await startHosts(3, { images: [web("1"), web("2"), web("3")] });
     await startSwarm(hosts);
     const manager = hosts.host(1);

@@ -36,7 +36,7 @@ onRealHosts(...needs(["openssl"], "a new root certificate"), () => {
   });
   afterAll(() => hosts?.end());
 
-  test("the stock CLI rotates it: tokens are new, containers stay, and logs still come", async () => {
+  test("the stock CLI rotates the root: the tokens change, containers keep running, and logs still work", async () => {
     const [before, containers] = [await swarmAt(h1), await serviceContainers(hosts, "web")];
     const { stdout } = await hosts.host(2).docker(rotate, { to: "skep" });
     const root = await untilRotated();
@@ -47,7 +47,7 @@ onRealHosts(...needs(["openssl"], "a new root certificate"), () => {
       what: "all nodes send logs",
       withinMs,
     });
-    await eventually(() => worker.daemon.log(20).includes("session with a manager again"), {
+    await eventually(() => worker.daemon.log(20).includes("session with a manager restored"), {
       what: "the session of the old root is replaced",
       withinMs,
     });

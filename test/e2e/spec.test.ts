@@ -156,7 +156,7 @@ onRealHosts("a container of a service", () => {
   });
   afterAll(() => hosts?.end());
 
-  describe("is what Docker's swarm mode makes of the same command", () => {
+  describe("equals the container that Docker's swarm mode creates for the same command", () => {
     test.each(Object.keys(services))("%s", async (name) => {
       const [ours, theirs] = await Promise.all([containerOf(skep(), name), containerOf(docker(), name)]);
       expect(ours).toEqual(theirs);
@@ -167,7 +167,7 @@ onRealHosts("a container of a service", () => {
     const brief = ["--restart-delay", "100ms", "--stop-grace-period", "1s"];
     const checked = [...brief, "--health-interval", "300ms", "--health-timeout", "2s"];
 
-    test("its task runs when it is healthy, not before", async () => {
+    test("its task is running only once it is healthy", async () => {
       await create(skep(), "skep", "slow", [
         ...checked,
         "--health-cmd",
@@ -186,7 +186,7 @@ onRealHosts("a container of a service", () => {
       await eventuallyTasks("slow", ["running "]);
     });
 
-    test("unhealthy, it is replaced and the reason is shown", async () => {
+    test("an unhealthy container is replaced, and the reason is shown", async () => {
       await create(skep(), "skep", "sick", [
         ...checked,
         "--health-cmd",
@@ -202,7 +202,7 @@ onRealHosts("a container of a service", () => {
       expect(await runningOf(skep(), "sick")).not.toBe(first);
     });
 
-    test("over its memory limit, the reason is shown", async () => {
+    test("a container above its memory limit shows the reason", async () => {
       const greedy = ["busybox", "sh", "-c", "sleep 1; tail /dev/zero"];
       await create(skep(), "skep", "greedy", ["--limit-memory", "16m", "--restart-condition", "none", ...greedy]);
       const [shown] = await eventuallyTasks("greedy", [expect.stringMatching(/^failed /)]);

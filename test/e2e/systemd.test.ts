@@ -10,7 +10,7 @@ import { cgroupOf } from "./support/run-folder.js";
 import { Systemd, unitFile } from "./support/systemd.js";
 
 describe("packaging/skep.service", () => {
-  test(...needs(["systemd-analyze"], "is a unit that systemd has nothing to say about"), async () => {
+  test(...needs(["systemd-analyze"], "passes systemd-analyze without a message"), async () => {
     const { stdout, stderr } = await run(["systemd-analyze", "verify", "--man=no", unitFile]);
     expect(`${stdout}${stderr}`).toBe("");
   });
@@ -111,7 +111,7 @@ onRealHosts(...needs(["systemd"], "under systemd"), () => {
   });
 
   // A full disk ends a lone manager. Every new start also fails until somebody makes room.
-  test("however often it ends, it is not given up", { timeout: 60_000 }, async () => {
+  test("systemd restarts it however often it exits", { timeout: 60_000 }, async () => {
     for (let time = 2; time <= 7; time++) {
       await systemd.crash();
       await eventually(

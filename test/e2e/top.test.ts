@@ -145,7 +145,7 @@ onRealHosts(...needs(["tmux"], "skep top"), () => {
     await tmux.shows("1/2 nodes ready");
   });
 
-  test("a pipe gets one picture", async () => {
+  test("a pipe gets a single frame", async () => {
     expect((await hosts.host(1).skep(["top"])).stdout).toMatch(/^. \d problems .*SERVICE.*NODE.*is down/s);
   });
 

@@ -131,7 +131,7 @@ describe.skipIf(why !== undefined)(`a worker on Docker's engine${why ? ` (none h
       .filter(Boolean)
       .sort();
 
-  test("one task runs quickly; killed, it failed with its code", async () => {
+  test("a task starts quickly, and fails with its exit code when it is killed", async () => {
     life.assign(task("a1"));
     const tookMs = await life.until(RUNNING, "a1");
     console.log(`create→running of one task: ${Math.round(tookMs)} ms`);
@@ -143,7 +143,7 @@ describe.skipIf(why !== undefined)(`a worker on Docker's engine${why ? ` (none h
     await expect.poll(() => ps("-a"), { timeout: 10_000 }).toEqual([]);
   });
 
-  test("ten run, are adopted by the next daemon and after an engine's crash, and stop together", async () => {
+  test("ten tasks run, are adopted after a restart of the daemon and a crash of the engine, and stop together", async () => {
     const ids = Array.from({ length: 10 }, (_, index) => `b${index}`);
     life.assign(...ids.map((id) => task(id)));
     console.log(`create→running of ten tasks: ${Math.round(await life.until(RUNNING, ...ids))} ms`);
@@ -164,7 +164,7 @@ describe.skipIf(why !== undefined)(`a worker on Docker's engine${why ? ` (none h
     life.remove(...ids, "c1");
   });
 
-  test("the engine takes the whole of a spec and shows it", async () => {
+  test("the engine accepts and shows every field of a spec", async () => {
     const shown = task("d1", {
       endpoint: { ports: [{ targetPort: 80, publishMode: PublishMode.HOST }] },
       networks: ["bridge"],
@@ -275,7 +275,7 @@ describe.skipIf(why !== undefined)(`a worker on Docker's engine${why ? ` (none h
     await expect.poll(() => ps("-a"), { timeout: 10_000 }).toEqual([]);
   });
 
-  test("nothing is left on the engine that is not its own", () => {
+  test("the worker leaves nothing behind on the engine", () => {
     expect(execFileSync("docker", ["-H", dockerd.address, "ps", "-aq"], { encoding: "utf8" })).toBe("");
   });
 });

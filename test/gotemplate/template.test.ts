@@ -33,7 +33,7 @@ function render(text: string, data: unknown = row, options: TemplateOptions = {}
   return parseTemplate(text, { functions: dockerFunctions, ...options }).execute(data);
 }
 
-describe("a template prints what docker --format prints (recorded from docker 28.2.2)", () => {
+describe("a template prints the same as docker --format (recorded from docker 28.2.2)", () => {
   it.each([
     ["{{.ID}} {{.Name}}", "mzpgwbbl6lm4 web"],
     ['{{.Name | printf "%d"}}', "%!d(string=web)"],
@@ -63,7 +63,7 @@ describe("a template prints what docker --format prints (recorded from docker 28
   });
 });
 
-describe("a mistake is named in Go's words (recorded from docker 28.2.2)", () => {
+describe("a mistake gets Go's error message (recorded from docker 28.2.2)", () => {
   it.each([
     ["{{.Foo}}", '1:2: executing "" at <.Foo>: can\'t evaluate field Foo in type *service.serviceContext'],
     ["{{.ID", "1: unclosed action"],
@@ -134,13 +134,13 @@ describe("a key the map does not have", () => {
     expect(render("{{.zz}}", { a: "b" }, { missingKey })).toBe(printed);
   });
 
-  it("is an error when asked for", () => {
+  it("is an error in strict mode", () => {
     expect(() => render("{{.zz}}", { a: "b" }, { missingKey: "error" })).toThrow(
       'template: :1:2: executing "" at <.zz>: map has no entry for key "zz"',
     );
   });
 
-  it("cannot reach what every JavaScript object inherits", () => {
+  it("cannot reach the properties that JavaScript objects inherit", () => {
     expect(render('{{.constructor}}{{.__proto__}}{{index . "toString"}}', { a: 1 })).toBe("<no value>".repeat(3));
     expect(() => render("{{constructor}}")).toThrow('function "constructor" not defined');
   });
@@ -165,7 +165,7 @@ describe("printf", () => {
   });
 });
 
-it("a function of the caller's is called with checked arguments and its error is named", () => {
+it("a custom function gets checked arguments, and its error is reported", () => {
   const functions = {
     env: fn(["string"], (name: string) => {
       if (name === "bad") throw new Error("no such variable");

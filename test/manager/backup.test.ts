@@ -70,7 +70,7 @@ function rowsOf(store: Store): unknown {
 
 describe("a backup", () => {
   test.each([1, 7, 1_000, 1_000_000])(
-    "holds every row as it was, however it arrives (pieces of %i bytes)",
+    "restores every row unchanged, in any chunk size (%i bytes)",
     async (pieceBytes) => {
       const { header, store } = await read(await backup(), { pieceBytes });
       expect(rowsOf(store)).toEqual(rowsOf(memory.store));
@@ -88,7 +88,7 @@ describe("a backup", () => {
     },
   );
 
-  test("is of one moment, whatever is written while it is made, and gives way after every chunk", async () => {
+  test("is a consistent snapshot despite concurrent writes, and yields after every chunk", async () => {
     await memory.writer.update((tx) => {
       for (let slot = 1; slot <= 1_500; slot += 1) tx.put("task", aTask({ id: `many${slot}`, serviceId: "web", slot }));
     });
@@ -113,7 +113,7 @@ describe("a backup", () => {
     expect(rowsOf(memory.store)).not.toEqual(before);
   });
 
-  test("of a manager that has nothing yet is refused before the first byte", () => {
+  test("of a manager without state is refused before the first byte", () => {
     const { store } = memoryStore();
     const modules = { store, newDigest: sha256, sealer: undefined, nextTurn: setImmediate };
     expect(() => makeBackup({ nodeId: "m1", skepVersion: "0", nowMs: 0 }, modules)).toThrow(
@@ -123,7 +123,7 @@ describe("a backup", () => {
 });
 
 describe("a backup is refused", () => {
-  test("when any bit of it is another one", async () => {
+  test("when any bit is flipped", async () => {
     const bytes = await backup();
     for (let at = 0; at < bytes.length; at += 1) {
       const flipped = Buffer.from(bytes);
@@ -132,7 +132,7 @@ describe("a backup is refused", () => {
     }
   });
 
-  test("when it is cut short anywhere", async () => {
+  test("when it is truncated anywhere", async () => {
     const bytes = await backup();
     for (let length = 0; length < bytes.length; length += 1) {
       const says =
@@ -200,8 +200,8 @@ test("parts of a sealed backup cannot be left out, moved or put under another he
   }
 });
 
-describe("what is restored", () => {
-  test("has one manager, with its new place and certificate; the others are workers, their raft ids never used again", async () => {
+describe("the restored swarm", () => {
+  test("has one manager with a new raft id and certificate, and the former managers are workers whose raft ids are retired", async () => {
     const store = await restored(await backup());
     const nodes = [...store.table("node").all()].map(({ id, role, spec, manager, certificate }) => {
       return [id, role, spec?.desiredRole, manager?.raftId, certificate?.fingerprint];
@@ -222,18 +222,18 @@ describe("what is restored", () => {
     }
   });
 
-  test("has the homes of volumes, in doubt and without a move that would overwrite newer data", async () => {
+  test("has the homes of volumes marked as uncertain, and no move that would overwrite newer data", async () => {
     const row = { ...Volume.fromPartial({ id: "data", home: "w1", move: { id: "move", to: "m3" } }), stale: ["m2"] };
     await memory.writer.update((tx) => tx.put("volume", row));
     const kept = (await restored(await backup())).table("volume").get("data");
     expect([kept?.home, kept?.stale, kept?.isUnverified, kept?.move]).toEqual(["w1", ["m2"], true, undefined]);
   });
 
-  test("goes on far above any version of after the backup", async () => {
+  test("continues at a version far above any version written after the backup", async () => {
     expect((await restored(await backup())).version).toBeGreaterThan(memory.store.version + 999_999_999);
   });
 
-  test("starts as the only member of a consensus", async () => {
+  test("starts as a raft cluster of one member", async () => {
     const disk = new SimDisk();
     const chunks = await restoredSnapshot(await read(await backup()), first);
     await seedMember({ id: first.raftId, folder: "raft" }, { disk, sealer: openSealer, log: silentLog }, chunks);

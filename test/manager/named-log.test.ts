@@ -2,14 +2,14 @@ import { expect, test } from "vitest";
 import type { Log, LogFields } from "../../src/base/index.js";
 import { namedLog } from "../../src/manager/named-log.js";
 
-test("a node's name stands beside its id, also beside its number in the consensus", () => {
+test("a log line has a node's name beside its id and its raft id", () => {
   const lines: (LogFields | undefined)[] = [];
   const note = (_: string, fields?: LogFields): void => void lines.push(fields);
   const log: Log = { debug: note, info: note, warn: note, error: note, with: () => log };
   const named = namedLog(log, (node) => ({ n1: "h1", 7: "h7" })[node]).with({ part: "dispatcher" });
   named.warn("node down", { node: "n1", reason: "heartbeat failure" });
   named.info("certificate issued", { nodeId: "n1" });
-  named.info("members changed", { raftId: 7 });
+  named.info("raft members changed", { raftId: 7 });
   named.info("node ready", { node: "unknown" });
   named.info("nothing of a node");
   expect(lines).toEqual([

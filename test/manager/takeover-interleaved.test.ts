@@ -76,11 +76,11 @@ async function leftToDo({ m, turns }: Taken): Promise<readonly string[]> {
   return changes.map(({ table, id }) => `${table} ${id}`);
 }
 
-test.each(seeds)("whatever is written meanwhile: seed %i", async (seed) => {
+test.each(seeds)("a takeover sees all concurrent writes: seed %i", async (seed) => {
   expect(await leftToDo(await takeOver(seed))).toEqual([]);
 });
 
-test("a leader that does not hear what is written meanwhile is found", async () => {
+test("the check detects a leader that misses concurrent writes", async () => {
   const left = [];
   for (const seed of seeds.slice(0, 10)) left.push(...(await leftToDo(await takeOver(seed, { isDeaf: true }))));
   expect(left.length).toBeGreaterThan(10);

@@ -103,7 +103,7 @@ function begun(loop: Loop): void {
 }
 
 describe.each(Object.keys(loops))("the %s", (name) => {
-  test("begins in turns", async () => {
+  test("starts in short turns", async () => {
     const loop = loops[name]?.(m) ?? expect.unreachable();
     const { most, all } = await mostReads(() => begun(loop));
     expect(all).toBeGreaterThanOrEqual(nodes);
@@ -111,7 +111,7 @@ describe.each(Object.keys(loops))("the %s", (name) => {
   });
 });
 
-test("a loop that lost events looks at everything again in turns", async () => {
+test("a loop that lost events rescans everything in short turns", async () => {
   const loop = loops["orchestrator"]?.(m) ?? expect.unreachable();
   await mostReads(() => begun(loop));
   await loseEvents();
@@ -131,7 +131,7 @@ async function loseEvents(): Promise<void> {
   await clock.settle();
 }
 
-test("a loop that looks at everything at once is found", async () => {
+test("the check detects a loop that scans everything in one turn", async () => {
   const bell = new Wake();
   const rebuild = (): Iterable<never> => {
     for (const task of m.store.table("task").all()) if (task.id === "") throw new Error("no id");

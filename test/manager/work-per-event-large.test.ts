@@ -64,7 +64,7 @@ function setState(tx: Transaction, task: Task, state: TaskState): void {
 }
 
 describe("a service of 20,000 slots", () => {
-  test("is made and grows", async () => {
+  test("is created and scaled up with bounded work per event", async () => {
     await m.writer.update((tx) => tx.put("cluster", aCluster()));
     lead();
     const made = await countReads(async () => {
@@ -75,7 +75,7 @@ describe("a service of 20,000 slots", () => {
     expect(made).toBeLessThan(readsOfEach * slots);
   });
 
-  test("during an update", async () => {
+  test("is updated with bounded work per event", async () => {
     await fill();
     lead();
     await m.clock.advance(1_000);

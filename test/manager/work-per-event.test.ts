@@ -124,7 +124,7 @@ describe.each(Object.keys(loops))("the %s", (name) => {
     for (const each of stop.splice(0)) await each();
   });
 
-  test("reads what an event concerns, and nothing else", async () => {
+  test("a loop reads only the rows that an event concerns", async () => {
     const loop = loops[name]?.(m);
     const life = new AbortController();
     const over = loop?.run(life.signal).catch(() => undefined);
@@ -145,7 +145,7 @@ describe.each(Object.keys(loops))("the %s", (name) => {
   });
 });
 
-test("a loop that looks at everything is found", async () => {
+test("the check detects a loop that reads every row", async () => {
   const read = await countReads(async () => {
     for (const task of m.store.table("task").all()) if (task.id === "") throw new Error("no id");
   });

@@ -15,7 +15,7 @@ test.each([
 ])("the registry %s is %s", (text, id) => expect(loginId(text)).toBe(id));
 
 test.each(["", "acme", "acme/web", "r.example/web:1", "https://u:p@r.example", "r.example//a"])(
-  "%j is no registry",
+  "%j is not a registry",
   (text) => {
     expect(() => loginId(text)).toThrow("invalid registry");
   },

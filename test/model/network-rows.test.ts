@@ -13,7 +13,7 @@ test("rows that differ in one character have other hashes, all of 48 bits", () =
   expect([...hashes].some((hash) => hash > 2 ** 47)).toBe(true);
 });
 
-test("the digest depends on the rows and not on their order, and a row that went leaves no trace", () => {
+test("the digest depends on the rows and not on their order, and a removed row leaves no trace", () => {
   const [a, b, c] = ["10.0.1.1", "10.0.1.2", "10.0.1.3"].map((ip) => networkRowHash(row(ip))) as [
     number,
     number,
@@ -26,7 +26,7 @@ test("the digest depends on the rows and not on their order, and a row that went
   expect(networkDigest(0, 0, a)).toBe(2 ** 48 - a);
 });
 
-test("a row is known by its address or by its service", () => {
+test("a row is keyed by its address or by its service", () => {
   expect(networkRowKey(NetworkRow.fromPartial({ row: { $case: "endpoint", value: { ip: "10.0.1.9" } } }))).toBe(
     "10.0.1.9",
   );

@@ -14,7 +14,7 @@ import { SeededRandom } from "../../src/sim/index.js";
 import { aServiceSpec } from "../support/memory.js";
 
 describe("names", () => {
-  test.each(["a", "A1", "a-b", "a_b", "a--b__c", "1", "x".repeat(63)])("%s is one", (name) => {
+  test.each(["a", "A1", "a-b", "a_b", "a--b__c", "1", "x".repeat(63)])("%s is valid", (name) => {
     expect(() => validateName(name)).not.toThrow();
   });
   test.each([
@@ -24,10 +24,10 @@ describe("names", () => {
     ["a-", "name must be valid as a DNS name component"],
     ["a.b", "name must be valid as a DNS name component"],
     ["é".repeat(70), "name must be valid as a DNS name component"],
-  ])("%s is none: %s", (name, message) => {
+  ])("%s is invalid: %s", (name, message) => {
     expect(() => validateName(name)).toThrow(message);
   });
-  test("made-up ones are valid and differ", () => {
+  test("generated names are valid and differ", () => {
     const random = new SeededRandom(7);
     const names = Array.from({ length: 200 }, () => generatedName(random));
     for (const name of names) expect(() => validateName(name)).not.toThrow();
@@ -43,7 +43,7 @@ test("a duration keeps every nanosecond of 64 bits", () => {
   );
 });
 
-test("defaults fill what is missing and leave what is there", () => {
+test("defaults fill in missing fields and keep the others", () => {
   const bare = withDefaults(aServiceSpec({ spec: { task: { container: { image: "a" } } } }));
   expect(bare.task?.restart?.delay).toEqual({ seconds: 5, nanos: 0 });
   expect(bare.task?.container?.stopGracePeriod).toEqual({ seconds: 10, nanos: 0 });

@@ -135,7 +135,7 @@ describe("R-1001 a node that is refused", () => {
   });
 });
 
-test("R-1011 a gap in the assignments ends the session, and the next begins with what is held", async () => {
+test("R-1011 a gap in the assignments ends the session, and the next session starts from the held tasks", async () => {
   const { clock, found, engine } = anAgent();
   const first = await found(1);
   first.welcome();
@@ -149,7 +149,7 @@ test("R-1011 a gap in the assignments ends the session, and the next begins with
 });
 
 describe("R-1013 reports", () => {
-  test("begin anew with each leader: the last status of every task", async () => {
+  test("start again with each leader, with the last status of every task", async () => {
     const { clock, found, engine } = anAgent();
     const first = await found(1);
     first.welcome();
@@ -165,7 +165,7 @@ describe("R-1013 reports", () => {
     expect(second.reports).toEqual(["t1 RUNNING, t2 FAILED"]);
   });
 
-  test("go one at a time, with the newest status only", async () => {
+  test("are sent one at a time, with only the newest status", async () => {
     const { clock, found, engine } = anAgent();
     const leader = await found(1);
     leader.answers = ["heartbeat"];
@@ -184,7 +184,7 @@ describe("R-1013 reports", () => {
 });
 
 describe("R-1014 a session", () => {
-  test("that is not welcome within 5 s is over", async () => {
+  test("ends if no welcome arrives within 5 s", async () => {
     const { clock, found } = anAgent();
     await found(1);
     const openedMs = clock.monotonic();
@@ -193,7 +193,7 @@ describe("R-1014 a session", () => {
     expect(clock.monotonic() - openedMs).toBeLessThan(5_200);
   });
 
-  test("that leaves two beats unanswered is over before the third", async () => {
+  test("ends after two unanswered heartbeats", async () => {
     const { clock, found } = anAgent();
     const first = await found(1);
     first.answers = [];
@@ -204,7 +204,7 @@ describe("R-1014 a session", () => {
     expect(clock.monotonic() - welcomeMs).toBeLessThan(2_200);
   });
 
-  test("is tried again after waits from 100 ms to 3 s", async () => {
+  test("is retried with delays from 100 ms to 3 s", async () => {
     const { clock, triedMs } = anAgent({ isReachable: false });
     await clock.advance(60_000);
     const waits = triedMs.slice(1).map((at, index) => at - (triedMs[index] ?? 0));
@@ -213,7 +213,7 @@ describe("R-1014 a session", () => {
     expect(Math.min(...waits.slice(10))).toBeGreaterThan(1_200);
   });
 
-  test("is asked at once of the leader that another manager names", async () => {
+  test("is opened at once with the leader that another manager names", async () => {
     const { found, sentTo, triedMs } = anAgent();
     (await found(1)).refuse(RefusalKind.NOT_LEADER, "10.0.0.2:2377");
     await found(2);
@@ -232,7 +232,7 @@ async function after(life: Bench, awayMs = 0, bootId = "boot1"): Promise<Bench> 
   return Bench.start({ clock: life.clock, engine: life.engine, state: life.state, tasks: { bootId } });
 }
 
-test("R-1009 a task does not fail by a silent engine; it is as it really is when the engine is back", async () => {
+test("R-1009 a silent engine fails no task, and the task shows its true state when the engine returns", async () => {
   const bench = await Bench.start();
   await bench.assign(anAssignment(), sim("t2", "exit=5@10s"));
   await bench.until(RUNNING, "t1", "t2");
@@ -246,8 +246,8 @@ test("R-1009 a task does not fail by a silent engine; it is as it really is when
   expect(bench.containers("running")).toEqual(["web.1.t1"]);
 });
 
-describe("R-1015 a node's memory", () => {
-  test("has a status before a leader hears it", async () => {
+describe("R-1015 a node's stored state", () => {
+  test("has a status before it is reported to a leader", async () => {
     const memory = new MemoryState();
     let store: () => void = () => {};
     const state: LocalState = {
@@ -266,7 +266,7 @@ describe("R-1015 a node's memory", () => {
     expect(bench.told).toEqual(["t1 ACCEPTED accepted"]);
   });
 
-  test("lets a daemon that comes back adopt its containers as they really are", async () => {
+  test("lets a restarted daemon adopt its containers in their true state", async () => {
     const first = await Bench.start();
     await first.assign(anAssignment(), sim("t2", "exit=7@30s"));
     await first.until(RUNNING, "t1", "t2");
@@ -282,7 +282,7 @@ describe("R-1015 a node's memory", () => {
   test.each([
     ["pulls", { pullMs: 5_000 }, 0],
     ["starts", { startMs: 5_000 }, 1],
-  ])("lets nothing that still %s begin before a leader's first set", async (_, embedded, created) => {
+  ])("starts no task that still %s before a leader's first set", async (_, embedded, created) => {
     const first = await Bench.start({ embedded });
     await first.assign(anAssignment());
     await first.clock.advance(1_000);
@@ -338,7 +338,7 @@ describe("R-1016 a container", () => {
 test.each([
   ["by a leader's word", true, 0],
   ["without one after 5 s", false, 5_000],
-])("R-1017 after a reboot what ran is started again in its old container, %s", async (_, hasLeader, waitMs) => {
+])("R-1017 after a reboot a task that ran restarts in its old container, %s", async (_, hasLeader, waitMs) => {
   const first = await Bench.start();
   await first.assign(anAssignment());
   await first.until(RUNNING, "t1");
@@ -356,8 +356,8 @@ test.each([
   expect(second.told.filter((told) => told.includes("FAILED"))).toEqual([]);
 });
 
-describe("R-1018 of an assigned task", () => {
-  test("the agent's own status counts, not a later one of the leader's", async () => {
+describe("R-1018 the state of an assigned task", () => {
+  test("the agent's own status wins over a later status from the leader", async () => {
     const bench = await Bench.start();
     await bench.assign(anAssignment());
     await bench.until(RUNNING, "t1");
@@ -368,7 +368,7 @@ describe("R-1018 of an assigned task", () => {
     expect(bench.containers("running")).toEqual(["web.1.t1"]);
   });
 
-  test("the leader's status counts when it is seen first: what is over is not begun again", async () => {
+  test("the leader's status counts for a new task, so a finished task is not started again", async () => {
     const bench = await Bench.start();
     await bench.assign(anAssignment({ status: { state: FAILED, message: "failed elsewhere" } }));
     await bench.clock.advance(10_000);
@@ -376,7 +376,7 @@ describe("R-1018 of an assigned task", () => {
     expect(bench.told).toEqual([]);
   });
 
-  test("an earlier wish is ignored: what is to run does not stop at READY", async () => {
+  test("an older desired state is ignored, so a task that must run does not stop at READY", async () => {
     const bench = await Bench.start({ embedded: { pullMs: 5_000 } });
     await bench.assign(anAssignment());
     await bench.clock.advance(1_000);
@@ -384,7 +384,7 @@ describe("R-1018 of an assigned task", () => {
     await bench.until(RUNNING, "t1");
   });
 
-  test("an earlier wish is ignored: what is to stop does", async () => {
+  test("an older desired state is ignored, so a task that must stop does stop", async () => {
     const bench = await Bench.start({ embedded: { stopMs: 2_000 } });
     await bench.assign(anAssignment());
     await bench.until(RUNNING, "t1");

@@ -64,7 +64,7 @@ function look(tasks: readonly Task[], options: Options = {}) {
   };
 }
 
-describe("R-206 makes way at once", () => {
+describe("R-206 a task stops at once", () => {
   test.each<[string, Task, ServiceOptions["spec"] | undefined, string]>([
     ["a stop-first task", old, {}, "t1 SHUTDOWN + create 1 READY r1"],
     [
@@ -84,7 +84,7 @@ describe("R-209 a start-first task that runs", () => {
     expect(look([old])).toMatchObject({ lines: ["create 1 RUNNING r1"] });
   });
 
-  test("also while a stop-first rollback goes on", () => {
+  test("is replaced first also during a stop-first rollback", () => {
     const rolling = {
       updateStatus: UpdateStatus.fromPartial({ state: UpdateState.ROLLBACK_STARTED, total: 1, done: 1 }),
     };
@@ -103,7 +103,7 @@ describe("R-209 a start-first task that runs", () => {
     expect(look([old, task("t2", minute)])).toMatchObject({ lines: ["t1 SHUTDOWN"], reasons: [undefined] });
   });
 
-  test("stops when the time is over, and says why", () => {
+  test("stops with a reason at the drain timeout", () => {
     const pending = task("t2", 3 * minute, { state: "PENDING", nodeId: "" });
     expect(look([old, pending], { timeoutMs: 3 * minute })).toMatchObject({
       lines: ["t1 SHUTDOWN"],
@@ -111,7 +111,7 @@ describe("R-209 a start-first task that runs", () => {
     });
   });
 
-  test("makes way at once where the one it came to replace still runs: a slot never runs three", () => {
+  test("stops at once if its predecessor still runs, so a slot never runs three tasks", () => {
     const first = { task: { restart: freshRecord("") } };
     const former = task("t0", 90 * minute, first);
     expect(look([former, old]).lines).toEqual(["t1 SHUTDOWN + create 1 READY r1"]);
@@ -124,7 +124,7 @@ describe("R-209 a start-first task that runs", () => {
     expect(look([old, pending], { timeoutMs: 0 }).lines).toEqual(["t1 SHUTDOWN"]);
   });
 
-  test("stays when its replacement failed for good, until the time is over", () => {
+  test("stays until the drain timeout when its replacement failed permanently", () => {
     const failed = task("t2", minute, { state: "FAILED", desired: "SHUTDOWN" });
     expect(look([old, failed])).toMatchObject({ lines: [], requeueAfterMs: 6 * minute });
     expect(look([old, failed], { timeoutMs: 3 * minute }).lines).toEqual(["t1 SHUTDOWN + create 1 READY r1"]);

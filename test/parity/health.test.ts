@@ -48,7 +48,7 @@ describe("R-310 with a healthcheck", () => {
     expect(bench.told.at(-1)).toBe(told);
   });
 
-  test("one that becomes unhealthy is stopped and has failed", async () => {
+  test("a task that becomes unhealthy is stopped and marked as failed", async () => {
     const bench = await checked("health=bad@9s");
     await bench.until(TaskState.RUNNING, "t1");
     await bench.until(TaskState.FAILED, "t1");
@@ -56,7 +56,7 @@ describe("R-310 with a healthcheck", () => {
     expect(bench.containers("running")).toEqual([]);
   });
 
-  test("and is replaced", () => {
+  test("an unhealthy task is replaced", () => {
     const failed = aTask({ id: "t1", serviceId: "service", slot: 1, nodeId: "n1", state: "FAILED" });
     const { steps } = supervise(aServiceContext({ nodes: [aNode({ id: "n1" })] }), [failed]);
     expect(lines(steps)).toEqual(["t1 SHUTDOWN + create 1 READY r1"]);

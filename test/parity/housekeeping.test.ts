@@ -27,13 +27,13 @@ describe("R-601, R-602 how much history a slot keeps", () => {
     expect(historyLimit(cluster, aServiceSpec(spec))).toBe(expected);
   });
 
-  test("no more than by default in a swarm with too many tasks", () => {
+  test("a swarm with too many tasks keeps at most the default", () => {
     expect(historyLimit(aCluster({ historyLimit: 100 }), aServiceSpec(), true)).toBe(5);
     expect(historyLimit(aCluster({ historyLimit: 2 }), aServiceSpec(), true)).toBe(2);
   });
 });
 
-describe("R-603 what goes", () => {
+describe("R-603 which tasks are deleted", () => {
   const dead = (id: string, atMs: number): Task => aTask({ id, state: "FAILED", desired: "SHUTDOWN", atMs });
   const live = aTask({ id: "live", state: "RUNNING", atMs: 1 });
   const rows: readonly { title: string; tasks: readonly Task[]; limit: number; gone: readonly string[] }[] = [
@@ -67,21 +67,21 @@ describe("R-605 which specs are kept", () => {
   const gone = (options: Parameters<typeof unneeded>[1], used: readonly number[] = []) =>
     unneeded(revisions, options, (revision) => used.includes(revision.number)).map((revision) => revision.number);
 
-  test("the ten newest", () => {
+  test("the ten newest specs stay", () => {
     expect(revisionsKept).toBe(10);
     expect(new Set(gone(service))).toEqual(new Set([1, 2, 3, 4]));
   });
 
-  test("those a task or the service uses", () => {
+  test("the specs that a task or the service uses stay", () => {
     expect(gone({ ...service, revision: 1, previousRevision: 3 }, [4])).toEqual([2]);
   });
 
-  test("of a removed service only those its tasks use", () => {
+  test("a removed service keeps only the specs that its tasks use", () => {
     expect(gone(undefined, [14, 2]).toSorted((a, b) => a - b)).toEqual([1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
   });
 });
 
-describe("R-606 what a changed node holds no more", () => {
+describe("R-606 tasks that no longer fit a changed node", () => {
   const placed = (id: string, service: ServiceOptions, task: TaskOptions = {}) => {
     const made = aServiceSpec(service);
     const createdAt = { seconds: Number(id.slice(1)), nanos: 0 };
@@ -100,16 +100,16 @@ describe("R-606 what a changed node holds no more", () => {
   const ids = (...args: Parameters<typeof violations>) => violations(...args).map((task) => task.id);
   const ssd = { constraints: ["node.labels.disk==ssd"] };
 
-  test("tasks whose constraints it does not satisfy", () => {
+  test("are rejected when the node fails their constraints", () => {
     expect(ids(aNode({ id: "n" }), [placed("t1", ssd), placed("t2", {})])).toEqual(["t1"]);
     expect(ids(aNode({ id: "n", labels: { disk: "ssd" } }), [placed("t1", ssd)])).toEqual([]);
   });
 
-  test("the service's constraints of now count", () => {
+  test("are judged by the service's current constraints", () => {
     expect(ids(aNode({ id: "n" }), [{ ...placed("t1", {}), current: aServiceSpec(ssd) }])).toEqual(["t1"]);
   });
 
-  test("the newest tasks, where there is not enough for all", () => {
+  test("are rejected newest first when resources are short", () => {
     const one = { nanoCpus: 1e9 };
     expect(ids(aNode({ id: "n", nanoCpus: 2e9 }), [placed("t3", one), placed("t1", one), placed("t2", one)])).toEqual([
       "t3",
@@ -120,12 +120,12 @@ describe("R-606 what a changed node holds no more", () => {
     { title: "one that ended", options: { state: "COMPLETE" } },
     { title: "one that was told to stop", options: { desired: "SHUTDOWN" } },
     { title: "one without reservations on a node without resources", options: {}, service: {} },
-  ] as const)("not $title", ({ options, ...rest }) => {
+  ] as const)("do not include $title", ({ options, ...rest }) => {
     const service = "service" in rest ? rest.service : ssd;
     expect(ids(aNode({ id: "n", nanoCpus: 0, memoryBytes: 0 }), [placed("t1", service, options)])).toEqual([]);
   });
 
-  test("a name that is gone: its task goes, the others stay", () => {
+  test("include only the task whose named resource is gone", () => {
     const given = (value: string): TaskOptions => ({
       task: { assignedGeneric: [{ kind: "gpu", amount: { $case: "named", value } }] },
     });

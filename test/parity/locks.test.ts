@@ -24,7 +24,7 @@ import { pki, testSwarm } from "../support/pki.js";
 const right = new Uint8Array(32).fill(1);
 const wrong = new Uint8Array(32).fill(2);
 
-test("R-801 turning autolock on draws a key, rotating replaces it, turning it off drops it; off, a wish to rotate is ignored", async () => {
+test("R-801 autolock creates a key, a rotation replaces it, and turning autolock off deletes it and ignores rotations", async () => {
   const memory = memoryStore();
   const ca = new Ca({ ...memory, writer: memory.writer, pki });
   const modules = { ...memory, writer: memory.writer, ca, managerStatuses: { all: () => new Map() } };
@@ -109,7 +109,7 @@ describe("R-803 a locked node", () => {
     return { node, isForgotten: () => known === undefined };
   }
 
-  test("is wholly locked", async () => {
+  test("is fully locked", async () => {
     const { node } = await lockedNode();
     expect(node.state()).toEqual({ local: "locked", nodeAddr: "10.0.0.1" });
     expect([node.control(), node.leader(), node.quorum(), node.localControl()]).toEqual(Array.from({ length: 4 }));
@@ -136,13 +136,13 @@ describe("R-803 a locked node", () => {
     await expect(node.unlock(unlockKeyText(right))).rejects.toThrow(/^swarm is not locked$/);
   });
 
-  test("is open to the right key", () => {
+  test("is unlocked by the right key", () => {
     expect(parseUnlockKey(unlockKeyText(right))).toEqual(right);
   });
 });
 
 test.each(["nothing", "everything", "torn"] as const)(
-  "R-804 a crash while the key is rotated leaves the old key or the new one; of what was unsynced survives %s",
+  "R-804 a crash during a key rotation leaves the old key or the new key, when of the unsynced data survives %s",
   async (survival) => {
     const needed = new Set<number>();
     for (let at = 1, isDone = false; !isDone; at += 1) {
@@ -192,7 +192,7 @@ describe("a backup", () => {
     return readBackup(asAsync([bytes]), { clock: new VirtualClock(), newDigest: sha256, sealer });
   }
 
-  test("R-805 is refused whole when it is cut or changed; of a locked swarm it needs the unlock key", async () => {
+  test("R-805 a truncated or changed backup is refused, and the backup of a locked swarm needs the unlock key", async () => {
     const bytes = await backup(await swarm());
     const changed = Buffer.from(bytes);
     changed[bytes.length >> 1] = (changed[bytes.length >> 1] ?? 0) ^ 1;
@@ -205,7 +205,7 @@ describe("a backup", () => {
     );
   });
 
-  test("R-806 makes the swarm again: its id, services and tasks as they were, one manager, the others workers", async () => {
+  test("R-806 a restore brings back the swarm's id, services and tasks, with one manager and the others as workers", async () => {
     const memory = await swarm();
     const kept = await read(await backup(memory), sealerFor("backup", right));
     const certificate = { fingerprint: "f", notAfter: wallTime(0) };

@@ -26,7 +26,7 @@ describe("which tasks", () => {
       { follow: true },
       ["PREPARING", "RUNNING", "FAILED", "SHUTDOWN"],
     ],
-  ])("%s are asked for", async (_, options, asked) => {
+  ])("%s are included", async (_, options, asked) => {
     const swarm = new LogSwarm();
     await swarm.service([]);
     await swarm.m.writer.update((tx) => {
@@ -40,8 +40,8 @@ describe("which tasks", () => {
   });
 });
 
-describe("what is missing", () => {
-  test("R-905 is the last word, in Docker's words: a node that is down, one that breaks off, a task without a node", async () => {
+describe("missing logs", () => {
+  test("R-905 end the stream with Docker's message: a node that is down, a node that disconnects, a task without a node", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a", "b"]);
     await swarm.down("a");
@@ -56,7 +56,7 @@ describe("what is missing", () => {
     expect(Buffer.from(bare ?? []).toString()).toBe("Error grabbing logs: rpc error: …\r\n");
   });
 
-  test("R-906 while following it is told at once, and the node is read on where it was when it is back", async () => {
+  test("R-906 are reported at once while following, and the node resumes at its last line when it returns", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const reader = swarm.subscribe({ follow: true });
@@ -68,7 +68,7 @@ describe("what is missing", () => {
     expect(swarm.askedOf("a").options?.since).toBe("1795132801.000000001");
   });
 
-  test("R-908 a node that does not answer holds a request up for 5 s", async () => {
+  test("R-908 a node that does not answer delays a request by 5 s", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const reader = swarm.subscribe();
@@ -78,7 +78,7 @@ describe("what is missing", () => {
   });
 });
 
-test("R-904 a request that follows is joined by later tasks, and ends when the service and its tasks are gone", async () => {
+test("R-904 a request that follows includes later tasks, and ends when the service and its tasks are gone", async () => {
   const swarm = new LogSwarm();
   await swarm.service(["a"]);
   const reader = swarm.subscribe({ follow: true });
@@ -99,7 +99,7 @@ test("R-904 a request that follows is joined by later tasks, and ends when the s
   await reader.over;
 });
 
-test("R-907 lines of all nodes go out in the order of time; one that comes too late goes out late", async () => {
+test("R-907 the lines of all nodes are emitted in time order, and a late line is emitted late", async () => {
   const swarm = new LogSwarm();
   await swarm.service(["a", "b"]);
   const reader = swarm.subscribe({ follow: true });
@@ -114,7 +114,7 @@ test("R-907 lines of all nodes go out in the order of time; one that comes too l
   expect(reader.said).toEqual(["b 2", "a 3", "a 4", "b 5", "a 1"]);
 });
 
-test("R-911 of who does not read, a node's lines are taken up to a bound; all of them go out when they are read", async () => {
+test("R-911 a node's lines are buffered up to a limit while the client does not read, and none is lost", async () => {
   const swarm = new LogSwarm();
   await swarm.service(["a"]);
   const gone = new AbortController();
@@ -133,7 +133,7 @@ test("R-911 of who does not read, a node's lines are taken up to a bound; all of
   expect(lines).toBe(500);
 });
 
-test("R-912 another leader: the stream ends with a word", async () => {
+test("R-912 a change of leader ends the stream with an error", async () => {
   const swarm = new LogSwarm();
   await swarm.service(["a"]);
   const reader = swarm.subscribe({ follow: true });
@@ -165,7 +165,7 @@ test.each([
   else expect(said).toMatch(text);
 });
 
-test("R-902 what is asked wrongly is refused in Docker's words", () => {
+test("R-902 an invalid request is refused with Docker's message", () => {
   for (const [query, text] of [
     ["follow=1", "Bad parameters: you must choose at least one stream"],
     ["stdout=1&tail=-1", "negative tail values not supported"],
@@ -175,7 +175,7 @@ test("R-902 what is asked wrongly is refused in Docker's words", () => {
   }
 });
 
-describe("a node reads", () => {
+describe("a node reads logs", () => {
   const ended: (() => void)[] = [];
   afterEach(() => {
     for (const end of ended.splice(0)) end();
@@ -195,7 +195,7 @@ describe("a node reads", () => {
     expect(lines.map(({ data }) => data.toString())).toEqual(texts);
   });
 
-  test("R-910 a log driver that cannot be read is told of in the engine's words", async () => {
+  test("R-910 a log driver that cannot be read is reported with the engine's message", async () => {
     const { clock, engine } = await aHost("sleep 600");
     const why = "configured logging driver does not support reading";
     const mute: Engine = Object.create(engine) as Engine;

@@ -73,7 +73,7 @@ const change = (kind: keyof typeof ConfChangeKind, member: number): RoleStep => 
 
 type Rows = readonly (readonly [string, Given, RoleStep])[];
 
-describe("R-701, R-702 a manager comes", () => {
+describe("R-701, R-702 a manager is added", () => {
   const rows: Rows = [
     ["all is as it should be", { nodes: [manager(1), manager(2)], voters: [1, 2] }, rest],
     ["the leader's own row does not say where it is", { nodes: [manager(1, nowhere)] }, { kind: "announce" }],
@@ -117,7 +117,7 @@ describe("R-701, R-702 a manager comes", () => {
   });
 });
 
-describe("R-703, R-705, R-707 a manager goes", () => {
+describe("R-703, R-705, R-707 a manager is removed", () => {
   const three = [1, 2, 3];
   const rows: Rows = [
     [

@@ -63,7 +63,7 @@ const drain = NodeAvailability.DRAIN;
 const pause = NodeAvailability.PAUSE;
 const ssd = ["node.labels.disk==ssd"];
 
-describe("R-211 one task on each node that may hold one", () => {
+describe("R-211 one task on each eligible node", () => {
   const rows: readonly { title: string; node: NodeOptions; constraints?: readonly string[]; made: boolean }[] = [
     { title: "ready and active", node: {}, made: true },
     { title: "never heard of", node: { state: "UNKNOWN" }, made: false },
@@ -87,16 +87,16 @@ describe("R-211 one task on each node that may hold one", () => {
     expect(task).toMatchObject({ slot: 0, nodeId: "n1", desiredState: TaskState.RUNNING });
   });
 
-  test("a node that has one gets no other", () => {
+  test("a node that has a task gets no second task", () => {
     expect(cover({}, on("n1"))).toEqual([]);
   });
 
-  test("one that finished for good counts", () => {
+  test("a task that finished permanently still counts", () => {
     expect(cover({ restart: "NONE" }, on("n1", { state: "FAILED", desired: "SHUTDOWN" }))).toEqual([]);
   });
 });
 
-test("R-212 a node that may now hold one gets it at once", () => {
+test("R-212 a node that becomes eligible gets its task at once", () => {
   expect(coverOne({}, "n1")).toEqual(["create n1 RUNNING r1"]);
 });
 
@@ -106,13 +106,13 @@ describe("R-213 a node that is drained or down", () => {
     { title: "down", node: { id: "n1", state: "DOWN" }, expected: "t-n1 is stranded" },
     { title: "down and drained", node: { id: "n1", state: "DOWN", availability: drain }, expected: "t-n1 SHUTDOWN" },
   ];
-  test.each(rows)("$title: $expected, and nothing follows", ({ node, expected }) => {
+  test.each(rows)("$title: $expected, and no replacement follows", ({ node, expected }) => {
     const seen = context(global, { nodes: [node] });
     expect(lines(supervise(seen, [on("n1")]).steps)).toEqual([expected]);
     expect(coverOne({ nodes: [node] }, "n1", on("n1", { desired: "SHUTDOWN" }))).toEqual([]);
   });
 
-  test("afterwards it runs again whatever the policy says, once the old one stopped", () => {
+  test("gets a new task afterwards whatever the restart policy says, once the old task has stopped", () => {
     const stopped = on("n1", { state: "SHUTDOWN", desired: "SHUTDOWN" });
     expect(coverOne({ restart: "NONE" }, "n1", stopped)).toEqual(["create n1 RUNNING r1"]);
     expect(coverOne({ restart: "NONE" }, "n1", on("n1", { desired: "SHUTDOWN" }))).toEqual(["create n1 READY r1"]);
@@ -127,12 +127,12 @@ describe("R-214 a paused node", () => {
     expect(cover({ nodes }, on("n1"))).toEqual([]);
   });
 
-  test("keeps it also when its labels do not fit any more, whoever looks", () => {
+  test("keeps its task also when its labels no longer match, in every control loop", () => {
     expect(cover({ nodes, constraints: ssd }, on("n1"))).toEqual([]);
     expect(coverOne({ nodes, constraints: ssd }, "n1", on("n1"))).toEqual([]);
   });
 
-  test("what ends there is not followed", () => {
+  test("gets no replacement for a task that ends", () => {
     const ended = on("n1", { state: "FAILED" });
     expect(lines(supervise(context(global, { nodes }), [ended]).steps)).toEqual(["t-n1 SHUTDOWN"]);
     expect(cover({ nodes }, on("n1", { state: "FAILED", desired: "SHUTDOWN" }))).toEqual([]);
@@ -142,13 +142,13 @@ describe("R-214 a paused node", () => {
 describe("R-215 a node that does not fit", () => {
   const nodes: readonly NodeOptions[] = [{ id: "n1", labels: { disk: "hdd" } }];
 
-  test("after its labels changed the enforcer rejects the task, and nothing follows", () => {
+  test("loses its task to the enforcer after a change of labels, and gets no replacement", () => {
     expect(coverOne({ nodes, constraints: ssd }, "n1", on("n1"))).toEqual([]);
     const rejected = on("n1", { state: "REJECTED" });
     expect(lines(supervise(context(global, { nodes, constraints: ssd }), [rejected]).steps)).toEqual(["t-n1 SHUTDOWN"]);
   });
 
-  test("what waits there without a container is told to stop", () => {
+  test("has its waiting task without a container stopped", () => {
     expect(coverOne({ nodes, constraints: ssd }, "n1", on("n1", { state: "PENDING" }))).toEqual(["t-n1 SHUTDOWN"]);
   });
 
@@ -157,7 +157,7 @@ describe("R-215 a node that does not fit", () => {
   });
 });
 
-test("R-216 with a removed node its tasks go", () => {
+test("R-216 the tasks of a removed node are deleted", () => {
   const ended = on("n9", { id: "ended", state: "ORPHANED", desired: "SHUTDOWN" });
   expect(coverOne({}, "n9", ended, on("n9", { id: "waits", state: "PENDING" }))).toEqual([
     "delete ended",
@@ -165,7 +165,7 @@ test("R-216 with a removed node its tasks go", () => {
   ]);
 });
 
-test("R-217 a task that was deleted is made again", () => {
+test("R-217 a deleted task is created again", () => {
   expect(coverOne({ nodes: [{ id: "n1" }, { id: "n2" }] }, "n1")).toEqual(["create n1 RUNNING r1"]);
 });
 
@@ -202,7 +202,7 @@ describe("R-218 an update of a global service", () => {
     { title: "over: it follows alone", state: 3, expected: ["t-n1 SHUTDOWN + create n1 READY r2"] },
     { title: "under way: the update will come to it", state: 1, expected: [] },
     { title: "paused: it waits with the others", state: 2, expected: [] },
-  ])("a node that is active again, the update $title", ({ state, expected }) => {
+  ])("reaches a node that is active again, when the update $title", ({ state, expected }) => {
     const after = { ...options(UpdateOrder.STOP_FIRST), updateStatus: { ...status, state } as never };
     expect(coverOne(after, "n1", on("n1"))).toEqual(expected);
   });
@@ -244,12 +244,12 @@ describe("R-221 a replicated job", () => {
 });
 
 describe("R-222 a job's tasks", () => {
-  test("are wanted COMPLETE, of the present execution", () => {
+  test("have the desired state COMPLETE and the current iteration", () => {
     const [task] = created(runJob(context(job(1), { iteration: 3 }), [], { maxConcurrent: 1, totalCompletions: 1 }));
     expect(task).toMatchObject({ desiredState: TaskState.COMPLETE, jobIteration: 3 });
   });
 
-  test("held back, are let go to COMPLETE", () => {
+  test("move to the desired state COMPLETE after their delay", () => {
     const held = ofJob(1, { state: "READY", desired: "READY" });
     expect(lines(supervise(context(job(1)), [held]).steps)).toEqual(["t1 COMPLETE"]);
   });
@@ -268,14 +268,14 @@ describe("R-222 a job's tasks", () => {
 });
 
 describe("R-223 hard stops", () => {
-  test("a slot that failed for good is not filled again", () => {
+  test("a slot that failed permanently is not filled again", () => {
     const failed = ofJob(1, { state: "FAILED", desired: "SHUTDOWN" });
     const limits = { maxConcurrent: 1, totalCompletions: 2 };
     expect(run(limits, [failed], { restart: "NONE" })).toEqual(["create 2 COMPLETE r1"]);
     expect(run(limits, [failed, done(2)], { restart: "NONE" })).toEqual([]);
   });
 
-  test("nor is a node, by no event", () => {
+  test("a node that failed permanently gets no new task on any event", () => {
     const seen = context(globalJob, { restart: "NONE" });
     const failed = ofJob(0, { id: "t", nodeId: "n1", state: "FAILED", desired: "SHUTDOWN" });
     expect(lines(coverNode(seen, { serviceId: "service", slot: 0, nodeId: "n1" }, [failed]))).toEqual([]);
@@ -283,13 +283,13 @@ describe("R-223 hard stops", () => {
 });
 
 describe("R-224 executions", () => {
-  test("what runs of an earlier one is removed, what completed or failed stays", () => {
+  test("running tasks of an earlier execution are removed, and completed or failed tasks stay", () => {
     const seen = context(job(3), { iteration: 1 });
     const tasks = [ofJob(1), done(2), ofJob(3, { state: "FAILED", desired: "SHUTDOWN" })];
     expect(tasks.flatMap((task) => lines(supervise(seen, [task]).steps))).toEqual(["t1 REMOVE"]);
   });
 
-  test("every update is one, and leaves nothing to roll back to", async () => {
+  test("every update starts an execution, and leaves nothing to roll back to", async () => {
     const m = memoryStore();
     const built = aService({ id: "j", name: "j", spec: { mode: job(2) } as never });
     await m.writer.update((tx) => putService(tx, built));
@@ -307,13 +307,13 @@ describe("R-224 executions", () => {
     await expect(rollback).rejects.toThrow("does not have a previous spec");
   });
 
-  test("there is no update config", () => {
+  test("a job has no update config", () => {
     const spec = aServiceSpec({ name: "j", spec: { mode: globalJob, update: UpdateConfig.fromPartial({}) } as never });
     expect(() => validateService(spec)).toThrow("Jobs may not have an update config");
   });
 });
 
-test("R-225 what still stops counts as running", () => {
+test("R-225 a task that is still stopping counts as running", () => {
   const stops = ofJob(2, { desired: "REMOVE" });
   const limits = { maxConcurrent: 2, totalCompletions: 4 };
   expect(run(limits, [stops], { iteration: 1 })).toEqual(["create 1 COMPLETE r1"]);
@@ -323,7 +323,7 @@ test("R-225 what still stops counts as running", () => {
   ]);
 });
 
-describe("R-226 with less to do than runs", () => {
+describe("R-226 with more running tasks than work left", () => {
   test.each([
     { title: "fewer at a time", limits: { maxConcurrent: 1, totalCompletions: 3 }, gone: ["t2 REMOVE", "t3 REMOVE"] },
     { title: "fewer in all", limits: { maxConcurrent: 3, totalCompletions: 2 }, gone: ["t3 REMOVE"] },
@@ -332,7 +332,7 @@ describe("R-226 with less to do than runs", () => {
     expect([...run(limits, [ofJob(3), ofJob(1), ofJob(2)])].sort()).toEqual(gone);
   });
 
-  test("what does not run yet goes first", () => {
+  test("tasks that have not started are removed first", () => {
     const limits = { maxConcurrent: 1, totalCompletions: 2 };
     expect(run(limits, [ofJob(1, { state: "PREPARING" }), ofJob(2)])).toEqual(["t1 REMOVE"]);
   });
@@ -351,7 +351,7 @@ describe("R-227 the history of jobs", () => {
     expect(surplus([run0, run1], limit).map(({ id }) => id)).toEqual(gone);
   });
 
-  test("slots the present execution does not have go", () => {
+  test("slots outside the current execution are deleted", () => {
     const limits = { maxConcurrent: 1, totalCompletions: 1 };
     const tasks = [ofJob(1, { iteration: 1 }), done(1, { id: "kept" }), done(2, { id: "gone" })];
     expect(run(limits, tasks, { iteration: 1 })).toEqual(["delete gone"]);
@@ -385,7 +385,7 @@ describe("R-228 a global job", () => {
     expect(lines(coverNode(seen, ref, task ? [task] : []))).toEqual(expected);
   });
 
-  test("on a node that is drained it stops, and nothing follows", () => {
+  test("stops on a drained node, and gets no replacement there", () => {
     const seen = context(globalJob, { nodes: [{ id: "n1", availability: drain }] });
     expect(lines(supervise(seen, [ofJob(0)]).steps)).toEqual(["t0 SHUTDOWN"]);
   });
@@ -442,6 +442,6 @@ describe("R-229 counts", () => {
   });
 });
 
-test("constraints that do not parse keep nobody away", () => {
+test("constraints that do not parse exclude no node", () => {
   expect(placementConstraints(aServiceSpec({ constraints: ["what?"] }))).toEqual([]);
 });

@@ -94,7 +94,7 @@ describe("R-1001 a session", () => {
 });
 
 describe("R-1002 the first message", () => {
-  test("registers the node; the answer carries what it needs, and again what changed", async () => {
+  test("registers the node, and the answer carries the node's settings and later their changes", async () => {
     await lead(["n"]);
     const agent = await open("n", { description: { hostname: "h1" } });
     const node = leader.store.table("node").get("n");
@@ -127,7 +127,7 @@ describe("R-1002 the first message", () => {
     ]);
   });
 
-  test("of a second session ends the first", async () => {
+  test("of a second session ends the first session", async () => {
     await lead(["n"]);
     const [first, second] = [await open("n"), await open("n")];
     expect([first.lastRefusal, second.lastRefusal]).toEqual([expect.stringMatching(/^SUPERSEDED/), undefined]);
@@ -136,7 +136,7 @@ describe("R-1002 the first message", () => {
   });
 });
 
-describe("R-1003 three periods after its last beat a node is DOWN", () => {
+describe("R-1003 a node is DOWN three periods after its last heartbeat", () => {
   test.each([
     ["of 1 s, unset", undefined, 3_000, 0],
     ["of Docker's 5 s, if somebody set that", 5_000, 15_000, 0],
@@ -175,7 +175,7 @@ test.each([
   expect(leader.statusOf("a")).toBe("READY");
 });
 
-test("R-1005 a broken stream means nothing: the next session writes nothing and is sent nothing it holds", async () => {
+test("R-1005 a broken stream changes nothing, and the next session writes nothing and gets no task that it holds", async () => {
   await lead(["n"]);
   await put({ id: "t" });
   const description = { hostname: "h1" };
@@ -206,7 +206,7 @@ test("R-1006 a new leader waits for a node 5 s, and leaves those alone that are 
   expect(nodes("a", "b", "c")).toEqual(["READY", lost, "DOWN"]);
 });
 
-test("R-1006 while nodes come to a new leader, it waits for the others, 3 s after the last one", async () => {
+test("R-1006 while nodes connect to a new leader, it waits for the others until 3 s after the last connection", async () => {
   const on = aStore();
   await on.writer.update((tx) => {
     for (const id of ["a", "b", "c"]) tx.put("node", aNode({ id }));
@@ -222,7 +222,7 @@ test("R-1006 while nodes come to a new leader, it waits for the others, 3 s afte
   expect(nodes("a", "b", "c")).toEqual(["READY", "READY", lost]);
 });
 
-test("R-1007 after 24 h DOWN what had not ended there is orphaned, though the leader changed meanwhile", async () => {
+test("R-1007 unfinished tasks are orphaned after their node has been DOWN for 24 h, even across a change of leader", async () => {
   await lead(["n"]);
   await put({ id: "running", state: "RUNNING" }, { id: "failed", state: "FAILED", desired: "SHUTDOWN" });
   (await open("n")).fallSilent();
@@ -251,7 +251,7 @@ describe("R-1008 a goodbye", () => {
     expect(leader.statusOf("n")).toBe(status);
   });
 
-  test("to leave: DOWN at once", async () => {
+  test("from a leaving node makes it DOWN at once", async () => {
     await lead(["n"]);
     (await open("n")).say({ $case: "goodbye", value: { reason: GoodbyeReason.LEAVE } });
     await leader.clock.settle();
@@ -259,7 +259,7 @@ describe("R-1008 a goodbye", () => {
   });
 });
 
-test("R-1009 a silent engine suspends its node, after 15 s it is DOWN, and back with the engine", async () => {
+test("R-1009 a silent engine suspends its node, makes it DOWN after 15 s, and makes it READY when it returns", async () => {
   await lead(["n"]);
   await put({ id: "t", state: "RUNNING" });
   const agent = await open("n");
@@ -274,7 +274,7 @@ test("R-1009 a silent engine suspends its node, after 15 s it is DOWN, and back 
 });
 
 describe("R-1010 a status", () => {
-  test("is stored if it moves the node's own task forward; all others are skipped, one by one", async () => {
+  test("is stored only if it moves the node's own task forward, and other statuses are skipped individually", async () => {
     await lead(["n"]);
     await put({ id: "own" }, { id: "ahead", state: "RUNNING" }, { id: "other", nodeId: "m" });
     const agent = await open("n");
@@ -306,7 +306,7 @@ describe("R-1010 a status", () => {
   });
 });
 
-test("R-1011 the whole set first, then differences, numbered; nothing for a status", async () => {
+test("R-1011 a session gets the full set and then numbered differences, and no update for a status", async () => {
   await lead(["n"]);
   await put({ id: "a" }, { id: "early", state: "PENDING" }, { id: "elsewhere", nodeId: "m" });
   await put({ id: "over", state: "FAILED", desired: "SHUTDOWN" });

@@ -59,12 +59,12 @@ describe("R-201 missing replicas go into the lowest free slots", () => {
     expect(scaled(replicas, tasksOf(...there))).toEqual(expected);
   });
 
-  test("a slot whose old task still stops is held until it did", () => {
+  test("a slot is held until its old task has stopped", () => {
     expect(scaled(1, tasksOf("1 n1 RUNNING REMOVE"))).toEqual(["create 1 READY r1"]);
   });
 });
 
-describe("R-202 which slots go", () => {
+describe("R-202 which slots are removed", () => {
   test.each([
     { title: "high numbers first", there: ["1 n1", "2 n2", "3 n3"], keep: 1, gone: ["t2", "t3"] },
     {
@@ -92,14 +92,14 @@ describe("R-202 which slots go", () => {
     expect(new Set(removed)).toEqual(new Set(gone));
   });
 
-  test("ties are broken the same way every time: the nodes stay even", () => {
+  test("ties are broken deterministically, and the nodes stay balanced", () => {
     const there = Array.from({ length: 12 }, (_, at) => `${at + 1} n${(at % 3) + 1}`);
     const left = scaled(6, tasksOf(...there)).map((line) => Number(line.split(" ")[0]?.slice(1)));
     expect(left.toSorted((a, b) => a - b)).toEqual([7, 8, 9, 10, 11, 12]);
   });
 });
 
-describe("R-518 which slots go of a service that spreads over labels", () => {
+describe("R-518 which slots are removed from a service that spreads over labels", () => {
   const at = (id: string, dc: string, rack: string) => aNode({ id, labels: { dc, rack } });
   const labelled = [at("a", "x", "1"), at("b", "x", "1"), at("c", "x", "2"), at("d", "y", "3"), aNode({ id: "e" })];
   const gone = (keep: number, spread: readonly string[], ...there: readonly string[]): readonly string[] => {
@@ -110,23 +110,23 @@ describe("R-518 which slots go of a service that spreads over labels", () => {
       .toSorted();
   };
 
-  test("those of the fullest value, whatever else runs on their nodes", () => {
+  test("slots of the fullest label value go first, whatever else runs on their nodes", () => {
     // If only nodes counted, t4 on d would go first, because it is the second copy there.
     expect(gone(4, ["node.labels.dc"], "1 a", "2 b", "3 d", "4 d", "5 c")).toEqual(["t5"]);
     expect(gone(2, ["node.labels.dc"], "1 a", "2 b", "3 d", "4 d", "5 c")).toEqual(["t2", "t4", "t5"]);
   });
 
-  test("at each level of nested preferences", () => {
+  test("the rule applies at each level of nested preferences", () => {
     const nested = ["node.labels.dc", "node.labels.rack"];
     expect(gone(2, nested, "1 a", "2 b", "3 c", "4 d")).toEqual(["t2", "t3"]);
     expect(gone(3, nested, "1 a", "2 b", "3 c", "4 d")).toEqual(["t2"]);
   });
 
-  test("nodes without the label are one value, nodes that are gone none", () => {
+  test("nodes without the label count as one value, and removed nodes do not count", () => {
     expect(gone(2, ["node.labels.dc"], "1 e", "2 e", "3 a", "4 zz")).toEqual(["t2", "t4"]);
   });
 
-  test("what is placed evenly stays even, down to the last", () => {
+  test("an even spread stays even down to the last task", () => {
     const there = ["1 a", "2 d", "3 e", "4 b", "5 d", "6 e", "7 c", "8 d", "9 e"];
     const value = new Map([
       ["a", "x"],
@@ -169,7 +169,7 @@ describe("R-204 a finished task counts as a replica", () => {
     expect(scaled(1, tasksOf(`1 n1 ${state} SHUTDOWN`), { restart })).toHaveLength(made);
   });
 
-  test("also when the one it replaced ended later", () => {
+  test("also when its predecessor ended later", () => {
     const [old, done] = tasksOf("1 n2 ORPHANED SHUTDOWN", "1 n1 COMPLETE SHUTDOWN");
     if (old === undefined || done === undefined) throw new Error("two tasks");
     const replaced = { ...old, status: old.status && { ...old.status, appliedAt: wallTime(nowMs + 60_000) } };
@@ -177,12 +177,12 @@ describe("R-204 a finished task counts as a replica", () => {
     expect(scaled(1, [replaced, finished], { restart: "ON_FAILURE" })).toEqual([]);
   });
 
-  test("one that is being removed does not", () => {
+  test("but not while it is being removed", () => {
     expect(scaled(1, tasksOf("1 n1 SHUTDOWN REMOVE"), { restart: "NONE" })).toHaveLength(1);
   });
 });
 
-describe("R-205 what is scaled away", () => {
+describe("R-205 a slot that is scaled away", () => {
   test.each([
     { title: "stops before it is deleted", task: "1 n1 RUNNING", expected: ["t1 REMOVE"] },
     { title: "goes at once when it has no container", task: "1 - PENDING", expected: ["delete t1"] },
@@ -195,7 +195,7 @@ describe("R-205 what is scaled away", () => {
   });
 });
 
-describe("R-206, R-207, R-208 what becomes of a task on a node that", () => {
+describe("R-206, R-207, R-208 the task of a node that", () => {
   const drained = aNode({ id: "n1", availability: NodeAvailability.DRAIN });
   const rows = [
     {
@@ -237,13 +237,13 @@ describe("R-206, R-207, R-208 what becomes of a task on a node that", () => {
     expect(lines(supervise(context, tasksOf("1 n1")).steps)).toEqual(expected);
   });
 
-  test("said that it shuts down: it stops at once", () => {
+  test("announced its shutdown stops at once", () => {
     const down = aNode({ id: "n1", state: "DOWN" });
     const context = aServiceContext({ nodes: [{ ...down, status: down.status && { ...down.status, hasLeft: true } }] });
     expect(lines(supervise(context, tasksOf("1 n1")).steps)).toEqual(["t1 SHUTDOWN + create 1 RUNNING r1"]);
   });
 
-  test("is down while a manager of an earlier release could lead: it stops at once, as in that release", () => {
+  test("is down stops at once while a manager of an earlier release could lead, as in that release", () => {
     const context = { ...aServiceContext({ nodes: [aNode({ id: "n1", state: "DOWN" })] }), storesOutages: false };
     expect(lines(supervise(context, tasksOf("1 n1")).steps)).toEqual(["t1 SHUTDOWN + create 1 RUNNING r1"]);
   });
@@ -256,12 +256,12 @@ describe("R-206, R-207, R-208 what becomes of a task on a node that", () => {
     expect(created(steps)[0]?.restart?.starts).toEqual([]);
   });
 
-  test("is down, but it had ended: its policy decides", () => {
+  test("is down follows its restart policy if it had already ended", () => {
     const context = aServiceContext({ nodes: [aNode({ id: "n1", state: "DOWN" })], restart: "NONE" });
     expect(lines(supervise(context, tasksOf("1 n1 FAILED")).steps)).toEqual(["t1 SHUTDOWN"]);
   });
 
-  test("the replacement names what it replaces and goes on counting", () => {
+  test("the replacement names its predecessor and keeps the restart count", () => {
     const context = aServiceContext({ nodes: [drained], maxAttempts: 3 });
     const [task] = tasksOf("1 n1");
     const restart = {

@@ -112,7 +112,7 @@ describe("R-303 max_attempts", () => {
     expect(look([failed], { maxAttempts: 3 }).lines).toEqual(expected);
   });
 
-  test("0 is without limit, and nothing is counted", () => {
+  test("0 means no limit, and nothing is counted", () => {
     const { made } = look([task({ state: "FAILED" })], { maxAttempts: 0 });
     expect(made[0]?.restart?.starts).toEqual([]);
   });
@@ -137,14 +137,14 @@ describe("R-304 the window", () => {
   });
 });
 
-describe("R-305 the count travels with the tasks of a slot", () => {
+describe("R-305 the restart count passes from task to task in a slot", () => {
   test("each counted restart is added", () => {
     const before = [wallTime(nowMs - minute)];
     const { made } = look([task({ state: "FAILED", restart: record({ starts: before }) })], { maxAttempts: 5 });
     expect(made[0]?.restart).toMatchObject({ starts: [...before, wallTime(nowMs)], replaces: "t1" });
   });
 
-  test("a new spec forgets it", () => {
+  test("a new spec resets it", () => {
     const old = aServiceContext().spec;
     const failed = task({ state: "FAILED", restart: record({ starts: [wallTime(1)], backoffMs: 160_000 }) });
     const { made } = look([failed], { number: 2, older: { 1: old } });
@@ -155,7 +155,7 @@ describe("R-305 the count travels with the tasks of a slot", () => {
   });
 });
 
-describe("R-306 a task that ends while it is held back", () => {
+describe("R-306 a task that ends during its restart delay", () => {
   const rejected = task({
     state: "REJECTED",
     desired: "READY",
@@ -166,7 +166,7 @@ describe("R-306 a task that ends while it is held back", () => {
     expect(look([rejected])).toMatchObject({ lines: [], requeueAfterMs: 3 * second });
   });
 
-  test("is replaced then", () => {
+  test("is replaced after the delay", () => {
     expect(look([rejected], { atMs: nowMs + 3 * second }).lines).toEqual(restarted);
   });
 });
@@ -220,7 +220,7 @@ describe("R-307 the back-off", () => {
     expect(made?.backoffMs).toBe(nextMs);
   });
 
-  test("with max_attempts the delay stays the policy's", () => {
+  test("does not apply with max_attempts, which keeps the policy's delay", () => {
     const again = task({ state: "FAILED", restart: record({ backoffMs: 40_000, starts: [wallTime(nowMs - minute)] }) });
     const { made } = look([again], { maxAttempts: 5, restartDelayMs: 5_000 });
     expect(made[0]?.restart).toMatchObject({ notBefore: wallTime(nowMs + 5_000), backoffMs: 5_000 });
@@ -231,14 +231,14 @@ describe("R-307 the back-off", () => {
     expect(made).toMatchObject({ notBefore: wallTime(nowMs + 5_000), backoffMs: 5_000 });
   });
 
-  test("since when it runs is remembered once there is something to forget", () => {
+  test("a task's start time is stored only when there is a back-off to reset", () => {
     const running = task({ state: "RUNNING", restart: record({ backoffMs: 10_000 }) });
     expect(look([running]).lines).toEqual(["record t1"]);
     expect(look([task({ state: "RUNNING", restart: record() })]).lines).toEqual([]);
   });
 });
 
-describe("R-308 a held task waits for those of its slot that stop", () => {
+describe("R-308 a held task waits for the stopping tasks of its slot", () => {
   const held = task({ id: "t2", state: "READY", desired: "READY", nodeId: "n2", restart: record({ replaces: "t1" }) });
   const stopping = task({ state: "RUNNING", desired: "SHUTDOWN" });
   const rows = [
@@ -275,14 +275,14 @@ describe("R-308 a held task waits for those of its slot that stop", () => {
     expect(look([held, stopping], { atMs })).toMatchObject({ lines: [], requeueAfterMs: 70 * second });
   });
 
-  test("while the restart delay lasts both pass", () => {
+  test("and the restart delay runs at the same time", () => {
     const later = record({ replaces: "t1", notBefore: wallTime(nowMs + 80 * second) });
     const both = task({ id: "t2", state: "READY", desired: "READY", nodeId: "n2", restart: later });
     expect(look([both, stopping])).toMatchObject({ lines: [], requeueAfterMs: 80 * second });
   });
 
   test.each([{ nodes: [aNode({ id: "n2" })] }, { nodes: [aNode({ id: "n1", state: "DOWN" }), aNode({ id: "n2" })] }])(
-    "not for one whose host is lost",
+    "but not for a task whose host is lost",
     (options) => {
       expect(look([held, stopping], options).lines).toEqual(["t2 RUNNING"]);
     },
@@ -300,11 +300,11 @@ describe("two wanted tasks in a slot", () => {
   const old = task({ id: "old", createdMs: nowMs - minute, nodeId: "n1" });
   const young = task({ id: "young", createdMs: nowMs - second, nodeId: "n2", state: "PREPARING" });
 
-  test("the older one that ends needs no replacement", () => {
+  test("the older task needs no replacement when it ends", () => {
     expect(look([{ ...old, ...failedStatus }, young]).lines).toEqual(["old SHUTDOWN"]);
   });
 
-  test("both end: one replacement", () => {
+  test("both tasks end and get one replacement", () => {
     const seen = look([
       { ...old, ...failedStatus },
       { ...young, ...failedStatus },

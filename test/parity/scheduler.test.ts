@@ -59,8 +59,8 @@ function placed(set: NodeSet, count: number, options: ServiceOptions = {}, servi
   return place(set, group(options, serviceId), ids, nowMs).map(({ info }) => info.id);
 }
 
-describe("R-501 the filters in order, with Docker's words", () => {
-  test("their order", () => {
+describe("R-501 the filters, with Docker's messages", () => {
+  test("run in Docker's order", () => {
     expect(filters.map((filter) => filter.name)).toEqual([
       "ready",
       "resource",
@@ -212,7 +212,7 @@ describe("R-501 the filters in order, with Docker's words", () => {
     if (two !== undefined) expect(why("a", "b")).toBe(`no suitable node (${two})`);
   });
 
-  test("a used host port", () => {
+  test("a host port in use excludes a node", () => {
     const set = nodeSet(aNode({ id: "a" }));
     occupy(set, "a", 1, { hostPorts: [8080] });
     expect(
@@ -221,7 +221,7 @@ describe("R-501 the filters in order, with Docker's words", () => {
     expect(placed(set, 1, { hostPorts: [8081] })).toEqual(["a"]);
   });
 
-  test("max replicas: none left", () => {
+  test("a node at its maximum of replicas is excluded", () => {
     const set = nodeSet(aNode({ id: "a" }));
     occupy(set, "a", 1, { serviceId: "s" });
     expect(placed(set, 1, { maxReplicas: 1 })).toEqual([]);
@@ -231,7 +231,7 @@ describe("R-501 the filters in order, with Docker's words", () => {
   });
 });
 
-test("R-502 the reasons, most nodes first; each node counts for the first filter it fails", () => {
+test("R-502 the reasons are sorted by their number of nodes, and each node counts for the first filter that it fails", () => {
   const set = nodeSet(
     aNode({ id: "a", nanoCpus: 1 }),
     aNode({ id: "b", labels: { disk: "ssd" }, nanoCpus: 1 }),
@@ -252,19 +252,19 @@ describe("R-503 the best node", () => {
     expect(placed(set, 1)).toEqual(["b"]);
   });
 
-  test("then the fewest tasks", () => {
+  test("has the fewest tasks in total as the second criterion", () => {
     const set = nodeSet(aNode({ id: "a" }), aNode({ id: "b" }), aNode({ id: "c" }));
     occupy(set, "a", 2);
     occupy(set, "c", 1);
     expect(placed(set, 1)).toEqual(["b"]);
   });
 
-  test("then the most free resources", () => {
+  test("has the most free resources as the third criterion", () => {
     const set = nodeSet(aNode({ id: "a" }), aNode({ id: "b", memoryBytes: 64 * 2 ** 30 }));
     expect(placed(set, 1)).toEqual(["b"]);
   });
 
-  test("many tasks at once are levelled", () => {
+  test("is chosen again for each task of a batch, so the nodes stay level", () => {
     const set = nodeSet(aNode({ id: "a" }), aNode({ id: "b" }), aNode({ id: "c" }));
     occupy(set, "a", 3, { serviceId: "s" });
     occupy(set, "b", 1, { serviceId: "s" });
@@ -272,7 +272,7 @@ describe("R-503 the best node", () => {
     expect(["a", "b", "c"].map((id) => to.filter((node) => node === id).length)).toEqual([1, 3, 4]);
   });
 
-  test("stops where nothing fits any more", () => {
+  test("is not found once no node has room", () => {
     expect(
       placed(nodeSet(aNode({ id: "a", nanoCpus: 2e9 }), aNode({ id: "b", nanoCpus: 1e9 })), 5, { nanoCpus: 1e9 }),
     ).toHaveLength(3);
@@ -305,17 +305,17 @@ describe("R-504 a node where such tasks failed", () => {
     { backoffMs: 160_000, count: 3 },
     { backoffMs: 300_000, count: 5 },
     { backoffMs: 3_600_000, count: 5 },
-  ])("a failure before a delay of $backoffMs ms stands for $count", ({ backoffMs, count }) => {
+  ])("a failure before a delay of $backoffMs ms counts as $count", ({ backoffMs, count }) => {
     expect(failuresFor(backoffMs)).toBe(count);
   });
 
-  test("it is not excluded", () => {
+  test("is ranked lower, but not excluded", () => {
     const set = nodeSet(aNode({ id: "a" }));
     for (let n = 0; n < 9; n++) set.fail("a", "s.1", nowMs);
     expect(placed(set, 1)).toEqual(["a"]);
   });
 
-  test("another revision or service starts clean", () => {
+  test("has no penalty for another revision or service", () => {
     const set = failing(9, 0);
     expect(placed(set, 1, {}, "other")).toEqual(["a"]);
   });
@@ -423,18 +423,18 @@ describe("R-514 a limit of replicas per node and tasks that replace others", () 
   const beside = (set: NodeSet, replaced: string, options: ServiceOptions = limited) =>
     placeBeside(set, group(options), "new", replaced)?.info.id;
 
-  test("a full service has no room for a new task, but for one beside the task it replaces", () => {
+  test("a full service has no room for a new task, but has room for a replacement beside the old task", () => {
     expect(placed(full(), 1, limited)).toEqual([]);
     expect(beside(full(), "old-b")).toBe("b");
   });
 
-  test("no more than one at a time goes over the limit", () => {
+  test("only one task at a time exceeds the limit", () => {
     const set = full();
     expect(beside(set, "old-b")).toBe("b");
     expect(beside(set, "old-b")).toBeUndefined();
   });
 
-  test("nothing else is overlooked", () => {
+  test("the other filters still apply", () => {
     expect(beside(full(), "old-b", { ...limited, nanoCpus: 5e9 })).toBeUndefined();
     expect(beside(full(), "gone")).toBeUndefined();
     const stopping = full();
@@ -478,13 +478,13 @@ describe("R-510 generic resources", () => {
   const given = (set: NodeSet, ids: readonly string[], count: number) =>
     place(set, group(asks(count)), ids, nowMs).map(({ generic }) => generic);
 
-  test("names are given one by one and never twice", () => {
+  test("named resources are assigned one by one, and never twice", () => {
     const set = nodeSet(node(named("a", "b", "c")));
     expect(given(set, ["x", "y"], 2)).toEqual([named("a", "b")]);
     expect(given(set, ["z"], 1)).toEqual([named("c")]);
   });
 
-  test("what ended gives its names back", () => {
+  test("a finished task releases its named resources", () => {
     const set = nodeSet(node(named("a", "b")));
     given(set, ["x"], 1);
     given(set, ["y"], 1);
@@ -492,7 +492,7 @@ describe("R-510 generic resources", () => {
     expect(given(set, ["z"], 1)).toEqual([named("a")]);
   });
 
-  test("a count is a count", () => {
+  test("a discrete resource is counted", () => {
     const set = nodeSet(node([counted(3)]));
     expect(given(set, ["x", "y"], 2)).toEqual([[counted(2)]]);
   });
@@ -517,7 +517,7 @@ describe("R-511 placement preferences", () => {
     expect(to.filter((id) => id === "a")).toHaveLength(2);
   });
 
-  test("tasks on nodes that take no more count for their branch", () => {
+  test("tasks on full nodes still count for their branch", () => {
     const set = nodeSet(
       rack("a", "1"),
       rack("b", "2"),
@@ -540,7 +540,7 @@ describe("R-511 placement preferences", () => {
     expect(placed(set, 4, options).filter((id) => id === "a")).toHaveLength(3);
   });
 
-  test("nested, in their order", () => {
+  test("nested preferences apply in their order", () => {
     const at = (id: string, dc: string, value: string) => aNode({ id, labels: { dc, rack: value } });
     const set = nodeSet(at("a", "x", "1"), at("b", "x", "2"), at("c", "y", "1"));
     const options = {

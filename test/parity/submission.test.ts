@@ -31,7 +31,7 @@ const mount = (fields: object): Wish => ({ container: { Mounts: [{ Type: "bind",
 const ports = (...list: readonly object[]): Wish => ({ spec: { EndpointSpec: { Ports: list } } });
 const ms = 1_000_000;
 
-describe("refused as Docker refuses it", () => {
+describe("specs that Docker refuses are refused", () => {
   test.each<[check: string, wish: Wish, text: string]>([
     ["validateAnnotations", { spec: { Name: "a b" } }, "name must be valid as a DNS name component"],
     [
@@ -182,7 +182,7 @@ describe("templates are tried on a made-up node (validateContainerSpec)", () => 
     "{{.Node.Platform.OS}}-{{.Node.Platform.Architecture}} {{.Node.Platform}}",
     '{{.Service.Labels.tier}}{{index .Service.Labels "com.example/x"}}{{index .Service.Labels "none"}}',
     '{{if eq .Service.Name "web"}}{{slice .Task.ID 0 8}}{{end}}{{join "-" .Service.Name .Task.Slot}}',
-  ])("%s is taken", (text) => {
+  ])("%s is accepted", (text) => {
     expect(refusal({ container: { Hostname: text, Env: [`A=${text}`], Args: ["{{.Whatever}}"] } })).toBeUndefined();
   });
 
@@ -196,7 +196,7 @@ describe("templates are tried on a made-up node (validateContainerSpec)", () => 
   });
 });
 
-describe("Docker stores it and no task ever starts: refused at once", () => {
+describe("specs that Docker stores but can never start are refused at once", () => {
   test.each<[wish: Wish, text: string]>([
     [mount({ Source: "data" }), "invalid bind mount source, must be an absolute path: data"],
     [mount({ Source: "/a", Target: "b" }), "invalid mount target, must be an absolute path: b"],
@@ -213,7 +213,7 @@ describe("Docker stores it and no task ever starts: refused at once", () => {
     expect(refusal(wish)).toContain(text);
   });
 
-  test("and what can start is taken", () => {
+  test("specs that can start are accepted", () => {
     const container = {
       DNSConfig: { Nameservers: ["8.8.8.8", "2001:db8::1", "fe80::1%eth0"] },
       Hosts: ["10.0.0.1 db db.local", "::1 six", "host-gateway host.docker.internal"],

@@ -14,7 +14,7 @@ import {
 } from "../../src/model/index.js";
 import { aTask } from "../support/memory.js";
 
-describe("R-101 states in Docker's order and words", () => {
+describe("R-101 the states have Docker's order and names", () => {
   const rows: readonly (readonly [TaskState, number, string, "over" | "not over"])[] = [
     [TaskState.NEW, 0, "new", "not over"],
     [TaskState.PENDING, 64, "pending", "not over"],
@@ -36,7 +36,7 @@ describe("R-101 states in Docker's order and words", () => {
   });
 });
 
-describe("R-102 who may move a task", () => {
+describe("R-102 the writers of a task's state", () => {
   const rows: readonly (readonly [StatusWriter, keyof typeof TaskState, keyof typeof TaskState, boolean])[] = [
     ["allocator", "NEW", "PENDING", true],
     ["allocator", "PENDING", "ASSIGNED", false],
@@ -71,7 +71,7 @@ test("R-104 the name of a task", () => {
   expect(taskName("web", aTask({ id: "t", slot: 0, nodeId: "n" }))).toBe("web.n.t");
 });
 
-test("R-105 a new task", () => {
+test("R-105 a new task has its initial fields", () => {
   const task = newTask({ id: "t", serviceId: "s", revision: 4, slot: 2, now: wallTime(1_000) });
   expect(task).toMatchObject({
     id: "t",

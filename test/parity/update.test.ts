@@ -104,7 +104,7 @@ function look(tasks: readonly Task[], options: UpdateOptions = {}) {
   return { lines: lines(steps), requeueAfterMs };
 }
 
-describe("R-401 what makes a task dirty", () => {
+describe("R-401 the changes that make a task dirty", () => {
   const base: ServiceOptions = { name: "service", image: "old" };
   const rows: readonly {
     title: string;
@@ -180,7 +180,7 @@ describe("an update begins", () => {
     expect(look([task(1), task(2), task(3)]).lines).toEqual(["updateStatus update in progress 0/3"]);
   });
 
-  test("not when all tasks are as asked for", () => {
+  test("but not when all tasks match the spec", () => {
     expect(look([task(1, { revision: 2 })]).lines).toEqual([]);
   });
 });
@@ -188,11 +188,11 @@ describe("an update begins", () => {
 describe("one slot after the other", () => {
   const three = [task(1), task(2), task(3)];
 
-  test("R-402 stop-first: the old one is told to stop, the new one is held", () => {
+  test("R-402 stop-first: the old task is told to stop, and the new task is held", () => {
     expect(look(three, { updateStatus: status() }).lines).toEqual(["old1 SHUTDOWN + create 1 READY r2"]);
   });
 
-  test("R-402 stop-first: an old one without container needs no wait", () => {
+  test("R-402 stop-first: an old task without a container needs no wait", () => {
     expect(look([task(1, { state: "PENDING", nodeId: "" })], { updateStatus: status({ total: 1 }) }).lines).toEqual([
       "old1 SHUTDOWN + create 1 RUNNING r2",
     ]);
@@ -200,15 +200,15 @@ describe("one slot after the other", () => {
 
   const startFirst = { config: { order: UpdateOrder.START_FIRST }, updateStatus: status() };
 
-  test("R-403 start-first: the new one starts beside the old one", () => {
+  test("R-403 start-first: the new task starts beside the old task", () => {
     expect(look(three, startFirst).lines).toEqual(["create 1 RUNNING r2"]);
   });
 
-  test("R-403 start-first: the old one stays while the new one does not run", () => {
+  test("R-403 start-first: the old task stays while the new task does not run", () => {
     expect(look([task(1), updated(1), task(2), task(3)], startFirst).lines).toEqual([]);
   });
 
-  test("R-403 start-first: the old one is stopped once the new one runs", () => {
+  test("R-403 start-first: the old task is stopped once the new task runs", () => {
     expect(look([task(1), updated(1, 0), task(2), task(3)], startFirst).lines).toEqual([
       "old1 SHUTDOWN",
       "create 2 RUNNING r2",
@@ -216,7 +216,7 @@ describe("one slot after the other", () => {
     ]);
   });
 
-  test("R-403 start-first: one that overtakes another keeps one old task, the one that runs", () => {
+  test("R-403 start-first: an update that supersedes another keeps only the old task that runs", () => {
     const half = task(1, { id: "half1", revision: 1, state: "STARTING", createdMs: startedMs - 1 });
     expect(look([task(1), half], { ...startFirst, updateStatus: status({ total: 1 }) }).lines).toEqual([
       "half1 SHUTDOWN + create 1 READY r2",
@@ -250,7 +250,7 @@ describe("one slot after the other", () => {
   });
 });
 
-describe("R-406 what counts as a failure", () => {
+describe("R-406 the failures of an update", () => {
   const ends = (state: "FAILED" | "COMPLETE", ranMs: number | undefined, options: Partial<RestartRecord> = {}) => {
     const ended = updated(1, undefined, { state, atMs: nowMs });
     const runningSince = ranMs === undefined ? undefined : wallTime(nowMs - ranMs);
@@ -275,7 +275,7 @@ describe("R-406 what counts as a failure", () => {
     expect(ends(state, ranMs)).toBe(counts);
   });
 
-  test("a restart of it does not count again", () => {
+  test("a restart of a failed task does not count again", () => {
     expect(ends("FAILED", undefined, { backoffMs: 10_000 })).toBe(false);
   });
 
@@ -365,7 +365,7 @@ describe("R-412 a task without progress", () => {
     expect(judged(late({ nodeId: "n1", state: "PREPARING", idleMs }))).toEqual({ lines: expected, requeueAfterMs });
   });
 
-  test("a start period is waited for, too", () => {
+  test("gets its healthcheck's start period as well", () => {
     const healthcheck = { test: ["CMD", "true"], startPeriod: { seconds: 300, nanos: 0 } };
     const spec = { task: { container: { image: "new", healthcheck } } };
     const look = (idleMs: number) =>
@@ -373,7 +373,7 @@ describe("R-412 a task without progress", () => {
     expect([look(14 * minutes), look(15 * minutes)]).toEqual([[], ["count failure + record new1"]]);
   });
 
-  test("one that was counted is not counted again, nor when it ends", () => {
+  test("is counted once, also when it ends later", () => {
     const overdueAt = wallTime(nowMs - 1);
     expect(
       judged(late({ nodeId: "n1", state: "PREPARING", idleMs: 20 * minutes, restart: { overdueAt } })).lines,
@@ -382,7 +382,7 @@ describe("R-412 a task without progress", () => {
     expect(ended.lines[0]).not.toContain("count failure");
   });
 
-  test("without a node it counts from when it began to wait, however often the reason changes", () => {
+  test("without a node is timed from the start of its wait, however often the reason changes", () => {
     const wait = { stage: WaitStage.SCHEDULER, reason: "no suitable node", since: wallTime(nowMs - 10 * minutes) };
     const meta = { createdAt: wallTime(startedMs - 20 * minutes) };
     const waiting = late({ idleMs: 1, task: { wait } });
@@ -391,7 +391,7 @@ describe("R-412 a task without progress", () => {
     expect(lines(supervise(context, [task]).steps)).toEqual(["count failure + record new1"]);
   });
 
-  test("one that is held, or of no update, is not judged", () => {
+  test("is not judged while it is held, or outside an update", () => {
     expect(judged(late({ nodeId: "n1", state: "READY", desired: "READY", idleMs: 20 * minutes })).lines).toEqual([
       "new1 RUNNING",
     ]);
@@ -414,12 +414,12 @@ describe("R-412 a task without progress", () => {
       { config: { failureAction: UpdateFailureAction.ROLLBACK }, previousRevision: 1 },
       `rollback update rolled back: ${reason} 0/0`,
     ],
-  ])("the status names it and why: %s", (_, options, expected) => {
+  ])("is named in the update status with the reason: %s", (_, options, expected) => {
     const tasks = [replaced(1), overdue, task(2), task(3)];
     expect(look(tasks, { updateStatus: status({ failed: 1 }), ...options }).lines[0]).toBe(expected);
   });
 
-  test("where failures are tolerated the update goes on after it", () => {
+  test("does not stop an update that tolerates failures", () => {
     const options = { config: { parallelism: 2, maxFailureRatio: 1 }, updateStatus: status({ failed: 1 }) };
     expect(look([replaced(1), overdue, task(2), task(3)], options).lines[0]).toContain("create 2");
   });
@@ -451,14 +451,14 @@ describe("R-413 the running tasks", () => {
     expect(starts(tasks, { ...options, updateStatus: begun })).toEqual(slots);
   });
 
-  test("what does not run is replaced all the same", () => {
+  test("a task that does not run is replaced all the same", () => {
     const made = { createdAt: wallTime(startedMs + 1), updatedAt: wallTime(nowMs), version: 1 };
     const tasks = [replaced(1), { ...failed(1_000), meta: made }, again, task(2), task(3, { state: "PREPARING" })];
     expect(starts(tasks, tolerant)).toEqual(["3"]);
     expect(starts(tasks, { ...tolerant, config: { ...tolerant.config, parallelism: 2 } })).toEqual(["3"]);
   });
 
-  test("R-405 but it waits for the delay", () => {
+  test("R-405 its replacement still waits for the delay", () => {
     const made = { createdAt: wallTime(startedMs + 1), updatedAt: wallTime(nowMs), version: 1 };
     const tasks = [replaced(1), { ...failed(1_000), meta: made }, again, task(3, { state: "PREPARING" })];
     const seen = look(tasks, { ...tolerant, config: { ...tolerant.config, delay: wallTime(4_000) } });
@@ -471,18 +471,18 @@ describe("R-413 the running tasks", () => {
     expect(starts([task(1), task(2), broken], { updateStatus: status() })).toEqual(["3"]);
   });
 
-  test("R-414 a newer spec moves first what the one before it has stopped already", () => {
+  test("R-414 a newer spec first replaces the tasks that the previous update already stopped", () => {
     const half = task(2, { id: "half2", revision: 1, state: "READY", desired: "READY", restart: { replaces: "old2" } });
     const tasks = [task(1), task(2, { desired: "SHUTDOWN" }), half, task(3)];
     expect(look(tasks, { updateStatus: status() }).lines).toEqual(["half2 SHUTDOWN + create 2 READY r2"]);
   });
 
-  test("a new slot that a larger count brought is not waited for", () => {
+  test("a slot that a scale-up added is not waited for", () => {
     const added = task(4, { revision: 2, state: "PENDING", nodeId: "" });
     expect(starts([task(1), task(2), task(3), added], { updateStatus: status() })).toEqual(["1"]);
   });
 
-  test("one that finished for good is not missing", () => {
+  test("a task that finished permanently does not count as missing", () => {
     const finished = updated(1, undefined, { state: "COMPLETE", desired: "SHUTDOWN", atMs: nowMs - 60_000 });
     const options = { restart: "NONE" as const, updateStatus: status({ failed: 0 }) };
     expect(starts([replaced(1), finished, task(2)], options)).toEqual(["2"]);
@@ -522,13 +522,13 @@ describe("R-416 the order becomes stop-first while two tasks of a slot are wante
     expect(supervised([task(1), beside({})], { config: { order: UpdateOrder.START_FIRST } })).toEqual([]);
   });
 
-  test("a rollback asks for its own order", () => {
+  test("a rollback uses its own order", () => {
     const goesBack = status({ state: UpdateState.ROLLBACK_STARTED });
     const options = { updateStatus: goesBack, rollback: { order: UpdateOrder.START_FIRST } };
     expect(supervised([task(1), beside({})], options)).toEqual([]);
   });
 
-  test("on a drained node what runs makes way, and the next waits for both", () => {
+  test("on a drained node the running task stops, and the next task waits for both", () => {
     const n1 = aNode({ id: "n1", node: { spec: { availability: NodeAvailability.DRAIN } } });
     const tasks = [task(1), beside({ nodeId: "n2" })];
     expect(supervised(tasks, { nodes: [n1, aNode({ id: "n2" })] })).toEqual([
@@ -546,11 +546,11 @@ describe("R-408 the end", () => {
     expect(look(done(3_000), almost)).toEqual({ lines: [], requeueAfterMs: 2_000 });
   });
 
-  test("complete", () => {
+  test("the update completes after the monitor period", () => {
     expect(look(done(5_000), almost).lines).toEqual(["updateStatus update completed 1/1"]);
   });
 
-  test("complete also while a failed task waits for its restart", () => {
+  test("the update also completes while a failed task waits for its restart", () => {
     const failed = updated(1, undefined, { state: "FAILED", desired: "SHUTDOWN", atMs: nowMs - 5_000 });
     const restart = { replaces: "new1", backoffMs: 1 };
     const again = task(1, { id: "again", revision: 2, state: "READY", desired: "READY", restart });
@@ -561,7 +561,7 @@ describe("R-408 the end", () => {
     expect(look([replaced(1), failed, again], options).lines).toEqual(["updateStatus update completed 1/1"]);
   });
 
-  test("R-409 a rollback has its own words", () => {
+  test("R-409 a rollback has its own messages", () => {
     const rollback = { updateStatus: status({ state: UpdateState.ROLLBACK_STARTED, total: 1, done: 1 }) };
     expect(look(done(5_000), rollback).lines).toEqual(["updateStatus rollback completed 1/1"]);
   });
@@ -572,7 +572,7 @@ describe("R-410 a paused update", () => {
     expect(look([task(1), task(2)], { updateStatus: status({ state }) }).lines).toEqual([]);
   });
 
-  test("still ends a start-first slot it had begun", () => {
+  test("still finishes a start-first slot that it had begun", () => {
     const config = { order: UpdateOrder.START_FIRST };
     expect(
       look([task(1), updated(1, 0)], { config, updateStatus: status({ state: UpdateState.PAUSED }) }).lines,
@@ -580,7 +580,7 @@ describe("R-410 a paused update", () => {
   });
 });
 
-test("R-415 any kept revision comes back, as the last one does", async () => {
+test("R-415 a rollback can restore any kept revision, like the last one", async () => {
   const c = await controlled();
   const version = () => c.store.table("service").get(id)?.meta?.version ?? 0;
   const id = await c.control.services.create(c.request(), aServiceSpec({ image: "a" }));
@@ -598,7 +598,7 @@ test("R-415 any kept revision comes back, as the last one does", async () => {
   );
 });
 
-test("R-411 slots changed are counted; a rollback counts from its first look", () => {
+test("R-411 changed slots are counted, and a rollback starts its own count", () => {
   const rollback = status({ state: UpdateState.ROLLBACK_STARTED, message: "x", total: 0 });
   expect(look([task(1), task(2)], { updateStatus: rollback }).lines).toContain("updateStatus x 0/2");
 });

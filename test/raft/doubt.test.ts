@@ -5,7 +5,7 @@ const never = new Promise<never>(() => {});
 
 const aDoubt = (): Doubt => new Doubt({ electionTicks: 10, heartbeatTicks: 1, tickMs: 100 });
 
-test("a doubt ends with its answer, not with that of an earlier one, and with the lead", async () => {
+test("a leadership check ends with its own answer or with the leadership, and not with an earlier answer", async () => {
   const doubt = aDoubt();
   let told = 0;
   const first = Promise.resolve();
@@ -21,7 +21,7 @@ test("a doubt ends with its answer, not with that of an earlier one, and with th
   expect(doubt.isOpen).toBe(false);
 });
 
-test("one that nobody answered is to be asked again", async () => {
+test("an unanswered leadership check is repeated", async () => {
   const doubt = aDoubt();
   doubt.open(Promise.reject(new Error("no answer")), () => {});
   await Promise.resolve();

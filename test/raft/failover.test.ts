@@ -42,7 +42,7 @@ async function failovers(machine: Machine): Promise<{ readonly median: number; r
 test.each([
   ["quick disks and links", { syncMsMax: 0.5, linkMsMax: 0.3, noticedMsMax: 3 }, 10],
   ["syncs of up to 10 ms", { syncMsMax: 10, linkMsMax: 1, noticedMsMax: 10 }, 70],
-] as const)("%s: nobody waits for a tick in any of eight failovers", async (_case, machine, worstMs) => {
+] as const)("%s: none of eight failovers waits for a tick", async (_case, machine, worstMs) => {
   const { median, worst } = await failovers(machine);
   expect(worst).toBeLessThan(worstMs);
   expect(median).toBeLessThan(worstMs / 2);

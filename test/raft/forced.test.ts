@@ -32,13 +32,13 @@ describe("the batch that forces a new cluster", () => {
       return `${index}@${term} ${kind === ConfChangeKind.REMOVE ? "remove" : "add"} ${member}`;
     });
 
-  test("removes everybody else, agreed on together with all the log holds, in a term of its own", () => {
+  test("removes all other members, and commits that with the whole log in a new term", () => {
     const batch = of([entry(5, 5), entry(6, 5)], 5);
     expect(changesOf(batch)).toEqual(["7@6 remove 1", "8@6 remove 3", "9@6 remove 4"]);
     expect(batch?.hardState).toEqual({ term: 6, vote: 0, commit: 9 });
   });
 
-  test("counts the changes in the log, those not agreed on too", () => {
+  test("takes the log's membership changes into account, including uncommitted changes", () => {
     const batch = of(
       [confEntry(5, 5, "REMOVE", 3), confEntry(6, 5, "ADD_VOTER", 4), confEntry(7, 5, "ADD_LEARNER", 9)],
       5,
@@ -46,7 +46,7 @@ describe("the batch that forces a new cluster", () => {
     expect(changesOf(batch)).toEqual(["8@6 remove 1", "9@6 remove 4", "10@6 remove 9"]);
   });
 
-  test("makes a learner a voter before the others go", () => {
+  test("promotes a learner before it removes the others", () => {
     const learner = { voters: [1], learners: [2] };
     expect(changesOf(of([entry(5, 5)], 5, learner))).toEqual(["6@6 add 2", "7@6 remove 1"]);
   });
@@ -56,7 +56,7 @@ describe("the batch that forces a new cluster", () => {
     expect(of([entry(5, 5)], 4, { voters: [2], learners: [] })?.hardState.commit).toBe(5);
   });
 
-  test("is not made of nothing", () => {
+  test("cannot be made from an empty log", () => {
     const empty = { hardState: { term: 1, vote: 0, commit: 0 }, base: { index: 0, term: 0 }, entries: [] };
     expect(() => forcedBatch(2, empty, { voters: [], learners: [] }, 0)).toThrow("never received the swarm's state");
   });
@@ -74,7 +74,7 @@ async function leads(swarm: Swarm, id: number): Promise<void> {
   await swarm.clock.runUntil(() => swarm.get(id).leadingTerm() !== undefined, 10_000, `${id} leads`);
 }
 
-test("one of three goes on alone with all that was acknowledged, and takes writes", async () => {
+test("one of three members continues alone with all acknowledged writes, and accepts new writes", async () => {
   const swarm = await threeWithLines();
   for (const id of [1, 2, 3]) swarm.down.add(id);
   swarm.diskOf(2).crash("nothing", new SeededRandom(1));
@@ -91,7 +91,7 @@ test("one of three goes on alone with all that was acknowledged, and takes write
   expect(swarm.linesOf(2)).toEqual([...numbered(0, 12), "after"]);
 });
 
-test("the old members go on without it: nothing they say reaches the new cluster, and the other way round (check-list 38)", async () => {
+test("the old members continue separately, and no message passes between the two clusters (check-list 38)", async () => {
   const swarm = await threeWithLines();
   swarm.down.add(2);
   swarm.diskOf(2).crash("nothing", new SeededRandom(1));
@@ -131,7 +131,7 @@ async function aFollowersDisk(): Promise<SimDisk> {
   return disk;
 }
 
-test("a crash at any operation of the disk leaves the old members or the new one, and nothing is lost", async () => {
+test("a crash at any disk operation leaves the old membership or the new one, and loses nothing", async () => {
   const outcomes = new Set<string>();
   let wasCrashed = true;
   for (let operation = 1; wasCrashed; operation++) {

@@ -37,12 +37,12 @@ class Broken extends Lines {
   }
 }
 
-describe("a leader ends, and its last word makes its best follower stand", () => {
+describe("a leader that fails asks its best follower to campaign", () => {
   test.each([
     ["its disk is full", (swarm: Swarm) => void (swarm.diskOf(1).capacityBytes = 0)],
     ["its disk fails in a write", (swarm: Swarm) => swarm.diskOf(1).crashAfter(1)],
     ["its disk fails in a sync", (swarm: Swarm) => swarm.diskOf(1).crashAfter(2)],
-  ])("when %s: nothing is acknowledged, and within 20 ms another leads", async (_case, breakIt) => {
+  ])("when %s: nothing is acknowledged, and another member leads within 20 ms", async (_case, breakIt) => {
     // Every batch needs its own segment, so a full disk shows at once.
     const swarm = aSwarm({ segmentBytes: 300 });
     await swarm.start(3);
@@ -67,7 +67,7 @@ describe("a leader ends, and its last word makes its best follower stand", () =>
     expect(swarm.linesOf(next)).toEqual(["poison"]);
   });
 
-  test("when a bug shows while it makes a snapshot", async () => {
+  test("when an internal error occurs during a snapshot", async () => {
     const swarm = aSwarm({ snapshotEntries: 40, machine: (id) => (id === 1 ? new Broken() : new Lines()) });
     await swarm.start(3);
     const { term } = swarm.get(1).status;
@@ -77,7 +77,7 @@ describe("a leader ends, and its last word makes its best follower stand", () =>
     expect([...swarm.failures].map(([id, error]) => [id, error.message])).toEqual([[1, "the state is impossible"]]);
   });
 
-  test("a follower says nothing", async () => {
+  test("a follower that fails sends nothing", async () => {
     const swarm = aSwarm({ machine: (id) => (id === 3 ? new Poisoned() : new Lines()) });
     await swarm.start(3);
     await swarm.write(1, ["poison"]);
@@ -89,7 +89,7 @@ describe("a leader ends, and its last word makes its best follower stand", () =>
 });
 
 describe("a leader whose write hangs", () => {
-  test("steps down after an election timeout, and another one leads at once; its disk back, it follows", async () => {
+  test("steps down after an election timeout, is replaced at once, and follows when its disk is back", async () => {
     const swarm = aSwarm();
     await swarm.start(3);
     swarm.diskOf(1).delayMs.sync = 10_000;
@@ -104,7 +104,7 @@ describe("a leader whose write hangs", () => {
     expect(swarm.linesOf(1)).toEqual(["x", "y"]);
   });
 
-  test("goes on alone", async () => {
+  test("keeps leading if it is the only member", async () => {
     const swarm = aSwarm();
     await swarm.start(1);
     swarm.diskOf(1).delayMs.sync = 10_000;
@@ -114,7 +114,7 @@ describe("a leader whose write hangs", () => {
   });
 });
 
-describe("a leader whose loop stood still", () => {
+describe("a leader whose event loop stalled", () => {
   const pausedFor = async (ms: number): Promise<Swarm> => {
     const swarm = aSwarm();
     await swarm.start(3);
@@ -124,14 +124,14 @@ describe("a leader whose loop stood still", () => {
     return swarm;
   };
 
-  test("for less than half an election timeout goes on", async () => {
+  test("for less than half an election timeout keeps leading", async () => {
     const swarm = await pausedFor(500);
     expect(swarm.get(1).leadingTerm()).toBe(2);
     await swarm.clock.advance(1000);
     expect(swarm.get(1).leadingTerm()).toBe(2);
   });
 
-  test("for longer is not sure that it leads, before any tick or message: nothing is read in its name until a majority says so", async () => {
+  test("for longer serves no read until a majority confirms its leadership", async () => {
     const swarm = await pausedFor(700);
     const leader = swarm.get(1);
     expect(leader.leadingTerm()).toBe(undefined);
@@ -143,7 +143,7 @@ describe("a leader whose loop stood still", () => {
     expect(leader.leadingTerm()).toBe(2);
   });
 
-  test("and nobody answers is not sure for ever, and steps down when a majority was silent for an election timeout", async () => {
+  test("and gets no answer steps down after an election timeout", async () => {
     const swarm = await pausedFor(700);
     swarm.down.add(1);
     for (let ms = 0; ms < 4000; ms += 10) {
@@ -153,7 +153,7 @@ describe("a leader whose loop stood still", () => {
     expect(swarm.get(1).status.role).not.toBe("leader");
   });
 
-  test("whose question was lost asks again", async () => {
+  test("repeats a leadership check that was lost", async () => {
     const swarm = await pausedFor(700);
     expect(swarm.get(1).leadingTerm()).toBe(undefined);
     swarm.down.add(1);
@@ -162,7 +162,7 @@ describe("a leader whose loop stood still", () => {
     await swarm.clock.runUntil(() => swarm.get(1).leadingTerm() === 2, 200, "a majority has answered");
   });
 
-  test("again and again, where every member does: leads on each time, so that nobody is elected without end", async () => {
+  test("repeatedly, like every other member, keeps leading, so elections do not repeat without end", async () => {
     const swarm = aSwarm();
     await swarm.start(3);
     for (let round = 0; round < 20; round++) {
@@ -173,7 +173,7 @@ describe("a leader whose loop stood still", () => {
     }
   });
 
-  test("has been replaced meanwhile, and follows", async () => {
+  test("follows if it was replaced meanwhile", async () => {
     const swarm = await pausedFor(5000);
     const next = await successor(swarm, 1);
     expect(swarm.get(1).leadingTerm()).toBe(undefined);
@@ -184,7 +184,7 @@ describe("a leader whose loop stood still", () => {
     expect(swarm.get(next).leadingTerm()).toBe(3);
   });
 
-  test("and has nobody else leads on", async () => {
+  test("keeps leading if there is no other member", async () => {
     const swarm = aSwarm();
     await swarm.start(1);
     swarm.lives.get(1)?.pause();
@@ -196,7 +196,7 @@ describe("a leader whose loop stood still", () => {
 });
 
 describe("a leader that is cut off", () => {
-  test("leads no more when a successor can have been elected: what it answers is at most a tick or two old", async () => {
+  test("steps down before a successor can be elected, so its answers are at most two ticks old", async () => {
     const swarm = aSwarm();
     await swarm.start(3);
     let [stale, staleMax] = [0, 0];
@@ -217,8 +217,8 @@ describe("a leader that is cut off", () => {
   });
 });
 
-describe("what a member says of its leader", () => {
-  test("how long there was none, and when a leader heard of each of the others", async () => {
+describe("a member's status", () => {
+  test("shows how long there was no leader, and when the leader last heard from each member", async () => {
     const swarm = aSwarm();
     await swarm.start(3);
     swarm.down.add(2);
@@ -238,7 +238,7 @@ describe("what a member says of its leader", () => {
     expect(noLeaderForMs).toBeLessThanOrEqual(6100);
   });
 
-  test("the counts of ticks are the operator's: a longer timeout notices later", async () => {
+  test("uses the operator's tick counts, so a longer timeout detects a failure later", async () => {
     const swarm = aSwarm({ electionTicks: 30, heartbeatTicks: 3 });
     await swarm.start(3);
     const before = swarm.sent.length;
@@ -251,7 +251,7 @@ describe("what a member says of its leader", () => {
     await successor(swarm, 4000);
   });
 
-  test("counts that the state itself asks for are in force from the start on, as far as they make sense", async () => {
+  test("uses the tick counts in the stored state from the start, if they are valid", async () => {
     const ticks = () => ({ electionTicks: 4, heartbeatTicks: 3 });
     const swarm = aSwarm({ ticks });
     await swarm.start(3);

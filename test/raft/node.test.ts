@@ -13,7 +13,7 @@ async function proposeAll(member: ReturnType<typeof aMember>, term: number, text
 const numbered = (from: number, until: number): string[] =>
   Array.from({ length: until - from }, (_, at) => `line ${from + at}`);
 
-test("a new member leads its own log, and what is proposed is applied in order", async () => {
+test("a new member leads its own log, and applies proposals in order", async () => {
   const a = aMember();
   const term = await a.lead();
   expect(a.leadership).toEqual([{ leading: true, term: 2 }]);
@@ -48,7 +48,7 @@ test("a proposal is acknowledged only after its sync, and nothing is applied bef
   expect([isDone, a.machine.lines]).toEqual([true, ["x"]]);
 });
 
-test("what comes while a sync is under way shares the next one", async () => {
+test("proposals that arrive during a sync share the next sync", async () => {
   const a = aMember({ segmentBytes: 1024 * 1024 });
   const term = await a.lead();
   a.disk.delayMs.sync = 10;
@@ -61,7 +61,7 @@ test("what comes while a sync is under way shares the next one", async () => {
   expect(a.machine.lines).toEqual(["first", ...numbered(0, 256)]);
 });
 
-test("a restart applies exactly what was committed, in order, each once, in a later term", async () => {
+test("a restart applies exactly the committed entries, in order and once each, in a later term", async () => {
   const disk = new SimDisk();
   const a = aMember({ disk });
   await proposeAll(a, await a.lead(), numbered(0, 50));
@@ -72,7 +72,7 @@ test("a restart applies exactly what was committed, in order, each once, in a la
   expect(b.machine.indexes).toEqual([...new Set(b.machine.indexes)].sort((x, y) => x - y));
 });
 
-test("stopping in good order and starting again changes nothing", async () => {
+test("a clean stop and a restart change nothing", async () => {
   const disk = new SimDisk();
   const a = aMember({ disk });
   const term = await a.lead();
@@ -86,7 +86,7 @@ test("stopping in good order and starting again changes nothing", async () => {
   expect(b.machine.lines).toEqual(["one"]);
 });
 
-test("proposals of another term, before leading, or after the end certainly do not happen", async () => {
+test("proposals for another term, before leadership or after the stop are definitely not applied", async () => {
   const a = aMember();
   await expect(a.member.propose(line("x"), 1)).rejects.toThrow(NotLeaderError);
   const term = await a.lead();
@@ -97,7 +97,7 @@ test("proposals of another term, before leading, or after the end certainly do n
   expect(a.machine.lines).toEqual([]);
 });
 
-test("a stop answers what is in flight, and refuses what waits", async () => {
+test("a stop answers the proposals in flight, and refuses the queued proposals", async () => {
   const a = aMember();
   const term = await a.lead();
   a.disk.delayMs.sync = 10;
@@ -109,7 +109,7 @@ test("a stop answers what is in flight, and refuses what waits", async () => {
   expect(a.machine.lines).toEqual(["in flight"]);
 });
 
-test("who is stopped while it starts has an end, and does not go on when it has started", async () => {
+test("a member that is stopped during its start ends, and does not run afterwards", async () => {
   const clock = new VirtualClock();
   const disk = new SimDisk({ clock });
   const a = aMember({ disk, clock });
@@ -131,7 +131,7 @@ test("who is stopped while it starts has an end, and does not go on when it has 
   expect(c.machine.lines).toEqual(["one"]);
 });
 
-test("too many open proposals are refused, and the others go on", async () => {
+test("proposals beyond the limit are refused, and the others continue", async () => {
   const a = aMember({ proposalsMax: 3, proposalBytesMax: 100 });
   const term = await a.lead();
   const kept = ["a", "b", "c"].map((text) => a.member.propose(line(text), term));
@@ -142,14 +142,14 @@ test("too many open proposals are refused, and the others go on", async () => {
   await a.clock.finish(large, 10, "one that is larger than the bound, alone");
 });
 
-test("a folder without a log is refused where none may be begun", async () => {
+test("a folder without a log is refused unless a new log is allowed", async () => {
   await expect(aMember({ bootstrap: false }).member.start()).rejects.toThrow("there is no log in raft");
 });
 
 describe("snapshots", () => {
   const setting = { snapshotEntries: 100, trailingEntries: 10, segmentBytes: 1024 } as const;
 
-  test("are made every so many entries; the log shrinks, and a restart needs only what is left", async () => {
+  test("are made at an interval of entries, and shrink the log that a restart needs", async () => {
     const disk = new SimDisk();
     const a = aMember({ ...setting, disk });
     const term = await a.lead();
@@ -168,7 +168,7 @@ describe("snapshots", () => {
     expect(b.member.status.snapshotIndex).toBe(a.member.status.snapshotIndex);
   });
 
-  test("are made for much data too, however few the entries", async () => {
+  test("are also made for a few large entries", async () => {
     const a = aMember({ snapshotLogBytes: 1000 });
     await proposeAll(a, await a.lead(), ["x".repeat(600), "y".repeat(600)]);
     await a.clock.settle();
@@ -185,7 +185,7 @@ describe("snapshots", () => {
     expect(a.machine.snapshots).toBe(5);
   });
 
-  test("hold the state of the moment they were begun, while entries go on being applied", async () => {
+  test("hold the state at their start, while further entries are applied", async () => {
     const large = (texts: readonly string[]): string[] => texts.map((text) => text.padEnd(8192));
     // Each line is a chunk, so the snapshot takes several writes.
     const a = aMember({ ...setting, segmentBytes: 4 * 1024 * 1024, machine: new Lines(1) });
@@ -205,7 +205,7 @@ describe("snapshots", () => {
     expect(b.machine.indexes).toEqual([101, 102]);
   });
 
-  test("that cannot be written cost nothing but room", async () => {
+  test("that cannot be written cost only disk space", async () => {
     const disk = new SimDisk();
     const a = aMember({ ...setting, disk, segmentBytes: 64 * 1024 });
     const term = await a.lead();
@@ -220,7 +220,7 @@ describe("snapshots", () => {
     expect(a.failures).toEqual([]);
   });
 
-  test("a crash at any operation of making one loses nothing", async () => {
+  test("lose nothing in a crash at any disk operation", async () => {
     for (let operation = 1; operation <= 120; operation += 3) {
       const disk = new SimDisk();
       const a = aMember({ ...setting, disk });
@@ -257,7 +257,7 @@ describe("snapshots", () => {
 });
 
 describe("a disk that fails", () => {
-  test("ends the member: nothing is acknowledged, what was on its way is unknown, what waited did not happen", async () => {
+  test("stops the member: nothing is acknowledged, proposals in flight are unknown, and queued proposals are not applied", async () => {
     const disk = new SimDisk();
     const a = aMember({ disk, segmentBytes: 4096 });
     const term = await a.lead();
@@ -280,7 +280,7 @@ describe("a disk that fails", () => {
     expect(b.machine.lines).toEqual([]);
   });
 
-  test("what waited behind the failing write certainly did not happen", async () => {
+  test("proposals queued behind the failing write are definitely not applied", async () => {
     const a = aMember({ segmentBytes: 4096 });
     const term = await a.lead();
     a.disk.delayMs.write = 10;
@@ -306,7 +306,7 @@ describe("a disk that fails", () => {
     expect(a.failures).toMatchObject([{ message: "poison" }]);
   });
 
-  test("damage is refused at the start, with file and offset", async () => {
+  test("corruption is refused at the start, with file and offset", async () => {
     const disk = new SimDisk();
     const a = aMember({ disk });
     const term = await a.lead();

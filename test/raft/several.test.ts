@@ -5,7 +5,7 @@ import { ConfChangeKind } from "../../src/gen/skep/raft/v1/raft.js";
 import { line } from "../support/raft-member.js";
 import { aSwarm, numbered } from "../support/raft-swarm.js";
 
-test("members join, everybody applies the same, and a follower's read has all that was written", async () => {
+test("members join and apply the same entries, and a follower's read sees all writes", async () => {
   const swarm = aSwarm();
   await swarm.start(3);
   await swarm.write(1, ["a", "b"]);
@@ -14,7 +14,7 @@ test("members join, everybody applies the same, and a follower's read has all th
   expect(swarm.get(3).membership.voters).toEqual([1, 2, 3]);
 });
 
-test("the leader's disk may be slow: followers have the entry before its sync has ended", async () => {
+test("followers get an entry before the leader's slow sync has ended", async () => {
   const swarm = aSwarm();
   await swarm.start(3);
   const disk = swarm.disks.get(1);
@@ -26,7 +26,7 @@ test("the leader's disk may be slow: followers have the entry before its sync ha
   await swarm.clock.finish(done, 500, "the write");
 });
 
-test("leadership is handed over, and given up with an answer for what was on its way", async () => {
+test("leadership is transferred, and proposals in flight get an answer", async () => {
   const swarm = aSwarm();
   await swarm.start(3);
   expect(await swarm.clock.finish(swarm.get(1).handOver(), 5000, "the handover")).toBe(true);
@@ -36,7 +36,7 @@ test("leadership is handed over, and given up with an answer for what was on its
   expect(swarm.machines.get(leader)?.lines).toEqual(["after"]);
 });
 
-test("a member that fell behind gets the snapshot it was begun with, though newer ones are made (check-list 32)", async () => {
+test("a lagging member gets the snapshot whose transfer began, although newer snapshots are made (check-list 32)", async () => {
   let open: () => void = () => {};
   const opened = new Promise<void>((resolve) => {
     open = resolve;
@@ -57,7 +57,7 @@ test("a member that fell behind gets the snapshot it was begun with, though newe
   expect(swarm.machines.get(3)?.lines).toEqual(numbered(0, 240));
 });
 
-test("a transfer ends with leading: the next leader's snapshot does not wait for it", async () => {
+test("a snapshot transfer ends with the leadership, so the next leader's snapshot does not wait for it", async () => {
   let isOpen = false;
   const swarm = aSwarm({ gate: () => (isOpen ? Promise.resolve() : new Promise(() => {})) });
   await swarm.start(3);
@@ -84,7 +84,7 @@ test("a leader whose process is gone is replaced without waiting for ticks", asy
   expect([2, 3].map((id) => swarm.get(id).status.role).sort()).toEqual(["follower", "leader"]);
 });
 
-test("a change that may not be now says why", async () => {
+test("a change that is not allowed now is refused with the reason", async () => {
   const swarm = aSwarm();
   await swarm.start(2);
   expect(await swarm.change(1, ConfChangeKind.REMOVE, 9)).toBe("it changes nothing");
@@ -94,16 +94,13 @@ test("a change that may not be now says why", async () => {
 test.each([
   [200, "is served from the log", 0],
   [5, "gets the snapshot", 1],
-])(
-  "where entries are kept for %i that lag, a follower that is slow %s",
-  async (laggingEntriesMax, _what, snapshots) => {
-    const swarm = aSwarm({ laggingEntriesMax });
-    await swarm.start(3);
-    swarm.diskOf(3).delayMs.sync = 150;
-    await swarm.write(1, numbered(0, 150));
-    swarm.diskOf(3).delayMs.sync = 0;
-    await swarm.clock.advance(2000);
-    expect(Math.min(swarm.snapshots.length, 1)).toBe(snapshots);
-    expect(swarm.linesOf(3)).toEqual(numbered(0, 150));
-  },
-);
+])("when entries are kept for %i lagging members, a slow follower %s", async (laggingEntriesMax, _what, snapshots) => {
+  const swarm = aSwarm({ laggingEntriesMax });
+  await swarm.start(3);
+  swarm.diskOf(3).delayMs.sync = 150;
+  await swarm.write(1, numbered(0, 150));
+  swarm.diskOf(3).delayMs.sync = 0;
+  await swarm.clock.advance(2000);
+  expect(Math.min(swarm.snapshots.length, 1)).toBe(snapshots);
+  expect(swarm.linesOf(3)).toEqual(numbered(0, 150));
+});

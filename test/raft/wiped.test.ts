@@ -7,13 +7,13 @@ import { SimDisk } from "../../src/sim/index.js";
 import { line } from "../support/raft-member.js";
 import { aSwarm, numbered } from "../support/raft-swarm.js";
 
-test("its folder is refused where it is neither the first member nor one that joins", async () => {
+test("a wiped folder is refused unless the member is the first member or is joining", async () => {
   const swarm = aSwarm();
   await swarm.start(3);
   await expect(swarm.begin(3, { disk: new SimDisk(), join: false })).rejects.toThrow("there is no log in raft");
 });
 
-test("taken for one that joins, it ends at the leader's first word, says why, and the others go on", async () => {
+test("a wiped member that poses as joining stops with the reason at the leader's first message, and the others continue", async () => {
   const swarm = aSwarm();
   await swarm.start(3);
   await swarm.write(1, numbered(0, 5));
@@ -27,7 +27,7 @@ test("taken for one that joins, it ends at the leader's first word, says why, an
   expect(swarm.linesOf(1)).toEqual(numbered(0, 10));
 });
 
-test("what only the leader and it had acknowledged is not lost when the leader is away: it elects nobody who lacks it", async () => {
+test("a wiped member elects no candidate that lacks entries which only the absent leader still has", async () => {
   const swarm = aSwarm();
   await swarm.start(3);
   swarm.down.add(2);

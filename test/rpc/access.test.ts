@@ -10,7 +10,7 @@ const manager: PeerNode = { ...worker, nodeId: "m", role: NodeRole.MANAGER };
 
 const peerOf = (node: PeerNode | undefined, problem?: string): Peer => ({ address: "10.0.0.9", node, problem });
 
-describe("who may call what", () => {
+describe("permissions of RPC methods", () => {
   const rows: readonly { title: string; peer: Peer; access: Access; says: string | undefined }[] = [
     { title: "a stranger, open to anyone", peer: peerOf(undefined), access: "anyone", says: undefined },
     {

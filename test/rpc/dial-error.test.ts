@@ -5,7 +5,7 @@ import { dialError, NodeRemoved, NotTheLeader, remoteAddress } from "../../src/r
 const addr = "10.0.0.1:2377";
 const lastError = (text: string) => `No connection established. Last error: ${text}. Resolution note: `;
 
-describe("why a call failed", () => {
+describe("the cause of a failed call", () => {
   const rows: readonly { title: string; code: status; details: string; kind: string; says: string }[] = [
     {
       title: "nobody listens",
@@ -103,7 +103,7 @@ describe("why a call failed", () => {
     expect(error).toMatchObject({ leaderAddr: "10.0.0.2:2377" });
   });
 
-  test("a removal has a type of its own", () => {
+  test("the removal of a node has its own error type", () => {
     expect(dialError(failed(status.PERMISSION_DENIED, "gone", { "skep-removed": "true" }), addr)).toBeInstanceOf(
       NodeRemoved,
     );
@@ -130,7 +130,7 @@ describe("an address", () => {
     "10.0.0.1:abc",
     "[10.0.0.1]:1",
     "a b",
-  ])("%j is none", (text) => {
+  ])("%j is invalid", (text) => {
     expect(() => remoteAddress(text)).toThrow(`invalid address ${JSON.stringify(text)}: want host or host:port`);
   });
 });

@@ -91,7 +91,7 @@ async function bytesOf({ body }: ForwardAnswer): Promise<Buffer> {
 }
 
 describe("a request", () => {
-  test("arrives as it was, and the answer comes back as it was", async () => {
+  test("and its answer arrive unchanged", async () => {
     const seen: ForwardRequest[] = [];
     const { addr } = await serve(async (asked) => {
       seen.push(asked);
@@ -105,7 +105,7 @@ describe("a request", () => {
   });
 
   test.each([0, 1, 256 * 1024 - 1, 256 * 1024, 256 * 1024 + 1, 4 * mebibyte])(
-    "of %d bytes arrives whole, and an answer as long comes back whole",
+    "of %d bytes arrives whole, and so does an answer of that size",
     async (length) => {
       const body = Buffer.alloc(length, "abcdefg");
       const { addr } = await serve(async (asked) => whole(asked.body));
@@ -113,7 +113,7 @@ describe("a request", () => {
     },
   );
 
-  test("that is too long is refused, with how long it may be", async () => {
+  test("that is too long is refused with the limit", async () => {
     const { addr } = await serve(async () => whole("no"));
     const body = Buffer.alloc(4 * mebibyte + 1);
     await expect(link().forward(addr, request({ body }), forever)).rejects.toMatchObject({
@@ -122,7 +122,7 @@ describe("a request", () => {
     });
   });
 
-  test("many at once use one connection", async () => {
+  test("shares one connection with concurrent requests", async () => {
     const { addr, server } = await serve(async (asked) => whole(asked.id));
     const shared = link();
     const ids = Array.from({ length: 200 }, (_, at) => `r${at}`);
@@ -131,7 +131,7 @@ describe("a request", () => {
     expect(server.counts.all).toBe(1);
   });
 
-  test("of new credentials makes a new connection, and lets the old calls end", async () => {
+  test("with new credentials opens a new connection, and lets the old calls finish", async () => {
     let release = (): void => undefined;
     const held = new Promise<void>((resolve) => {
       release = resolve;
@@ -151,7 +151,7 @@ describe("a request", () => {
   });
 });
 
-describe("nobody but managers", () => {
+describe("only managers may forward", () => {
   test("a worker's request is refused", async () => {
     const { addr } = await serve(async () => whole("no"));
     const worker = await swarm.node("worker-1");
@@ -168,7 +168,7 @@ describe("nobody but managers", () => {
 });
 
 describe("short requests of one manager", () => {
-  test("share a stream, and are answered in whatever order their answers come", async () => {
+  test("share a stream, and are answered in any order", async () => {
     const waiting = new Map<string, (answer: ForwardAnswer) => void>();
     const { addr } = await serve(({ id }) => new Promise((resolve) => waiting.set(id, resolve)));
     const shared = link();
@@ -179,7 +179,7 @@ describe("short requests of one manager", () => {
     expect(await Promise.all(asked)).toEqual(ids.map((id) => `answer to ${id}`));
   });
 
-  test("one that fails, one at a manager that does not lead, and one whose client left disturb no other", async () => {
+  test("are not disturbed by a request that fails, reaches a follower or loses its client", async () => {
     const left = new AbortController();
     let isTold = false;
     const handle: ForwardHandler = ({ id }, over) => {
@@ -208,7 +208,7 @@ describe("short requests of one manager", () => {
     await expect.poll(() => isTold).toBe(true);
   });
 
-  test("are all told when the stream breaks, and the next makes a new one", async () => {
+  test("all fail when the stream breaks, and the next request opens a new stream", async () => {
     const server = await serve(() => new Promise(() => undefined));
     const shared = link();
     const waiting = [1, 2, 3].map((number) => shared.forward(server.addr, request({ id: `r${number}` }), forever));
@@ -225,7 +225,7 @@ describe("short requests of one manager", () => {
     expect(String(await bytesOf(await shared.forward(server.addr, request(), forever)))).toBe("again");
   });
 
-  test("an answer that comes when it comes is let go and asked for again on a stream of its own", async () => {
+  test("with a streaming answer are repeated on a stream of their own", async () => {
     const ended: boolean[] = [];
     const { addr } = await serve(async (_request, over) => {
       onAbort(over, () => ended.push(true));
@@ -241,7 +241,7 @@ describe("short requests of one manager", () => {
   });
 });
 
-describe("who does not read", () => {
+describe("a peer that does not read", () => {
   const clock = new VirtualClock();
   const numbered = (number: number): NumberedRequest => ({
     number,
@@ -272,7 +272,7 @@ describe("who does not read", () => {
     return { ask, read, answers, reason: () => reason };
   }
 
-  test("and asks all the same is told that it is too much, and nothing more is kept for it", async () => {
+  test("and keeps sending requests is refused, and no more answers are buffered for it", async () => {
     const { ask, read, reason } = anExchange(async () => whole(Buffer.alloc(1_000)));
     for (let number = 1; number <= 3_000; number += 1) {
       ask(numbered(number));
@@ -282,7 +282,7 @@ describe("who does not read", () => {
     await expect.poll(reason).toMatchObject({ kind: "ResourceExhausted" });
   });
 
-  test("has long answers sent by a way that holds them back", async () => {
+  test("gets long answers over a stream with backpressure", async () => {
     const { ask, read, answers } = anExchange(async () => whole(Buffer.alloc(256 * 1024)));
     for (let number = 1; number <= 200; number += 1) ask(numbered(number));
     for (let turn = 0; turn < 20; turn += 1) await clock.settle();
@@ -294,7 +294,7 @@ describe("who does not read", () => {
     expect(new Set(answers.map(({ what }) => what?.$case))).toEqual(new Set(["answer", "needsOwnStream"]));
   });
 
-  test("has nothing kept of what it gave up", async () => {
+  test("has no buffered answers for requests that it cancelled", async () => {
     const { ask, read, answers } = anExchange(async () => whole(Buffer.alloc(1_000)));
     for (let first = 1; first <= 5_000; first += 50) {
       const numbers = Array.from({ length: 50 }, (_, at) => first + at);
@@ -309,7 +309,7 @@ describe("who does not read", () => {
     expect(answers.length).toBeLessThan(1_000);
   });
 
-  test("at the other end holds no requests here that were given up", async () => {
+  test("at the leader's end keeps no cancelled requests in memory here", async () => {
     const { root: ca, certificate: cert, key } = manager;
     const sockets: TLSSocket[] = [];
     const server = createServer({ ca, cert, key, requestCert: true, ALPNProtocols: [requestsProtocol] }, (socket) => {
@@ -342,7 +342,7 @@ describe("who does not read", () => {
     expect(bytesTotal).toBeLessThan(30_000_000);
   });
 
-  test("of many requests with long heads each finds its way", async () => {
+  test("many requests with long headers are all answered", async () => {
     const { addr } = await serve(async ({ id }) => whole(id));
     const shared = link();
     const headers = { "x-registry-auth": "e".repeat(40_000) };
@@ -355,7 +355,7 @@ describe("who does not read", () => {
 });
 
 describe("an answer", () => {
-  test("of many rows is sent while it is made, others getting their turn", async () => {
+  test("of many rows is streamed while it is produced, and other answers get their turn", async () => {
     const row = Buffer.alloc(1000, "r");
     let turns = 0;
     const { addr } = await serve(async () => ({
@@ -383,7 +383,7 @@ describe("an answer", () => {
     expect(await link().forward(addr, request(), forever)).toMatchObject({ status: 200, body: { kind: "bytes" } });
   });
 
-  test("that comes when it comes has its headers at once, and each piece when it is there", async () => {
+  test("that streams sends its headers at once, and each chunk when it is ready", async () => {
     const events = pipe();
     const { addr } = await serve(async () => ({
       status: 200,
@@ -402,7 +402,7 @@ describe("an answer", () => {
     expect((await reader.next()).done).toBe(true);
   });
 
-  test("that is not read holds the leader back", async () => {
+  test("that is not read applies backpressure to the leader", async () => {
     let made = 0;
     const { addr } = await serve(async () => ({
       status: 200,
@@ -423,7 +423,7 @@ describe("an answer", () => {
     if (answer.body.kind === "stream") await answer.body.stream[Symbol.asyncIterator]().return?.();
   });
 
-  test("whose reader stops ends at the leader", async () => {
+  test("is cancelled at the leader when its reader stops", async () => {
     const ended = deferred();
     const events = pipe();
     const { addr } = await serve(async (_, over) => {
@@ -439,7 +439,7 @@ describe("an answer", () => {
     await ended.promise;
   });
 
-  test("that breaks off in the middle is a failure, never a shorter answer", async () => {
+  test("that is interrupted is a failure, and never a shorter answer", async () => {
     const events = pipe();
     const server = await serve(async () => ({
       status: 200,
@@ -455,8 +455,8 @@ describe("an answer", () => {
   });
 });
 
-describe("no answer", () => {
-  test("a manager that does not lead says who does", async () => {
+describe("failures", () => {
+  test("a manager that does not lead names the leader", async () => {
     const { addr } = await serve(async () => ({ notLeading: true }), "10.0.0.9:2377");
     const error: unknown = await link()
       .forward(addr, request(), forever)
@@ -465,7 +465,7 @@ describe("no answer", () => {
     expect(error).toMatchObject({ kind: "Unavailable", leaderAddr: "10.0.0.9:2377" });
   });
 
-  test("a port where nobody listens is said at once, and a leader that comes there is found at once", async () => {
+  test("a closed port fails at once, and a leader that starts there is found at once", async () => {
     const server = await serve(async () => whole("first"));
     const shared = link();
     await shared.forward(server.addr, request(), forever);
@@ -483,7 +483,7 @@ describe("no answer", () => {
     expect(String(await bytesOf(await shared.forward(server.addr, request(), forever)))).toBe("second");
   });
 
-  test("a leader that stops while it works is a failure that says so", async () => {
+  test("a leader that stops during a request causes an error that says so", async () => {
     const server = await serve(() => new Promise(() => undefined));
     const waiting = link().forward(server.addr, request(), forever);
     waiting.catch(() => undefined);
@@ -492,7 +492,7 @@ describe("no answer", () => {
     await expect(waiting).rejects.toMatchObject({ kind: "Unavailable" });
   });
 
-  test("a manager that was demoted is refused, though its certificate says manager until it runs out", async () => {
+  test("a demoted manager is refused, although its certificate still has the manager role", async () => {
     const { addr } = await serve(() => Promise.reject(new Error("it was asked")));
     const demoted = await swarm.node("demoted", { role: NodeRole.MANAGER });
     await expect(link(() => demoted).forward(addr, request(), forever)).rejects.toMatchObject({
@@ -501,7 +501,7 @@ describe("no answer", () => {
     });
   });
 
-  test("a failure of the leader's own is none of the client's business", async () => {
+  test("the client gets no details of the leader's internal error", async () => {
     const { addr } = await serve(() => Promise.reject(new Error("secret detail")));
     await expect(link().forward(addr, request(), forever)).rejects.toMatchObject({
       kind: "Unavailable",
@@ -509,7 +509,7 @@ describe("no answer", () => {
     });
   });
 
-  test("whoever asked may leave: the leader is told, at any moment", async () => {
+  test("the leader is notified whenever the client disconnects", async () => {
     const [began, ended] = [deferred(), deferred()];
     const { addr } = await serve(async (_, over) => {
       began.resolve();

@@ -172,13 +172,13 @@ describe("a method only managers may call", () => {
     });
   });
 
-  test("that nobody bound is not there", async () => {
+  test("without a handler is not found", async () => {
     expect(await say(swarm.manager, "/skep.v1.Nothing/Here")).toMatchObject({ code: status.UNIMPLEMENTED });
   });
 });
 
-describe("a joiner", () => {
-  test("gets the root unverified, and calls Issue once it trusts it", async () => {
+describe("a joining node", () => {
+  test("gets the root certificate unverified, and calls Issue once it trusts that root", async () => {
     expect(await fetchRoot(server.addr, signal)).toBe(swarm.cluster.rootCa.certificate);
     const issued = await issueCertificate(server.addr, { root: swarm.cluster.rootCa.certificate }, request, signal);
     expect(issued.nodeId).toBe("issued");
@@ -202,7 +202,7 @@ describe("a joiner", () => {
     expect(await call()).toBe(swarm.cluster.rootCa.certificate);
   });
 
-  test("is disconnected when its time is over", async () => {
+  test("is disconnected at its time limit", async () => {
     const socket = await secure({ ALPNProtocols: ["h2"] });
     await expect.poll(() => server.server.counts.strangers).toBe(1);
     await timers.advance(dueMs);
@@ -219,7 +219,7 @@ describe("a joiner", () => {
 });
 
 describe("a removed node", () => {
-  test("is let in to hear that, and nothing else", async () => {
+  test("may connect only to learn of its removal", async () => {
     const removed = await swarm.node("removed-1");
     server.removed.add("removed-1");
     const session = await open(removed);
@@ -235,7 +235,7 @@ describe("a removed node", () => {
     expect(await say(removed, "/skep.v1.Ca/GetRoot")).toMatchObject({ code: status.PERMISSION_DENIED });
   });
 
-  test("loses the session it has at its next message", async () => {
+  test("loses its session at its next message", async () => {
     const session = await open(await swarm.node("removed-2"));
     await session.send(heartbeat(1));
     const messages = session.messages[Symbol.asyncIterator]();
@@ -247,7 +247,7 @@ describe("a removed node", () => {
   });
 });
 
-describe("what is no gRPC over TLS", () => {
+describe("traffic that is not gRPC over TLS", () => {
   test("garbage bytes are answered by closing", async () => {
     await closes(
       connect().on("connect", function (this: net.Socket) {
@@ -273,14 +273,14 @@ describe("what is no gRPC over TLS", () => {
     await expect(secure({ ALPNProtocols: ["h2"], minVersion: "TLSv1", maxVersion: "TLSv1.1" })).rejects.toThrow();
   });
 
-  test("a connection that says nothing is closed when its handshake is due", async () => {
+  test("a silent connection is closed at the handshake timeout", async () => {
     const socket = connect();
     await shaking(1);
     await timers.advance(dueMs);
     await closes(socket);
   });
 
-  test("bytes that trickle do not buy more time", async () => {
+  test("a slow trickle of bytes does not extend the timeout", async () => {
     const socket = connect();
     await shaking(1);
     for (let ms = 0; ms < dueMs; ms += 1_000) {
@@ -290,13 +290,13 @@ describe("what is no gRPC over TLS", () => {
     await closes(socket);
   });
 
-  test("a handshake that begins and never goes on is closed", async () => {
+  test("a handshake that stalls is closed", async () => {
     const hasty = await testServer({ identity, handshakeMs: 100 });
     await closes(connect(hasty).on("connect", sayHello));
     await hasty.close();
   });
 
-  test("more words than a hello has are answered by closing, before its turn", async () => {
+  test("a connection that sends more than a ClientHello is closed before its turn", async () => {
     const crowd = Array.from({ length: placesMax }, () => connect().on("connect", sayHello));
     await Promise.all(crowd.map((socket) => once(socket, "connect")));
     const socket = connect().on("connect", function (this: net.Socket) {
@@ -306,7 +306,7 @@ describe("what is no gRPC over TLS", () => {
     for (const each of crowd) each.destroy();
   });
 
-  test("two hundred idle connections hinder nobody, and are closed in time", async () => {
+  test("two hundred idle connections block no other client, and are closed in time", async () => {
     const sockets = Array.from({ length: 200 }, () => connect());
     await Promise.all(sockets.map((socket) => once(socket, "connect")));
     await shaking(200);
@@ -315,7 +315,7 @@ describe("what is no gRPC over TLS", () => {
     await Promise.all(sockets.map(closes));
   });
 
-  test("two hundred sessions that are opened at once from one address all are", async () => {
+  test("two hundred concurrent sessions from one address all open", async () => {
     const sessions = await Promise.all(Array.from({ length: 200 }, () => open(worker)));
     await Promise.all(sessions.map((session) => session.close()));
   });
@@ -335,7 +335,7 @@ describe("the server's certificate", () => {
     expect(isReused).toBe(false);
   });
 
-  test("is swapped while it serves: a session lives on, a new one sees the new certificate", async () => {
+  test("can be swapped while serving: open sessions continue, and new sessions see the new certificate", async () => {
     const session = await open(worker);
     const fresh = await swarm.node(swarm.manager.nodeId, { role: NodeRole.MANAGER });
     identity.swap(fresh);
@@ -347,7 +347,7 @@ describe("the server's certificate", () => {
     socket.destroy();
   });
 
-  test("that has expired is named by the client", async () => {
+  test("that has expired is named in the client's error", async () => {
     identity.swap(await swarm.node(swarm.manager.nodeId, { role: NodeRole.MANAGER, issuedMs: -2 * dayMs }));
     await expect(open(worker)).rejects.toThrow(`the certificate of the manager at ${server.addr} has expired`);
     identity.swap(worker);

@@ -45,7 +45,7 @@ function aDoor() {
 }
 
 describe("handshakes", () => {
-  test("begin at once while there are places, and then as others are over, in the order they came", () => {
+  test("start at once while slots are free, and then in arrival order", () => {
     const { handshakes, begun, comeMany } = aDoor();
     const guests = comeMany(placesMax + 3, "n");
     expect(begun).toHaveLength(placesMax);
@@ -53,7 +53,7 @@ describe("handshakes", () => {
     expect(begun.slice(placesMax)).toEqual([`n${placesMax}`, `n${placesMax + 1}`]);
   });
 
-  test("of one that gave up while it waited never begins, and costs no place", () => {
+  test("never start for a client that left the queue, and use no slot", () => {
     const { handshakes, begun, comeMany } = aDoor();
     const guests = comeMany(placesMax + 2, "n");
     handshakes.over(guests[placesMax] as Named);
@@ -63,7 +63,7 @@ describe("handshakes", () => {
     expect(handshakes.size).toBe(0);
   });
 
-  test("that take long leave their place to the next", async () => {
+  test("that take long release their slot", async () => {
     const { clock, begun, comeMany } = aDoor();
     comeMany(2 * placesMax + 1, "n");
     await clock.advance(999);
@@ -72,7 +72,7 @@ describe("handshakes", () => {
     expect(begun).toHaveLength(2 * placesMax);
   });
 
-  test("begin for one that has spoken, not for one that is silent", async () => {
+  test("start only for a client that has sent its ClientHello", async () => {
     const { clock, handshakes, begun, refused, arrive, come } = aDoor();
     const silent = Array.from({ length: placesMax }, (_, at) => arrive(`s${at}`));
     come("n");
@@ -84,7 +84,7 @@ describe("handshakes", () => {
     expect(refused[0]).toBe("s0 silent");
   });
 
-  test("go round the addresses: nobody waits behind another's crowd", () => {
+  test("rotate over the addresses, so a busy address delays no other", () => {
     const { handshakes, begun, come, comeMany } = aDoor();
     const crowd = comeMany(placesMax + 10, "c", "10.0.0.1");
     come("a");
@@ -100,7 +100,7 @@ describe("handshakes", () => {
     ]);
   });
 
-  test("of managers take turns with all others, from whatever address they come", () => {
+  test("of managers alternate with all others, from any address", () => {
     const { handshakes, begun, come, comeMany } = aDoor();
     const crowd = comeMany(placesMax + 10, "n", "10.0.0.1");
     for (const name of ["m0", "m1"]) come(name, "10.0.0.1", true);
@@ -111,7 +111,7 @@ describe("handshakes", () => {
     expect(waited.filter((name) => name.startsWith("n"))).toEqual(["n32", "n33", "n34"]);
   });
 
-  test("of one address have a bound, those of others go on", async () => {
+  test("of one address are limited, and those of other addresses continue", async () => {
     const { clock, handshakes, begun, come, comeMany } = aDoor();
     const crowd = comeMany(handshakesPerAddressMax + 5, "c", "10.0.0.1");
     await clock.advance(4_000);
@@ -122,7 +122,7 @@ describe("handshakes", () => {
     expect(begun.at(-1)).toBe(`c${handshakesPerAddressMax}`);
   });
 
-  test("that do not begin in time are refused, so that none begins for one that is about to give up", async () => {
+  test("that do not start in time are refused, so none starts for a client that is about to time out", async () => {
     const { clock, refused, comeMany } = aDoor();
     comeMany(handshakesPerAddressMax + 2, "c", "10.0.0.1");
     await clock.advance(7_999);
@@ -132,8 +132,8 @@ describe("handshakes", () => {
   });
 });
 
-describe("where there is no room", () => {
-  test("the next one of a crowded address is refused", () => {
+describe("when the queue is full", () => {
+  test("the next connection of a busy address is refused", () => {
     const { refused, arrive, come } = aDoor();
     for (let at = 0; at < waitingPerAddressMax; at += 1) arrive(`c${at}`, "10.0.0.1");
     arrive("one more", "10.0.0.1");
@@ -142,7 +142,7 @@ describe("where there is no room", () => {
     expect(refused).toHaveLength(1);
   });
 
-  test("the most crowded address gives way to another one", () => {
+  test("the busiest address gives up a place to another address", () => {
     const { handshakes, refused, arrive } = aDoor();
     for (let at = 0; at < waitingMax; at += 1) arrive(`c${at}`, at % 4 === 0 ? `10.1.0.${at}` : `10.0.0.${at % 4}`);
     arrive("a");
@@ -150,7 +150,7 @@ describe("where there is no room", () => {
     expect(handshakes.size).toBe(waitingMax);
   });
 
-  test("and no crowd, it is the newcomer that is refused", () => {
+  test("and no address is busy, the new connection is refused", () => {
     const { refused, arrive } = aDoor();
     for (let at = 0; at < waitingMax; at += 1) arrive(`c${at}`);
     arrive("a");

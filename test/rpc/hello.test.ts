@@ -35,8 +35,8 @@ const overTls =
   (port: number) =>
     tls.connect({ port, host: "127.0.0.1", rejectUnauthorized: false, ALPNProtocols });
 
-describe("a hello", () => {
-  test("names what is to be spoken", async () => {
+describe("a ClientHello", () => {
+  test("names the requested protocols", async () => {
     const { hello, said } = await helloOf(overTls("skep-raft/1", "h2"));
     await said;
     expect(["skep-raft/1", "h2", "skep-raft/11", "raft/1"].map((name) => hello.offers(name))).toEqual([
@@ -47,7 +47,7 @@ describe("a hello", () => {
     ]);
   });
 
-  test("is said once it is whole, and can be read again", async () => {
+  test("is reported once it is complete, and can be read again", async () => {
     let peer: net.Socket | undefined;
     const { hello, said, socket } = await helloOf((port) => (peer = net.connect(port, "127.0.0.1")));
     let isSaid = false;
@@ -61,7 +61,7 @@ describe("a hello", () => {
     expect((socket.read() as Buffer).toString("hex")).toBe("160301000401000001");
   });
 
-  test("that is none is said, too: the handshake fails of it", async () => {
+  test("that is malformed is also reported, and its handshake then fails", async () => {
     const { said } = await helloOf((port) =>
       net.connect(port, "127.0.0.1").on("connect", function (this: net.Socket) {
         this.write("GET / HTTP/1.1");
@@ -70,7 +70,7 @@ describe("a hello", () => {
     await said;
   });
 
-  test("ends with its connection: who goes is noticed before any answer", async () => {
+  test("ends with its connection, so a disconnect is noticed before any answer", async () => {
     const { said, socket } = await helloOf(overTls("h2"));
     await said;
     const closed = once(socket, "close");

@@ -3,8 +3,8 @@ import { type Log, type LogFields, peerWarningMs, silentLog, ThrottledLog } from
 import { CallLimit } from "../../src/rpc/server/limit.js";
 import { VirtualClock } from "../../src/sim/index.js";
 
-describe("the limit on strangers' calls", () => {
-  test("lets an address make ten at once, then one each 100 ms", () => {
+describe("the rate limit for unauthenticated calls", () => {
+  test("allows an address ten calls at once, and then one every 100 ms", () => {
     const limit = new CallLimit();
     const burst = Array.from({ length: 12 }, () => limit.take("a", 0));
     expect(burst).toEqual([...Array(10).fill(true), false, false]);
@@ -16,20 +16,20 @@ describe("the limit on strangers' calls", () => {
     ]);
   });
 
-  test("counts each address for itself", () => {
+  test("counts each address separately", () => {
     const limit = new CallLimit();
     for (let calls = 0; calls < 10; calls += 1) limit.take("a", 0);
     expect([limit.take("a", 0), limit.take("b", 0)]).toEqual([false, true]);
   });
 
-  test("saves up no more than ten", () => {
+  test("allows a burst of at most ten", () => {
     const limit = new CallLimit();
     limit.take("a", 0);
     const later = Array.from({ length: 11 }, () => limit.take("a", 3_600_000));
     expect(later.filter(Boolean)).toHaveLength(10);
   });
 
-  test("forgets the address longest unseen, not one that is being held back", () => {
+  test("evicts the least recently seen address, but not an address that is being limited", () => {
     const limit = new CallLimit();
     for (let calls = 0; calls < 10; calls += 1) limit.take("busy", 0);
     for (let address = 0; address < 20_000; address += 1) {
@@ -40,8 +40,8 @@ describe("the limit on strangers' calls", () => {
   });
 });
 
-describe("a warning strangers can cause at will", () => {
-  test("is logged once in ten seconds, with how many were left out", async () => {
+describe("a warning that unauthenticated clients can trigger", () => {
+  test("is logged once in ten seconds, with the number of suppressed lines", async () => {
     const clock = new VirtualClock();
     const lines: LogFields[] = [];
     const log: Log = { ...silentLog, warn: (message, fields) => lines.push({ message, ...fields }) };

@@ -85,7 +85,7 @@ describe("messages", () => {
   const messages = ["", "a", "b".repeat(40), "", "c".repeat(300)];
   const bytes = Buffer.concat(messages.map((message) => frame(kinds.message, message)));
 
-  test("arrive whole and in order wherever their bytes are cut in two", async () => {
+  test("arrive whole and in order wherever their bytes are split", async () => {
     for (let cut = 0; cut <= bytes.length; cut += 1) {
       const { raw, heard, clock } = aLine();
       raw.write(bytes.subarray(0, cut));
@@ -103,7 +103,7 @@ describe("messages", () => {
     expect(heard).toEqual(messages);
   });
 
-  test("many in one chunk arrive one by one", async () => {
+  test("in one chunk arrive one by one", async () => {
     const { socket, heard, clock } = aLine();
     const many = Array.from({ length: 1_000 }, (_, number) => `message ${number}`);
     socket.push(Buffer.concat(many.map((message) => frame(kinds.message, message))));
@@ -111,7 +111,7 @@ describe("messages", () => {
     expect(heard).toEqual(many);
   });
 
-  test("one in very many tiny chunks arrives whole", async () => {
+  test("in very many tiny chunks arrive whole", async () => {
     const { socket, heard, clock } = aLine();
     const long = Buffer.alloc(5_000, "abcdefg");
     for (const byte of frame(kinds.message, long)) socket.push(Buffer.of(byte));
@@ -120,7 +120,7 @@ describe("messages", () => {
     expect(heard).toEqual([long.toString("latin1"), "next"]);
   });
 
-  test("go from one line to the other", async () => {
+  test("go from one end of the connection to the other", async () => {
     const [left, right, clock] = aPair();
     left.line.open();
     left.line.write(Buffer.from("one"));
@@ -129,7 +129,7 @@ describe("messages", () => {
     expect([left.heard, right.heard]).toEqual([["two"], ["<opened>", "one"]]);
   });
 
-  test("of the greatest length pass", async () => {
+  test("of the maximum length pass", async () => {
     const [left, right, clock] = aPair();
     left.line.write(Buffer.alloc(lineMessageBytesMax, "x"));
     left.line.write(Buffer.from("next"));
@@ -137,7 +137,7 @@ describe("messages", () => {
     expect(right.heard.map(({ length }) => length)).toEqual([lineMessageBytesMax, 4]);
   });
 
-  test("a longer one ends the line as soon as it is announced, and nothing of it is kept", async () => {
+  test("above the maximum close the connection as soon as their length is read, and are not buffered", async () => {
     const given = aLine();
     given.raw.write(frame(kinds.message, "first"));
     given.raw.write(frame(kinds.message, "", lineMessageBytesMax + 1));
@@ -151,7 +151,7 @@ describe("messages", () => {
   test.each([
     ["a kind nobody knows", frame(9, "x"), "10.0.0.1:2377: a frame of kind 9 is unknown to this version"],
     ["an end that is none", frame(kinds.ended, "\x0a\xff"), expect.stringContaining("10.0.0.1:2377: ")],
-  ])("%s ends the line, and what follows is not read", async (_, bad, why) => {
+  ])("%s closes the connection, and later bytes are not read", async (_, bad, why) => {
     const given = aLine();
     given.socket.push(Buffer.concat([frame(kinds.message, "before"), bad, frame(kinds.message, "after")]));
     await turns(given.clock);
@@ -159,7 +159,7 @@ describe("messages", () => {
     expect(said(given)).toEqual([why]);
   });
 
-  test("a reader that breaks the line hears no more of the same chunk", async () => {
+  test("in the same chunk are dropped after the reader closes the connection", async () => {
     const heard: string[] = [];
     const given = aLine({
       events: {
@@ -175,7 +175,7 @@ describe("messages", () => {
     expect(said(given)).toEqual(["10.0.0.1:2377: malformed answers"]);
   });
 
-  test("find no room while the other side does not read, and are told when there is some again", async () => {
+  test("are held back while the other side does not read, and the writer is notified when there is room", async () => {
     const [socket, raw] = duplexPair({ allowHalfOpen: false });
     const clock = new VirtualClock();
     let drained = 0;
@@ -190,7 +190,7 @@ describe("messages", () => {
     expect(line.write(Buffer.alloc(1))).toBe(true);
   });
 
-  test("tell when the connection has taken them, in order", async () => {
+  test("are confirmed in order when the socket has taken them", async () => {
     const given = aLine();
     const taken: number[] = [];
     for (const number of [1, 2, 3]) given.line.write(Buffer.alloc(10), () => taken.push(number));
@@ -200,8 +200,8 @@ describe("messages", () => {
   });
 });
 
-describe("a sign of life", () => {
-  test("is asked for when nothing was heard for long enough, no sooner", async () => {
+describe("a keep-alive", () => {
+  test("is requested after the idle time, and not before", async () => {
     const given = aLine();
     await given.clock.advance(pingMs - 1);
     await turns(given.clock);
@@ -211,7 +211,7 @@ describe("a sign of life", () => {
     expect(given.frames()).toEqual([kinds.ping]);
   });
 
-  test("is not asked of who speaks", async () => {
+  test("is not requested from a peer that sends data", async () => {
     const given = aLine();
     for (let second = 0; second < 20; second += 1) {
       given.raw.write(frame(kinds.message, "x"));
@@ -222,7 +222,7 @@ describe("a sign of life", () => {
     expect(given.over).toEqual([]);
   });
 
-  test("is given when asked for", async () => {
+  test("is sent on request", async () => {
     const given = aLine();
     given.raw.write(Buffer.concat([frame(kinds.ping), frame(kinds.ping)]));
     await turns(given.clock);
@@ -230,7 +230,7 @@ describe("a sign of life", () => {
     expect(given.heard).toEqual([]);
   });
 
-  test("keeps two lines that say nothing up for as long as they like", async () => {
+  test("keeps two idle ends connected indefinitely", async () => {
     const [left, right, clock] = aPair();
     for (let second = 0; second < 100; second += 1) {
       await clock.advance(1_000);
@@ -242,7 +242,7 @@ describe("a sign of life", () => {
     expect(right.heard).toEqual(["still there"]);
   });
 
-  test("that does not come breaks the line, no sooner than it is late", async () => {
+  test("that does not arrive breaks the connection, but only after the timeout", async () => {
     const given = aLine();
     await given.clock.advance(pingMs + pongMs - 1);
     await turns(given.clock);
@@ -253,7 +253,7 @@ describe("a sign of life", () => {
     expect(given.clock.pending).toBe(0);
   });
 
-  test("that came while this process stood still counts", async () => {
+  test("that arrived while this process was stalled counts", async () => {
     const given = aLine();
     await given.clock.advance(pingMs);
     given.raw.write(frame(kinds.pong));
@@ -265,7 +265,7 @@ describe("a sign of life", () => {
     expect(given.clock.nextAtMs).toBe(pingMs + pongMs + pingMs);
   });
 
-  test("is also that what waited to be taken is taken", async () => {
+  test("can also be the progress of pending writes", async () => {
     const given = aLine({ isRead: false });
     given.line.write(Buffer.alloc(100_000));
     await given.clock.advance(pingMs);
@@ -276,7 +276,7 @@ describe("a sign of life", () => {
     expect(given.over).toEqual([]);
   });
 
-  test("is not heaped up for who asks and does not read", async () => {
+  test("is not queued up for a peer that requests it and does not read", async () => {
     const given = aLine({ isRead: false });
     for (let round = 0; round < 1_000; round += 1) {
       given.socket.push(Buffer.concat(Array.from({ length: 100 }, () => frame(kinds.ping))));
@@ -287,8 +287,8 @@ describe("a sign of life", () => {
   });
 });
 
-describe("an end", () => {
-  test("in good order: both sides are over, without an error", async () => {
+describe("a close", () => {
+  test("that is graceful ends both sides without an error", async () => {
     const [left, right, clock] = aPair();
     left.line.end();
     await turns(clock);
@@ -301,7 +301,7 @@ describe("an end", () => {
     [status.ALREADY_EXISTS, "AlreadyExists"],
     [status.UNAVAILABLE, "Unavailable"],
     [99, "Unknown"],
-  ])("with a reason of code %d says so on the other side", async (code, kind) => {
+  ])("with the error code %d reports it to the other side", async (code, kind) => {
     const [left, right, clock] = aPair();
     left.line.end({ code: code as status, details: "because" });
     await turns(clock);
@@ -310,7 +310,7 @@ describe("an end", () => {
     expect(right.over[0]).not.toBeInstanceOf(NodeRemoved);
   });
 
-  test("because the node was removed has a type of its own there", async () => {
+  test("because the node was removed has its own error type at the other side", async () => {
     const [left, right, clock] = aPair();
     const metadata = new Metadata();
     metadata.set(removedTrailer, "true");
@@ -320,7 +320,7 @@ describe("an end", () => {
     expect(said(right)).toEqual(["node x was removed"]);
   });
 
-  test("comes after what was written before it, and before what is written after it", async () => {
+  test("follows the earlier writes, and precedes the later writes", async () => {
     const [left, right, clock] = aPair();
     const done: string[] = [];
     for (let number = 0; number < 100; number += 1) left.line.write(Buffer.alloc(5_000, String(number % 10)));
@@ -332,7 +332,7 @@ describe("an end", () => {
     expect(done).toEqual(["late"]);
   });
 
-  test("from this side: nothing more is heard", async () => {
+  test("from this side stops the delivery of messages", async () => {
     const given = aLine();
     given.line.end();
     given.raw.write(frame(kinds.message, "too late"));
@@ -344,7 +344,7 @@ describe("an end", () => {
   test.each([
     ["ended from this side", (given: Raw) => given.line.end(), "in order"],
     ["ended by the other side", (given: Raw) => given.raw.write(ended(0, "")), "in order"],
-  ])("%s, where the other side never closes, is cut off", async (_, end, why) => {
+  ])("%s is forced if the other side never closes", async (_, end, why) => {
     const given = aLine({ isDeaf: true, isRead: false });
     end(given);
     await turns(given.clock);
@@ -357,7 +357,7 @@ describe("an end", () => {
     expect(given.clock.pending).toBe(0);
   });
 
-  test("a connection closed without a word is a failure", async () => {
+  test("without a closing message is a failure", async () => {
     const given = aLine();
     given.raw.end();
     await turns(given.clock);
@@ -365,7 +365,7 @@ describe("an end", () => {
     expect(given.over[0]?.kind).toBe("Unavailable");
   });
 
-  test("of which this side's log has the reason does not tell it to the other", async () => {
+  test("for an internal reason does not reveal the reason to the other side", async () => {
     const [left, right, clock] = aPair();
     left.line.end(statusOf(new Error("secret detail"), silentLog));
     await turns(clock);
@@ -385,7 +385,7 @@ describe("an end", () => {
   };
   const pairs = Object.keys(ways).flatMap((one) => Object.keys(ways).map((two) => [one, two] as const));
 
-  test.each(pairs)("is said once: %s, then %s", async (one, two) => {
+  test.each(pairs)("is reported once: %s, then %s", async (one, two) => {
     for (const turnsBetween of [0, 1, 20]) {
       const given = aLine();
       given.raw.on("error", () => {});
@@ -402,7 +402,7 @@ describe("an end", () => {
     }
   });
 
-  test("before it was started is said when it is", async () => {
+  test("before the start is reported at the start", async () => {
     const [socket, raw] = duplexPair({ allowHalfOpen: false });
     raw.resume();
     const clock = new VirtualClock();

@@ -91,8 +91,8 @@ async function said(caller: Caller, text: string): Promise<void> {
   await expect.poll(() => caller.heard.at(-1)).toBe(text);
 }
 
-describe("a line to a manager", () => {
-  test("carries what managers say, beside gRPC on the same port", async () => {
+describe("a framed connection to a manager", () => {
+  test("carries the managers' messages, beside gRPC on the same port", async () => {
     const server = await aServer();
     const caller = call(server.addr, manager);
     await said(caller, "hello");
@@ -126,7 +126,7 @@ describe("a line to a manager", () => {
     expect([caller.isIn, caller.heard]).toEqual([false, []]);
   });
 
-  test("refuses strangers, and its log is not theirs to fill", async () => {
+  test("refuses unauthenticated clients, and limits their log lines", async () => {
     const warned: (LogFields | undefined)[] = [];
     const log = { ...silentLog, warn: (_: string, fields?: LogFields) => void warned.push(fields) };
     const server = await aServer({ log });
@@ -139,7 +139,7 @@ describe("a line to a manager", () => {
     expect(warned).toMatchObject([{ method: protocol, address: "127.0.0.1" }]);
   });
 
-  test("refuses who was removed, and they learn that it is for that", async () => {
+  test("refuses a removed node, and tells it why", async () => {
     const { addr, removed } = await aServer();
     removed.add("manager-2");
     const reason = await call(addr, manager).over;
@@ -147,7 +147,7 @@ describe("a line to a manager", () => {
     expect(reason?.message).toBe("Permission denied: node manager-2 was removed from swarm");
   });
 
-  test("hears nothing more of who is removed meanwhile", async () => {
+  test("stops reading from a node that is removed meanwhile", async () => {
     const { addr, removed } = await aServer();
     const caller = call(addr, manager);
     await said(caller, "one");
@@ -157,7 +157,7 @@ describe("a line to a manager", () => {
     expect(caller.heard).toEqual(["one"]);
   });
 
-  test("of a protocol nobody serves there says what to look at", async () => {
+  test("with an unknown protocol fails with a hint", async () => {
     const { addr } = await aServer();
     const reason = await call(addr, manager, "skep-echo/2").over;
     expect(reason?.message).toBe(
@@ -165,7 +165,7 @@ describe("a line to a manager", () => {
     );
   });
 
-  test("gives its oldest connections up when a node has too many", async () => {
+  test("closes a node's oldest connections when the node has too many", async () => {
     const server = await aServer();
     const callers: Caller[] = [];
     for (let number = 0; number < 18; number += 1) {
@@ -183,7 +183,7 @@ describe("a line to a manager", () => {
 });
 
 describe("the server's close", () => {
-  test("tells everybody why, and leaves no connection", async () => {
+  test("sends every peer the reason, and leaves no connection", async () => {
     const server = await aServer();
     const callers = [1, 2, 3].map(() => call(server.addr, manager));
     for (const caller of callers) await said(caller, "hello");
@@ -194,7 +194,7 @@ describe("the server's close", () => {
     expect(server.server.counts.all).toBe(0);
   });
 
-  test("waits for nobody who does not read and never closes", async () => {
+  test("does not wait for a peer that neither reads nor closes", async () => {
     const server = await aServer();
     const { root: ca, certificate: cert, key } = manager;
     // The types lack `allowHalfOpen`.
@@ -222,7 +222,7 @@ describe("a dial", () => {
   test.each<readonly [string, () => Promise<Credentials>, RegExp]>([
     ["another swarm's manager", async () => (await testSwarm()).manager, /belongs to another swarm/],
     ["a worker's port", () => swarm.node("worker-1"), /is not a manager of this swarm/],
-  ])("says nothing to %s", async (_, credentials, why) => {
+  ])("sends nothing to %s", async (_, credentials, why) => {
     const { certificate: cert, key, root: ca } = await credentials();
     let heard = 0;
     const server = tls.createServer({ cert, key, ca, requestCert: true, rejectUnauthorized: false });
@@ -244,7 +244,7 @@ describe("a dial", () => {
     expect(heard).toBe(0);
   });
 
-  test("to nobody fails at once, once", async () => {
+  test("to a closed port fails at once, and only once", async () => {
     const server = await aServer();
     const { addr } = server;
     await server.close();
@@ -253,7 +253,7 @@ describe("a dial", () => {
     });
   });
 
-  test.each(["", "http://x", "10.0.0.1:99999"])("of an address that is none throws: %j", (addr) => {
+  test.each(["", "http://x", "10.0.0.1:99999"])("of an invalid address throws: %j", (addr) => {
     expect(() => dialLine({ protocol, addr, credentials: manager, ...bounds }, { clock: systemClock })).toThrow(
       "invalid address",
     );

@@ -24,7 +24,7 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((each) => each.close()));
 });
 
-test("what a node publishes arrives whole and in order, under the name in its certificate", async () => {
+test("a node's log lines arrive whole and in order, under the name in its certificate", async () => {
   const heard: [string, LogBatch][] = [];
   const { addr } = await serve(async (nodeId, batches) => {
     for await (const batch of batches) heard.push([nodeId, batch]);
@@ -34,7 +34,7 @@ test("what a node publishes arrives whole and in order, under the name in its ce
   expect(heard).toEqual(sent.map((one) => ["worker-1", one]));
 });
 
-test("a node runs no further ahead of who reads than it may", async () => {
+test("a node sends no more than the reader's window allows", async () => {
   let made = 0;
   const { addr } = await serve(async (_, batches) => {
     for await (const _batch of batches) await new Promise(() => {});
@@ -53,7 +53,7 @@ test("a node runs no further ahead of who reads than it may", async () => {
   expect(await publishing).toMatchObject({ message: "enough" });
 });
 
-test("the manager ends the stream when it wants no more, though the node has nothing to say", async () => {
+test("the manager can end the stream while the node is silent", async () => {
   const { addr } = await serve(async (_, batches) => {
     await batches[Symbol.asyncIterator]().next();
   });

@@ -23,7 +23,7 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((each) => each.close()));
 });
 
-test("the leader is told who asks, by the certificate, and its answer comes back whole", async () => {
+test("the leader identifies the caller by its certificate, and its answer arrives whole", async () => {
   const asked: unknown[] = [];
   const peers = [{ raftId: 1, nodeId: "m1", addr: "10.0.0.1:2377" }];
   const server = await serve({
@@ -38,13 +38,13 @@ test("the leader is told who asks, by the certificate, and its answer comes back
   expect(asked).toEqual([[manager.nodeId, 7, "10.0.0.2:2377"], [manager.nodeId]]);
 });
 
-test("another manager names the leader, which is asked then", async () => {
+test("a follower names the leader, and the call goes there", async () => {
   const leader = await serve({ ...noMembers(), join: async () => ({ peers: [] }) });
   const follower = await serve(undefined, leader.addr);
   expect(await joinMembers(follower.addr, manager, request, signal)).toEqual({ peers: [] });
 });
 
-test("nobody leads: the caller is told so, and of what kind that is", async () => {
+test("without a leader the caller gets a typed error", async () => {
   const follower = await serve(undefined, "");
   await expect(leaveMembers(follower.addr, manager, signal)).rejects.toMatchObject({
     kind: "Unavailable",

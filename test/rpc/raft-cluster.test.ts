@@ -79,14 +79,14 @@ async function aCluster(options: Partial<OverLinksOptions> = {}) {
 const tried = (promise: Promise<void>): Promise<boolean> => promise.then(() => true).catch(() => false);
 const linesOf = (managers: Iterable<Manager>): string[][] => [...managers].map(({ machine }) => machine.lines);
 
-test("members join over the links, and all apply what is written", async () => {
+test("members join over the links, and all apply the written entries", async () => {
   const { managers, write } = await aCluster();
   for (let at = 0; at < 50; at += 1) await write(`line ${at}`);
   const wanted = Array.from({ length: 50 }, (_, at) => `line ${at}`);
   await eventually(() => linesOf(managers.values())).toEqual([wanted, wanted, wanted]);
 });
 
-test("a leader that is gone is replaced at once: its broken connection and the probe tell", async () => {
+test("a dead leader is replaced at once, after its broken connection and a probe", async () => {
   const { managers, kill, leader, write } = await aCluster({ electionTicks: 100 });
   await write("before");
   const first = leader();
@@ -105,7 +105,7 @@ test("a leader that is gone is replaced at once: its broken connection and the p
   expect(tookMs).toBeLessThan(5_000);
 });
 
-test("connections that break while all live change neither leader nor term", async () => {
+test("connections that break between live members change neither leader nor term", async () => {
   // The election timeout is long, so that only a broken connection can cause an election, and no busy machine.
   const { managers, leader, write } = await aCluster({ electionTicks: 600 });
   const before = leader()?.member.status.term;
@@ -116,7 +116,7 @@ test("connections that break while all live change neither leader nor term", asy
   expect([leader()?.id, leader()?.member.status.term]).toEqual([1, before]);
 });
 
-test("a member that fell behind what the log still has is given a snapshot over the network", async () => {
+test("a member that needs compacted entries gets a snapshot over the network", async () => {
   const { managers, add, kill, write } = await aCluster({
     snapshotEntries: 20,
     trailingEntries: 2,

@@ -67,7 +67,7 @@ async function meet(from: LinkEnd, to: LinkEnd, round = 0): Promise<void> {
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe("a link", () => {
-  test("carries messages in order, whatever is sent in one turn", async () => {
+  test("carries any number of messages of one turn in order", async () => {
     const [from, to] = await aPair();
     for (let round = 0; round < 500; round += 1) {
       from.links.send([heartbeatOf(1, 2, round)]);
@@ -78,7 +78,7 @@ describe("a link", () => {
     expect([from.broken, from.unreachable, to.broken]).toEqual([[], [], []]);
   });
 
-  test("brings what was sent, field by field", async () => {
+  test("delivers every field unchanged", async () => {
     const [from, to] = await aPair();
     const sent: Message[] = [
       appendOf(1, 2, 7, 3, 300),
@@ -101,7 +101,7 @@ describe("a link", () => {
     expect(to.received).toEqual(sent);
   });
 
-  test("to a member whose address is not known drops, and says so after send has returned", async () => {
+  test("to an unknown address drops the message, and reports that after send has returned", async () => {
     const from = await anEnd();
     from.links.send([heartbeatOf(1, 2, 1), heartbeatOf(1, 2, 2)]);
     expect(from.unreachable).toEqual([]);
@@ -109,7 +109,7 @@ describe("a link", () => {
     expect(from.unreachable).toEqual([2]);
   });
 
-  test("to nobody drops what waited, says so, and is there as soon as somebody listens", async () => {
+  test("to a closed port drops and reports the queued messages, and connects as soon as the port opens", async () => {
     const to = await anEnd({ raftId: 2, credentials: other });
     const { port } = to.server;
     await to.close();
@@ -126,7 +126,7 @@ describe("a link", () => {
     }).toBeGreaterThan(0);
   });
 
-  test("holds at most its bound for a peer that reads nothing, and says what it dropped", async () => {
+  test("buffers up to its limit for a peer that does not read, and reports the dropped messages", async () => {
     const [from, to, proxy] = await aProxiedPair();
     await meet(from, to);
     proxy.hold(true);
@@ -143,7 +143,7 @@ describe("a link", () => {
     expect(to.received.length * 512 * 1024).toBeLessThan(2.5 * bytesMax);
   });
 
-  test("does not take a message that the other side could not read", async () => {
+  test("refuses a message that the other side could not read", async () => {
     const [from, to] = await aPair();
     await meet(from, to);
     from.links.send([appendOf(1, 2, 1, 1, 5 * 1024 * 1024)]);
@@ -152,7 +152,7 @@ describe("a link", () => {
     await meet(from, to, 1);
   });
 
-  test("is opened to who is a peer before anything is to be said", async () => {
+  test("is opened to a peer before there is a message to send", async () => {
     const to = await anEnd({ raftId: 2, credentials: other });
     const from = await anEnd({ peers: [2] });
     from.addrs.set(2, to.server.addr);
@@ -164,7 +164,7 @@ describe("a link", () => {
 });
 
 describe("a link that breaks", () => {
-  test("is reported on both sides, and made anew", async () => {
+  test("is reported on both sides, and reconnects", async () => {
     const [from, to, proxy] = await aProxiedPair();
     await meet(from, to);
     await eventually(() => from.standing).toEqual([2]);
@@ -185,7 +185,7 @@ describe("a link that breaks", () => {
     await eventually(() => from.links.probe(2)).toBe("gone");
   });
 
-  test("250 times while the processes live is reported each time, and each time the probe says alive", async () => {
+  test("250 times between live processes is reported each time, and each probe finds the peer alive", async () => {
     const from = await anEnd();
     let alive = 0;
     const breakOften = async (raftId: number): Promise<void> => {
@@ -209,7 +209,7 @@ describe("a link that breaks", () => {
     expect(alive).toBe(50);
   });
 
-  test("because the other side answers nothing is made anew once it answers again", async () => {
+  test("because the other side is silent reconnects once that side answers", async () => {
     const [from, to, proxy] = await aProxiedPair();
     proxy.hold(true);
     from.links.send([heartbeatOf(1, 2, 1)]);
@@ -221,7 +221,7 @@ describe("a link that breaks", () => {
     }).toBe(2);
   });
 
-  test("by our own will is no break: closed, another address, another certificate", async () => {
+  test("on purpose is not reported: after a close, a new address or a new certificate", async () => {
     const [from, to, proxy] = await aProxiedPair();
     await meet(from, to);
     from.addrs.set(2, to.server.addr);
@@ -236,7 +236,7 @@ describe("a link that breaks", () => {
     expect([from.broken, to.broken]).toEqual([[], []]);
   });
 
-  test("because the other side stops is a break here, and none there", async () => {
+  test("because the other side stops is reported only on this side", async () => {
     const [from, to] = await aPair();
     await meet(from, to);
     await to.close();
@@ -286,7 +286,7 @@ describe("what is refused", () => {
     expect(to.received).toEqual([]);
   });
 
-  test("another sender than the one the link began with", async () => {
+  test("a message from another sender than the link's first sender", async () => {
     const to = await anEnd({ raftId: 2, credentials: other });
     const line = dialLine(
       { protocol: raftProtocol, addr: to.server.addr, credentials: swarm.manager, pingMs: 1_000, pongMs: 1_000 },
@@ -303,7 +303,7 @@ describe("what is refused", () => {
     expect(rounds(to.received)).toEqual([1]);
   });
 
-  test("by a member that fails at every message: it is dialled ever more seldom", async () => {
+  test("by a member that fails at every message is dialled with growing delays", async () => {
     let steps = 0;
     const step = (): void => {
       steps += 1;
@@ -329,7 +329,7 @@ describe("what is refused", () => {
     expect(to.received).toEqual([]);
   });
 
-  test("who was removed while the link stands", async () => {
+  test("a member that is removed while the link is open", async () => {
     const [from, to] = await aPair();
     await meet(from, to);
     to.server.removed.add(swarm.manager.nodeId);
@@ -338,14 +338,14 @@ describe("what is refused", () => {
     expect(rounds(to.received)).toEqual([0]);
   });
 
-  test("a member that was removed for good, which learns just that", async () => {
+  test("a permanently removed member, which is told of its removal", async () => {
     const [from, to] = await aPair({ calls: { isRemoved: (raftId) => raftId === 1 } });
     from.links.send([heartbeatOf(1, 2, 1)]);
     await eventually(() => from.removedBy[0]).toBe(2);
     expect(to.received).toEqual([]);
   });
 
-  test("anybody, while this manager is no member", async () => {
+  test("every peer, while this manager is not a member", async () => {
     const [from, to] = await aPair({ calls: { raftId: undefined } });
     from.links.send([heartbeatOf(1, 2, 1)]);
     await eventually(() => from.unreachable.length).toBeGreaterThan(0);
@@ -353,7 +353,7 @@ describe("what is refused", () => {
   });
 });
 
-test("a link opens although each handshake takes longer than the first dial may", async ({ onTestFinished }) => {
+test("a link opens although each handshake takes longer than the first dial's timeout", async ({ onTestFinished }) => {
   const [from, to] = await aPair();
   const [host = "", port] = to.server.addr.split(":");
   const sockets: net.Socket[] = [];
@@ -401,7 +401,7 @@ describe("a probe", () => {
     server.close();
   });
 
-  test("of a member whose address nobody knows says unknown", async () => {
+  test("of a member with an unknown address says unknown", async () => {
     const from = await anEnd();
     expect(await from.links.probe(2)).toBe("unknown");
   });

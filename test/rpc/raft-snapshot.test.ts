@@ -76,7 +76,7 @@ const turns = async (count: number): Promise<void> => {
 };
 
 describe("a snapshot", () => {
-  test("arrives as the chunks it was sent as, with its message, and is durable when the sender hears so", async () => {
+  test("arrives in its original chunks with its message, and is durable when the sender gets the confirmation", async () => {
     const sizes = [1, 256 * kib, 256 * kib + 1, 0, 4096 * kib, 3];
     const messages: Message[] = [];
     let taken: number[] = [];
@@ -91,7 +91,7 @@ describe("a snapshot", () => {
     expect({ messages, taken, isDurable }).toEqual({ messages: [offer()], taken: sizes, isDurable: true });
   });
 
-  test("of 50 MB is read as slowly as the other side takes it", async () => {
+  test("of 50 MB is read no faster than the other side takes it", async () => {
     const sizes = Array.from({ length: 200 }, () => 256 * kib);
     const source = chunksOf(sizes);
     let taken = 0;
@@ -110,7 +110,7 @@ describe("a snapshot", () => {
     expect(proxy.bytes).toBeLessThan(200 * 257 * kib);
   });
 
-  test("goes on after breaks, and nothing is lost, repeated or read twice", async () => {
+  test("resumes after interruptions, and nothing is lost, repeated or read twice", async () => {
     const sizes = Array.from({ length: 60 }, () => 200 * kib);
     const source = chunksOf(sizes);
     let taken: number[] = [];
@@ -128,7 +128,7 @@ describe("a snapshot", () => {
     expect({ taken, receives, asked: source.asked }).toEqual({ taken: sizes, receives: 1, asked: 60 });
   });
 
-  test("that the other side does not need is over at once", async () => {
+  test("that the other side does not need ends at once", async () => {
     const source = chunksOf(Array.from({ length: 100 }, () => 256 * kib));
     const [from] = await aPair(async () => {});
     await from.links.sendSnapshot(offer(), source, signal);
@@ -166,7 +166,7 @@ describe("a snapshot", () => {
     await eventually(() => reasons.length).toBe(1);
   });
 
-  test("whose sender is gone makes room for another one's", async () => {
+  test("whose sender is gone makes room for another sender's snapshot", async () => {
     const stop = new AbortController();
     const begun = aGate();
     const outcomes: string[] = [];
@@ -189,7 +189,7 @@ describe("a snapshot", () => {
     expect(outcomes).toEqual(["3: SwarmError: another snapshot is coming in", "4: 2"]);
   });
 
-  test("that cannot be read here is not sent to its end", async () => {
+  test("that cannot be read here is aborted", async () => {
     let error: unknown;
     const [from, to] = await aPair(async (_, chunks) => {
       await read(chunks).catch((caught: unknown) => {
@@ -205,7 +205,7 @@ describe("a snapshot", () => {
     await eventually(() => error).toBeInstanceOf(SwarmError);
   });
 
-  test("to nobody fails after a few tries", async () => {
+  test("to a closed port fails after a few attempts", async () => {
     const [from, , proxy] = await aPair(async () => {});
     await proxy.close();
     open.splice(open.indexOf(proxy), 1);

@@ -37,7 +37,7 @@ afterEach(async () => {
 });
 
 describe("a session", () => {
-  test("tells the dispatcher whose it is, by the certificate", async () => {
+  test("gives the dispatcher the node id from the certificate", async () => {
     const peers: SessionPeer[] = [];
     const server = await serve(async function* (peer, incoming) {
       peers.push(peer);
@@ -64,7 +64,7 @@ describe("a session", () => {
     expect(numbers).toEqual(Array.from({ length: count }, (_, index) => index + 1));
   });
 
-  test("holds a manager back that writes more than the agent reads", async () => {
+  test("applies backpressure to a manager that writes more than the agent reads", async () => {
     let written = 0;
     const server = await serve(async function* () {
       for (;;) {
@@ -78,7 +78,7 @@ describe("a session", () => {
     expect(written).toBeLessThan(500);
   });
 
-  test("holds an agent back that sends more than the manager reads", async () => {
+  test("applies backpressure to an agent that sends more than the manager reads", async () => {
     const server = await serve(async function* (_peer, _incoming, ended) {
       yield large(0);
       await once(ended, "abort");
@@ -106,7 +106,7 @@ describe("a session", () => {
     expect(messages).toHaveLength(1);
   });
 
-  test("that fails in the dispatcher says nothing of the inside", async () => {
+  test("that fails in the dispatcher reveals no internal details", async () => {
     const session = await dial(
       await serve(async function* () {
         yield large(0);
@@ -134,7 +134,7 @@ describe("a session", () => {
     await expect(session.send(heartbeat(1))).rejects.toThrow("killed");
   });
 
-  test("that is closed delivers what was sent last", async () => {
+  test("that is closed still delivers its last message", async () => {
     const heard: string[] = [];
     const server = await serve(async function* (_peer, incoming) {
       yield large(0);
@@ -169,7 +169,7 @@ describe("a session", () => {
 });
 
 describe("a certificate", () => {
-  test("is asked of the leader when another manager was asked", async () => {
+  test("is requested from the leader after a redirect", async () => {
     const issued = {
       nodeId: "n",
       clusterId: "c",
@@ -188,7 +188,7 @@ describe("a certificate", () => {
     expect(answer.nodeId).toBe("worker-1");
   });
 
-  test("that no manager leads for is an error, not a loop", async () => {
+  test("request without a leader fails instead of looping", async () => {
     const follower = await testServer({ identity: sourceOf(swarm.manager), leaderAddr: "127.0.0.1:1" });
     open.push(follower);
     await expect(issueCertificate(follower.addr, { as: worker }, request, signal)).rejects.toThrow(
@@ -238,8 +238,8 @@ describe("a server that stops", () => {
   });
 });
 
-describe("a port that cannot be had", () => {
-  test("in use", async () => {
+describe("listening fails for an address", () => {
+  test("that is in use", async () => {
     const { port } = await serve(echo);
     await expect(testServer({ identity: sourceOf(swarm.manager), port })).rejects.toThrow(
       `cannot listen on 127.0.0.1:${port}: bind: address already in use; end the process that uses it or choose another address with --listen-addr`,
@@ -254,29 +254,29 @@ describe("a port that cannot be had", () => {
 });
 
 describe("dialling", () => {
-  test("a port nobody listens on", async () => {
+  test("fails for a closed port", async () => {
     await expect(fetchRoot("127.0.0.1:1", signal)).rejects.toThrow("cannot reach 127.0.0.1:1: connection refused");
   });
 
-  test("a host nobody knows", async () => {
+  test("fails for an unknown host", async () => {
     await expect(fetchRoot("no-such-host.invalid", signal)).rejects.toThrow(
       "cannot reach no-such-host.invalid: no such host",
     );
   });
 
-  test("a port that speaks something else", async () => {
+  test("fails for a port with another protocol", async () => {
     const addr = await plainServer((socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n"));
     await expect(fetchRoot(addr, signal)).rejects.toThrow(
       `${addr} is not the port of a swarm manager: it does not speak gRPC over TLS`,
     );
   });
 
-  test("a port that hangs up", async () => {
+  test("fails for a port that hangs up", async () => {
     const addr = await plainServer((socket) => socket.destroy());
     await expect(fetchRoot(addr, signal)).rejects.toThrow(`${addr} closed the connection`);
   });
 
-  test("a port that stays silent is given up after 10 s", async () => {
+  test("times out after 10 s for a silent port", async () => {
     const clock = new VirtualClock();
     const addr = await plainServer(() => {});
     const opening = openSession({ addr, credentials: worker }, { clock, signal });
@@ -285,7 +285,7 @@ describe("dialling", () => {
     await refused;
   });
 
-  test("is given up when asked", async () => {
+  test("can be aborted", async () => {
     const addr = await plainServer(() => {});
     const stop = new AbortController();
     const call = fetchRoot(addr, stop.signal);

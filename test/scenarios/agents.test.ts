@@ -201,7 +201,7 @@ class Swarm {
 }
 
 describe("a leader and its nodes", () => {
-  test("a task placed on a node runs there, and its end is known", async () => {
+  test("a task placed on a node runs there, and its end is reported", async () => {
     const swarm = await Swarm.of("n1", "n2");
     await swarm.assign("t1", "n1");
     await swarm.until("t1", "RUNNING");
@@ -242,7 +242,7 @@ describe("a leader and its nodes", () => {
     await swarm.until("t2", "RUNNING");
   });
 
-  test("a silent node is DOWN after 3 s; when it is back it stops what was replaced", async () => {
+  test("a silent node is DOWN after 3 s, and stops its replaced tasks when it returns", async () => {
     const swarm = await Swarm.of("n1", "n2");
     const host = swarm.host("n1");
     await swarm.assign("t1", "n1");
@@ -277,7 +277,7 @@ describe("a leader and its nodes", () => {
     expect(swarm.state("t1")).toBe("RUNNING");
   });
 
-  test("an engine that is silent suspends its node, then takes it down, and nothing of it failed when it is back", async () => {
+  test("a silent engine suspends its node and then makes it DOWN, and no task has failed when it returns", async () => {
     const swarm = await Swarm.of("n1");
     const host = swarm.host("n1");
     await swarm.assign("t1", "n1");

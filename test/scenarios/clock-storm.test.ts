@@ -14,7 +14,7 @@ const stepsTotal = 60;
 const stopMaxMs = 30_000;
 const minute = 60_000;
 
-describe("a storm over wall clocks and leaders", () => {
+describe("random changes of wall clocks and leaders", () => {
   test.each(seeds)("R-308 never runs more in a slot than its order allows: seed %i", async (seed) => {
     const random = new SeededRandom(seed);
     const o = orchestration();

@@ -51,7 +51,7 @@ describe("a task that should stop (R-1122, R-1123)", () => {
     expect(await untilStopped(cluster)).toBeLessThan(200);
   });
 
-  test("says that connections are finishing, and stops when they have", async () => {
+  test("reports that connections are draining, and stops when they have ended", async () => {
     const cluster = await serving();
     busy(cluster);
     await cluster.do(cluster.user.scale("web", 0));

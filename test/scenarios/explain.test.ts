@@ -31,7 +31,7 @@ async function planned(cluster: SimCluster, change: (spec: ServiceSpec) => Servi
   return planText({ ...answer.plan, Changes: [] }, plainPaint);
 }
 
-describe("three nodes, a label, one replica each, and a port that somebody holds", () => {
+describe("three nodes, a label, one replica each, and a port in use", () => {
   test("is explained node by node, and each hint brings one more replica", async () => {
     const cluster = await SimCluster.start({ hosts: 3 });
     for (const name of ["w1", "w2"]) await cluster.do(cluster.user.setLabel(name, "disk", "ssd"));
@@ -71,7 +71,7 @@ describe("three nodes, a label, one replica each, and a port that somebody holds
   });
 });
 
-test("a service that fails says with what, and when it is tried again", async () => {
+test("a failing service shows its error and the time of the next attempt", async () => {
   const cluster = await SimCluster.start({ hosts: 1 });
   await cluster.do(cluster.user.create({ name: "web", sim: "exit=3@1s", restartDelayMs: 4_000, maxAttempts: 5 }));
   await cluster.eventually("it failed twice", () => cluster.tasks("web").length >= 3);
@@ -97,7 +97,7 @@ describe("a container that was killed earlier", () => {
     return cluster;
   }
 
-  test("is no failure of a healthy update", async () => {
+  test("does not count as a failure of a healthy update", async () => {
     const cluster = await recovered();
     await cluster.do(cluster.user.setImage("web", "nginx:2"));
     await cluster.eventually("the update is under way", () => explained(cluster).includes("Update under way"));
@@ -109,7 +109,7 @@ describe("a container that was killed earlier", () => {
     expect(explained(cluster)).toBe("web: 3 of 3 tasks running. Nothing is waiting.\n");
   });
 
-  test("is no failure of a drain", async () => {
+  test("does not count as a failure of a drain", async () => {
     const cluster = await recovered();
     await cluster.do(cluster.user.setAvailability("w2", "DRAIN"));
     await cluster.throughout("nothing is failing", () => !explained(cluster).includes("failing"), 30_000);
@@ -125,7 +125,7 @@ describe("a container that was killed earlier", () => {
   });
 });
 
-test("an image that is pulled slowly is seen to be pulled", async () => {
+test("a slow image pull is shown as a pull", async () => {
   const cluster = await SimCluster.start({ hosts: 1 });
   await cluster.do(cluster.user.create({ name: "web", sim: "pull=30s" }));
   await cluster.advance(2_000);
@@ -134,7 +134,7 @@ test("an image that is pulled slowly is seen to be pulled", async () => {
   );
 });
 
-test("a plan is told in a few sentences, and what it says happens", async () => {
+test("a plan takes a few sentences, and matches the later outcome", async () => {
   const cluster = await SimCluster.start({ hosts: 3 });
   await cluster.do(cluster.user.create({ name: "web", replicas: 3, stopGraceMs: 1_000, updateDelayMs: 10_000 }));
   await cluster.eventually("three run", () => explained(cluster).startsWith("web: 3 of 3"));
@@ -154,7 +154,7 @@ test("a plan is told in a few sentences, and what it says happens", async () => 
 });
 
 describe("other modes", () => {
-  test("a global service tells which nodes it is not on; its plan keeps each task on its node", async () => {
+  test("a global service lists the nodes that it skips, and its plan keeps each task on its node", async () => {
     const cluster = await SimCluster.start({ hosts: 3 });
     await cluster.do(cluster.user.setAvailability("w3", "DRAIN"));
     await cluster.do(cluster.user.create({ name: "web", mode: "global", stopGraceMs: 1_000, hostPort: 8080 }));
@@ -176,7 +176,7 @@ describe("other modes", () => {
     expect(narrowed).toMatch(/^1 task would be removed\./);
   });
 
-  test("a job tells how far it is, and that another run begins anew", async () => {
+  test("a job shows its progress, and that another run starts from the beginning", async () => {
     const cluster = await SimCluster.start({ hosts: 2 });
     await cluster.do(
       cluster.user.create({ name: "web", mode: "replicated-job", replicas: 4, maxConcurrent: 2, sim: "exit=0@5s" }),
@@ -198,7 +198,7 @@ describe("other modes", () => {
 
 const emptyPlacement = { constraints: [], preferences: [], maxReplicas: 0, platforms: [] };
 
-test("what ran on a host that is lost is not said to run", async () => {
+test("a task on a lost host is not shown as running", async () => {
   const cluster = await SimCluster.start({ hosts: 2 });
   await cluster.do(cluster.user.create({ name: "web", replicas: 2, maxReplicasPerNode: 1, stopGraceMs: 1_000 }));
   await cluster.eventually("both run", () => explained(cluster).startsWith("web: 2 of 2 tasks running."));

@@ -38,7 +38,7 @@ describe("without following", () => {
     expect(reader.texts.toSorted()).toEqual(texts);
   });
 
-  test("since a time", async () => {
+  test("--since leaves out the earlier lines", async () => {
     const { cluster, serviceId } = await withService(2, "echo one; sleep 5; echo two; sleep 600");
     await cluster.advance(7_000);
     const reader = readLogs(cluster, serviceId, { since: ((cluster.clock.now() - 4_000) / 1000).toFixed(9) });
@@ -61,7 +61,7 @@ describe("without following", () => {
     }
   });
 
-  test("an engine that is silent is told of in its own words, and the stream ends", async () => {
+  test("a silent engine is reported with its own error, and the stream ends", async () => {
     const { cluster, serviceId } = await withService(3, "echo one; sleep 600");
     await cluster.advance(1_000);
     cluster.host("w2").freezeEngine();
@@ -75,7 +75,7 @@ describe("without following", () => {
 describe("following", () => {
   const script = "echo begins; sleep 3; echo later; sleep 600";
 
-  test("tasks that come later join with all they say, those that end leave", async () => {
+  test("later tasks are included with all their lines, and finished tasks are dropped", async () => {
     const { cluster, serviceId } = await withService(2, script);
     await cluster.advance(1_000);
     const reader = readLogs(cluster, serviceId, { follow: true, tail: 0 });
@@ -90,7 +90,7 @@ describe("following", () => {
     await reader.toTheEnd(10_000);
   });
 
-  test("a lost host is told of, its replacement is followed, and once back it is read on without a repetition", async () => {
+  test("a lost host is reported, its replacement is followed, and its log resumes without repetition", async () => {
     const { cluster, serviceId } = await withService(3, script);
     await cluster.advance(5_000);
     const reader = readLogs(cluster, serviceId, { follow: true });
@@ -108,7 +108,7 @@ describe("following", () => {
     reader.leave();
   });
 
-  test("a daemon that is killed and comes back goes on where it was", async () => {
+  test("a daemon that is killed and restarted resumes at its last line", async () => {
     const { cluster, serviceId } = await withService(
       3,
       "echo 1; sleep 5; echo 2; sleep 5; echo 3; sleep 5; echo 4; sleep 600",
@@ -124,7 +124,7 @@ describe("following", () => {
     reader.leave();
   });
 
-  test("who reads slowly gets everything in the end, and holds up nobody else", async () => {
+  test("a slow reader gets every line in the end, and delays no other reader", async () => {
     const many = Array.from({ length: 300 }, (_, at) => `echo ${"x".repeat(100)}${at}`).join("; ");
     const { cluster, serviceId } = await withService(12, `${many}; sleep 600`);
     const slow = readLogs(cluster, serviceId, { follow: true }, 500);

@@ -46,7 +46,7 @@ describe("create", () => {
     expect(cluster.spread("web")).toEqual({ w1: 20, w2: 20, w3: 20, w4: 20, w5: 20 });
   });
 
-  test("what fits nowhere waits and says why, and is placed as soon as it fits", async () => {
+  test("a task that fits nowhere waits with a reason, and is placed as soon as it fits", async () => {
     const cluster = await SimCluster.start({ hosts: 2 });
     await cluster.do(cluster.user.create({ name: "web", replicas: 3, hostPort: 8080 }));
     await cluster.eventually("two run", () => cluster.running("web").length === 2);
@@ -61,7 +61,7 @@ describe("create", () => {
   });
 });
 
-describe("what ends comes back", () => {
+describe("ended containers are replaced", () => {
   test.each([
     { sim: "exit=0@20s", delaysMs: [2_000, 2_000, 2_000] },
     { sim: "exit=1@20s", delaysMs: [2_000, 4_000, 8_000] },
@@ -86,7 +86,7 @@ describe("what ends comes back", () => {
 });
 
 describe("nodes", () => {
-  test("a host that dies without a word is replaced within 3 s, and its surplus stops when it is back", async () => {
+  test("a host that dies silently is replaced within 3 s, and its surplus tasks stop when it returns", async () => {
     const cluster = await withService();
     cluster.host("w3").powerOff();
     const tookMs = await cluster.eventually("three run elsewhere", () => cluster.running("web").length === 3, 10_000);
@@ -97,7 +97,7 @@ describe("nodes", () => {
     await cluster.throughout("three run", () => cluster.running("web").length === 3, 10_000);
   });
 
-  test("containers behind a cut line are replaced, and end when the line is healed", async () => {
+  test("containers behind a network cut are replaced, and stop when the network is back", async () => {
     const cluster = await withService();
     cluster.host("w3").cutLine();
     await cluster.eventually("three are replaced", () => cluster.running("web").length === 4, nodeLossMs + placingMs);
@@ -107,7 +107,7 @@ describe("nodes", () => {
     expect(Object.keys(cluster.spread("web"))).toEqual(["w1", "w2"]);
   });
 
-  test("a line that is cut for less than the grace moves nothing", async () => {
+  test("a network cut shorter than the grace period moves nothing", async () => {
     const cluster = await withService();
     const before = cluster.running("web");
     cluster.host("w3").cutLine();
@@ -131,7 +131,7 @@ describe("nodes", () => {
     expect(cluster.spread("web")).toEqual({ w1: 3, w2: 3, w3: 3 });
   });
 
-  test("a paused node keeps what it has and gets nothing new", async () => {
+  test("a paused node keeps its tasks and gets no new tasks", async () => {
     const cluster = await withService();
     await cluster.do(cluster.user.setAvailability("w1", "PAUSE"));
     await cluster.do(cluster.user.scale("web", 7));
@@ -139,7 +139,7 @@ describe("nodes", () => {
     expect(cluster.spread("web")).toEqual({ w1: 1, w2: 3, w3: 3 });
   });
 
-  test("an engine that is frozen for 5 s moves nothing; one for 30 s is given up and adopted when it is back", async () => {
+  test("an engine frozen for 5 s moves nothing, and one frozen for 30 s is given up and later adopted", async () => {
     const cluster = await withService();
     const before = cluster.running("web");
     cluster.host("w2").freezeEngine();
@@ -157,7 +157,7 @@ describe("nodes", () => {
     expect(Object.keys(cluster.spread("web"))).toEqual(["w1", "w3"]);
   });
 
-  test("an engine that restarts has ended nothing: the same tasks run again, though they exit with 0", async () => {
+  test("an engine's restart ends no task: the same tasks run again, although they exit with 0", async () => {
     const cluster = await withService({ restart: "ON_FAILURE" });
     const before = cluster.running("web");
     expect(before).toHaveLength(3);
@@ -201,7 +201,7 @@ describe("nodes", () => {
     expect(cluster.running("web")).toEqual(before);
   });
 
-  test("a machine that says it goes down is replaced at once", async () => {
+  test("a machine that announces its shutdown is replaced at once", async () => {
     const cluster = await withService();
     await cluster.do(cluster.host("w2").stopDaemon("leaving"));
     await cluster.eventually("replaced", () => cluster.running("web").length === 4, placingMs + 100);
@@ -209,7 +209,7 @@ describe("nodes", () => {
 });
 
 describe("scale", () => {
-  test("3 → 20 → 2, even all the way", async () => {
+  test("3 → 20 → 2 keeps the spread even", async () => {
     const cluster = await withService({}, { hosts: 4 });
     await cluster.do(cluster.user.scale("web", 20));
     await runs(cluster, 20);
@@ -242,7 +242,7 @@ describe("update --image", () => {
     expect(cluster.running("web").map(({ image }) => image)).toEqual(Array(4).fill("nginx:2"));
   });
 
-  test("an image nobody has pauses the update with the registry's words, and a rollback mends it", async () => {
+  test("a missing image pauses the update with the registry's message, and a rollback repairs it", async () => {
     const cluster = await withService({ replicas: 4, restartDelayMs: 500 });
     for (const { engine } of cluster.hosts) engine.failPull("nginx:bad", { message: "manifest unknown" });
     await cluster.do(cluster.user.setImage("web", "nginx:bad"));
@@ -265,7 +265,7 @@ describe("rm", () => {
     await empty(cluster);
   });
 
-  test("a host that was away when the service went is cleaned up when it is back", async () => {
+  test("a host that missed the removal of a service is cleaned up when it returns", async () => {
     const cluster = await withService({ replicas: 6 });
     cluster.host("w1").cutLine();
     await cluster.advance(5_000);
@@ -317,7 +317,7 @@ function isGone(cluster: SimCluster): boolean {
   return cluster.containers().length === 0 && [...cluster.store.table("task").all()].length === 0;
 }
 
-describe("a manager that dies in the middle comes back and goes on", () => {
+describe("a manager that dies in the middle resumes its work after a restart", () => {
   const moments = [0, 1, 3, 30, 150, 320, 1_100, 3_200];
   test.each(changes)("$what", async ({ begin, count, isOver }) => {
     for (const afterMs of moments) {
@@ -336,7 +336,7 @@ describe("a manager that dies in the middle comes back and goes on", () => {
     }
   });
 
-  test("without a manager everything runs on, and nothing is moved when it is back", async () => {
+  test("without a manager everything keeps running, and nothing moves when it returns", async () => {
     const cluster = await withService();
     const before = cluster.running("web");
     cluster.manager.crash("torn");

@@ -10,7 +10,7 @@ const steps = 25;
 const names = ["m1", "m2", "m3", "m4", "m5"];
 
 test.each(Array.from({ length: Number(process.env["SKEP_STORMS"] ?? 3) }, (_, at) => at + 1))(
-  "storm %s",
+  "the managers survive random faults: seed %s",
   async (seed) => {
     const swarm = await ManagersSwarm.start(3);
     const storm = new Storm(swarm, seed);

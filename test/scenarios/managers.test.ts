@@ -13,7 +13,7 @@ const idsOf = (machines: readonly Machine[]): readonly number[] =>
 const sorted = (ids: readonly number[]): readonly number[] => [...ids].sort((a, b) => a - b);
 
 describe("joining", () => {
-  test("R-702 two more become voters, everybody knows everybody, and all hold the same rows", async () => {
+  test("R-702 two more managers become voters, and all know each other and hold the same rows", async () => {
     const swarm = await ManagersSwarm.start(3);
     const all = ["m1", "m2", "m3"].map((name) => swarm.machine(name));
     expect(sorted(swarm.voters)).toEqual(idsOf(all));
@@ -33,7 +33,7 @@ describe("joining", () => {
     ]);
   });
 
-  test("R-707 a raft id that was a member before, or is another's, is refused as used", async () => {
+  test("R-707 a raft id of a former or another member is refused as used", async () => {
     const swarm = await ManagersSwarm.start(3);
     const { nodeId, raftId, addr } = swarm.machine("m3");
     const join = (id: string, raft: number) =>
@@ -69,7 +69,7 @@ describe("joining", () => {
     expect(swarm.voters).toHaveLength(3);
   });
 
-  test("R-702 one that never answers does not vote, and goes when it is demoted", async () => {
+  test("R-702 a manager that never answers does not vote, and is removed when it is demoted", async () => {
     const swarm = await ManagersSwarm.start(3);
     const machine = await swarm.join("m4");
     swarm.kill("m4");
@@ -85,7 +85,7 @@ function never(): Promise<never> {
 }
 
 describe("promote and demote", () => {
-  test("R-701, R-703 a promoted worker hears of it at once, joins and votes; demoted, it hears that too and is a member no more", async () => {
+  test("R-701, R-703 a promoted worker learns its role at once, joins and votes, and leaves raft when it is demoted", async () => {
     const swarm = await ManagersSwarm.start(1, 1);
     const toldRole = (): NodeRole | undefined => swarm.told.get("w1")?.node?.role;
     await swarm.setRole("w1", "MANAGER");
@@ -108,7 +108,7 @@ describe("promote and demote", () => {
     await swarm.eventually("agents forget it", () => swarm.told.get("w1")?.managers.length === 1, 1_000);
   });
 
-  test("R-703 the leader hands over before it goes, and keeps its node", async () => {
+  test("R-703 a demoted leader transfers leadership first, and keeps its node", async () => {
     const swarm = await ManagersSwarm.start(3);
     await swarm.setRole("m1", "WORKER");
     await swarm.eventually("another leads", () => swarm.leader !== undefined && swarm.leader.name !== "m1", 2_000);
@@ -116,7 +116,7 @@ describe("promote and demote", () => {
     expect(sorted(swarm.voters)).toEqual(idsOf([swarm.machine("m2"), swarm.machine("m3")]));
   });
 
-  test("R-707 promoted again while it is being removed, it takes part again only under a new raft id", async () => {
+  test("R-707 a manager that is promoted during its removal rejoins only under a new raft id", async () => {
     const swarm = await ManagersSwarm.start(3);
     const machine = swarm.machine("m3");
     const old = machine.raftId;
@@ -130,7 +130,7 @@ describe("promote and demote", () => {
     expect(swarm.cluster.removedRaftIds.includes(old)).toBe(manager?.raftId !== old);
   });
 
-  test("R-704, R-705 is refused where too few would be left, in Docker's words", async () => {
+  test("R-704, R-705 a demotion is refused with Docker's message if too few managers would remain", async () => {
     const swarm = await ManagersSwarm.start(3);
     swarm.kill("m3");
     await swarm.advance(2_000);
@@ -159,7 +159,7 @@ describe("promote and demote", () => {
 });
 
 describe("leaving", () => {
-  test("R-708 a manager that leaves is out of the consensus before it is answered, and its node can be removed", async () => {
+  test("R-708 a leaving manager is removed from raft before it gets its answer, and its node can be removed", async () => {
     const swarm = await ManagersSwarm.start(3);
     const { nodeId, raftId } = swarm.machine("m2");
     await swarm.do(swarm.leading?.members.leave(nodeId) ?? never());
@@ -169,7 +169,7 @@ describe("leaving", () => {
     await swarm.do(swarm.user.removeNode(nodeId, true));
   });
 
-  test("R-708 the leader that leaves hands over first", async () => {
+  test("R-708 a leaving leader transfers leadership first", async () => {
     const swarm = await ManagersSwarm.start(3);
     const { nodeId } = swarm.machine("m1");
     // m1 gets its answer while it follows the next leader, or it must ask that leader again.
@@ -184,8 +184,8 @@ describe("leaving", () => {
   });
 });
 
-describe("the leader goes", () => {
-  test("R-709, R-710 on a clean stop another leads before it is down; its nodes and tasks change not at all", async () => {
+describe("the leader stops", () => {
+  test("R-709, R-710 a clean stop transfers leadership first, and changes no node or task", async () => {
     const swarm = await ManagersSwarm.start(3, 2);
     await swarm.do(swarm.user.create({ name: "web", replicas: 4, image: "nginx" }));
     const tasks = () => [...swarm.leaderStore.table("task").all()];
@@ -204,7 +204,7 @@ describe("the leader goes", () => {
     expect(running()).toHaveLength(4);
   });
 
-  test("R-709, R-710 killed, the next one leads at once; READY stays READY, and who is really gone is found", async () => {
+  test("R-709, R-710 after a kill the next leader starts at once, keeps READY nodes READY, and finds the lost nodes", async () => {
     const swarm = await ManagersSwarm.start(3, 2);
     const stateOf = (name: string) => swarm.node(swarm.host(name).nodeId).status?.state;
     const startMs = swarm.clock.monotonic();
@@ -219,7 +219,7 @@ describe("the leader goes", () => {
     expect(stateOf("w1")).toBe(NodeState.READY);
   });
 
-  test("its place is kept: it comes back as a follower and has all", async () => {
+  test("it stays a member, and returns as a follower with the whole state", async () => {
     const swarm = await ManagersSwarm.start(3);
     swarm.kill("m1");
     await swarm.eventually("another leads", () => swarm.leader !== undefined);
@@ -232,7 +232,7 @@ describe("the leader goes", () => {
   });
 
   test.each([0, 0.6, 1.2, 1.8, 2.6])(
-    "R-711 %s ms after a service create was asked for: repeated, it is one service",
+    "R-711 %s ms after a service create: the repeated request makes one service",
     async (ms) => {
       const swarm = await ManagersSwarm.start(3);
       const asked = swarm.user.create({ name: "web", replicas: 2, image: "nginx" });
@@ -245,7 +245,7 @@ describe("the leader goes", () => {
     },
   );
 
-  test("R-712 without a quorum nothing is written, what is known is read, and it says who answers", async () => {
+  test("R-712 without a quorum nothing is written, reads still work, and the error names the reachable managers", async () => {
     const swarm = await ManagersSwarm.start(3);
     await swarm.do(swarm.user.create({ name: "web", replicas: 1, image: "nginx" }));
     const leading = swarm.leading;
@@ -272,7 +272,7 @@ describe("the leader goes", () => {
     expect(swarm.manager("m1").quorum().hasLeader).toBe(true);
   });
 
-  test("cut off, it leads no more and writes nothing; healed, it follows", async () => {
+  test("a leader that is cut off steps down and writes nothing, and follows when the network is back", async () => {
     const swarm = await ManagersSwarm.start(3);
     const { leading } = swarm.manager("m1");
     const heal = swarm.isolate("m1");
@@ -290,7 +290,7 @@ describe("the leader goes", () => {
   });
 });
 
-describe("a part of the leading work fails", () => {
+describe("one of the leader's loops fails", () => {
   const breaking = (swarm: ManagersSwarm, machine: string): void => {
     swarm.writerOf = (name, part, writer) =>
       name === machine && part === "scheduler"
@@ -298,7 +298,7 @@ describe("a part of the leading work fails", () => {
         : writer;
   };
 
-  test("with others it hands over, and the next one does the work", async () => {
+  test("the leader transfers leadership, and the next leader does the work", async () => {
     const swarm = await ManagersSwarm.start(3, 1);
     swarm.kill("m1");
     await swarm.eventually("another leads", () => swarm.leader !== undefined);
@@ -315,7 +315,7 @@ describe("a part of the leading work fails", () => {
     expect(swarm.leader?.name).not.toBe("m1");
   });
 
-  test("alone it starts the work anew, again and again", async () => {
+  test("a single manager keeps restarting its loops", async () => {
     const swarm = await ManagersSwarm.start(1, 1);
     breaking(swarm, "m1");
     swarm.kill("m1");
@@ -331,8 +331,8 @@ describe("a part of the leading work fails", () => {
   });
 });
 
-describe("a log that is somebody else's", () => {
-  test("is refused: a copied data folder does not speak for the node it was copied from", async () => {
+describe("a raft log of another node", () => {
+  test("is refused: a copied data folder cannot act as the original node", async () => {
     const swarm = await ManagersSwarm.start(3);
     swarm.kill("m3");
     const copied: Machine = { ...swarm.machine("m3"), name: "copy", nodeId: "another" };
@@ -350,7 +350,7 @@ describe("a log that is somebody else's", () => {
   });
 });
 
-test("R-713 --force-new-cluster: the one goes on alone, the others' places are given up for good", async () => {
+test("R-713 --force-new-cluster keeps one manager, and removes the other members permanently", async () => {
   const swarm = await ManagersSwarm.start(3);
   const old = idsOf([swarm.machine("m2"), swarm.machine("m3")]);
   for (const name of ["m1", "m2", "m3"]) swarm.kill(name);

@@ -24,7 +24,7 @@ function completed(cluster: SimCluster): number {
 
 describe("a global service", () => {
   // The manager has no worker. So the hosts are w1 to w3.
-  test("is on every host, at once on one that joins, and once again on one that lost its power", async () => {
+  test("runs on every host, at once on a new host, and again after a power loss", async () => {
     const cluster = await withService({ mode: "global" });
     await runsOn(cluster, ["w1", "w2", "w3"], 5_000);
     await cluster.do(cluster.join("w4"));
@@ -67,7 +67,7 @@ describe("a global service", () => {
 });
 
 describe("jobs", () => {
-  test("a replicated job completes as often as asked, never more at once, whoever dies meanwhile", async () => {
+  test("a replicated job reaches its completions and keeps its concurrency limit, whichever node dies", async () => {
     const wish: Partial<ServiceWish> = { mode: "replicated-job", replicas: 12, maxConcurrent: 3, sim: "exit=0@2s" };
     const cluster = await withService(wish);
     await cluster.eventually("three are done", () => completed(cluster) >= 3);
@@ -96,7 +96,7 @@ describe("jobs", () => {
     await cluster.throughout("it is over", () => cluster.running("web").length === 0, 20_000);
   });
 
-  test("a job that fails is tried as often as it may be", async () => {
+  test("a failing job is retried up to its limit of attempts", async () => {
     const failing: Partial<ServiceWish> = { sim: "exit=1@1s", maxAttempts: 2, restartDelayMs: 0 };
     const cluster = await withService({ mode: "replicated-job", replicas: 2, maxConcurrent: 2, ...failing });
     await cluster.advance(60_000);

@@ -97,7 +97,7 @@ describe("a global service", () => {
     expect(Math.max(...o.agents.most.values())).toBe(1);
   });
 
-  test("a drained node is emptied, a paused one is left alone, an active one runs it", async () => {
+  test("leaves a drained node, stays unchanged on a paused node, and runs on an active node", async () => {
     await cluster(2);
     await create({ mode: global });
     await setAvailability("n1", NodeAvailability.DRAIN);
@@ -107,7 +107,7 @@ describe("a global service", () => {
     expect(replicas(o, "web")).toEqual(["0 n1 RUNNING", "0 n2 RUNNING"]);
   });
 
-  test("also with condition none a node that was drained runs it again", async () => {
+  test("runs again on a formerly drained node, also with condition none", async () => {
     await cluster(1);
     await create({ mode: global, restart: "NONE" });
     await setAvailability("n1", NodeAvailability.DRAIN);
@@ -115,7 +115,7 @@ describe("a global service", () => {
     expect(replicas(o, "web")).toEqual(["0 n1 RUNNING"]);
   });
 
-  test("what ends on a paused node is not followed there until it is active", async () => {
+  test("does not replace an ended task on a paused node until the node is active", async () => {
     await cluster(1);
     await create({ mode: global });
     await setAvailability("n1", NodeAvailability.PAUSE);
@@ -126,7 +126,7 @@ describe("a global service", () => {
     expect(replicas(o, "web")).toEqual(["0 n1 RUNNING"]);
   });
 
-  test("follows labels: rejected where it does not fit any more, started where it does", async () => {
+  test("follows labels: it is rejected where it no longer fits, and started where it fits", async () => {
     await cluster(0);
     await putNode({ id: "n1", labels: { disk: "ssd" } });
     await putNode({ id: "n2", labels: { disk: "hdd" } });
@@ -138,7 +138,7 @@ describe("a global service", () => {
     expect(historyOn("n1")).toEqual(["REJECTED SHUTDOWN"]);
   });
 
-  test("with other constraints it leaves the nodes it does not fit any more", async () => {
+  test("leaves the nodes that fail its new constraints", async () => {
     await cluster(0);
     await putNode({ id: "n1", labels: { disk: "ssd" } });
     await putNode({ id: "n2", labels: { disk: "hdd" } });
@@ -150,7 +150,7 @@ describe("a global service", () => {
     expect(historyOn("n2")).toEqual(["SHUTDOWN SHUTDOWN"]);
   });
 
-  test("with a node that is removed its tasks go", async () => {
+  test("loses the tasks of a removed node", async () => {
     await cluster(2);
     await create({ mode: global });
     await o.agents.kill("n2");
@@ -163,7 +163,7 @@ describe("a global service", () => {
     expect(historyOn("n2")).toEqual([]);
   });
 
-  test("a task that is deleted from outside comes again", async () => {
+  test("recreates a task that somebody else deleted", async () => {
     await cluster(2);
     await create({ mode: global });
     const [task] = tasksOf(o, "web");
@@ -172,7 +172,7 @@ describe("a global service", () => {
     expect(replicas(o, "web")).toEqual(["0 n1 RUNNING", "0 n2 RUNNING"]);
   });
 
-  test("what fails is restarted on its node, after the delay", async () => {
+  test("restarts a failed task on its node after the delay", async () => {
     await cluster(2);
     await create({ mode: global });
     await o.agents.end(tasksOf(o, "web").find(({ nodeId }) => nodeId === "n2")?.id ?? "");
@@ -224,7 +224,7 @@ describe("a global service", () => {
     ).toEqual([2, 2, 2]);
   });
 
-  test("start-first, every node runs it all the time", async () => {
+  test("under start-first runs on every node throughout an update", async () => {
     await cluster(3);
     const order: ServiceOptions["spec"] = { update: { parallelism: 1, order: 1 } };
     await create({ mode: global });
@@ -237,7 +237,7 @@ describe("a global service", () => {
     expect(o.store.table("service").get("web")?.updateStatus?.state).toBe(UpdateState.COMPLETED);
   });
 
-  test("an update leaves a paused node alone; it follows when the node is active", async () => {
+  test("an update skips a paused node, and reaches it when it is active", async () => {
     await cluster(2);
     await create({ mode: global });
     await setAvailability("n2", NodeAvailability.PAUSE);
@@ -265,7 +265,7 @@ describe("a replicated job", () => {
   const inState = (state: keyof typeof TaskState): readonly Task[] =>
     tasksOf(o, "web").filter((task) => stateOf(task) === TaskState[state]);
 
-  test("runs so many at a time until so many completed", async () => {
+  test("runs at its concurrency until it reaches its completions", async () => {
     await cluster(2);
     o.agents.fateOf = () => completes;
     await create({ mode: job(5, 2) });
@@ -284,7 +284,7 @@ describe("a replicated job", () => {
     expect(tasksOf(o, "web").length).toBe(5);
   });
 
-  test("what fails runs again in its slot, also with condition any; what completed does not", async () => {
+  test("retries a failed task in its slot but not a completed task, also with condition any", async () => {
     await cluster(1);
     let failures = 2;
     o.agents.fateOf = (task) => (task.slot === 1 && failures-- > 0 ? fails : completes);
@@ -330,7 +330,7 @@ describe("a replicated job", () => {
     expect(replicas(o, "web")).toEqual(["1 n1 RUNNING", "2 n1 RUNNING"]);
   });
 
-  test("what completed on a node that is lost later stays completed", async () => {
+  test("a completed task stays completed when its node is lost later", async () => {
     await cluster(2);
     o.agents.fateOf = () => completes;
     await create({ mode: job(2) });
@@ -340,7 +340,7 @@ describe("a replicated job", () => {
     expect(tasksOf(o, "web").length).toBe(2);
   });
 
-  test("an update runs it again: what still runs of the run before goes, and the limit holds meanwhile", async () => {
+  test("an update runs it again, stops the tasks of the previous run, and keeps the concurrency limit", async () => {
     await cluster(2);
     o.agents.fateOf = () => ({ ends: { afterMs: 10_000, as: "COMPLETE" }, stopMs: 2_000 });
     await create({ mode: job(4, 2) });
@@ -356,7 +356,7 @@ describe("a replicated job", () => {
     expect(done.sort()).toEqual(["0/1", "0/2", "1/1", "1/2", "1/3", "1/4"]);
   });
 
-  test("its history is kept to the limit, but never what this run completed", async () => {
+  test("its history is trimmed to the limit, but keeps the completed tasks of the current run", async () => {
     await cluster(1);
     await o.writer.update((tx) => tx.put("cluster", aCluster({ historyLimit: 0 })));
     o.agents.fateOf = () => completes;
@@ -373,7 +373,7 @@ describe("a replicated job", () => {
     ).toEqual(["4/1", "4/2"]);
   });
 
-  test("a run that asks for fewer completions leaves nothing of the others", async () => {
+  test("a run with fewer completions leaves no surplus slots", async () => {
     await cluster(1);
     o.agents.fateOf = () => completes;
     await create({ mode: job(4) });
@@ -435,7 +435,7 @@ describe("a global job", () => {
     expect(replicas(o, "web")).toEqual(["0 n1 RUNNING", "0 n2 RUNNING"]);
   });
 
-  test("what was interrupted by a drain runs again; what completed does not", async () => {
+  test("retries a task that a drain interrupted, but not a completed task", async () => {
     await cluster(2);
     o.agents.fateOf = (task) => (task.nodeId === "n1" ? completes : {});
     await create({ mode: globalJob });
@@ -469,7 +469,7 @@ describe("a global job", () => {
     expect(iterations.sort()).toEqual(["n1 0 COMPLETE", "n1 1 COMPLETE", "n2 0 COMPLETE", "n2 1 COMPLETE"]);
   });
 
-  test("a node that went down and is back runs what it did not complete", async () => {
+  test("a node that returns runs the task that it did not complete", async () => {
     await cluster(2);
     await create({ mode: globalJob });
     await o.agents.kill("n2");
@@ -502,7 +502,7 @@ describe("a wall clock that jumps", () => {
     expect(o.agents.most.get("web/1")).toBe(1);
   });
 
-  test("an hour back: a new leader waits the whole of it anew, and no longer", async () => {
+  test("an hour back: a new leader waits the full time again, and no longer", async () => {
     await cluster(2);
     o.agents.fateOf = () => ({ stopMs: 3_600_000 });
     await create({ mode: { $case: "replicated", value: { replicas: 1 } } });
@@ -517,7 +517,7 @@ describe("a wall clock that jumps", () => {
 });
 
 describe("the constraint enforcer and jobs", () => {
-  test("what runs where it does not fit any more runs elsewhere; what completed there stays", async () => {
+  test("a running task that no longer fits runs elsewhere, and a completed task stays", async () => {
     await cluster(0);
     await putNode({ id: "n1", labels: { disk: "ssd" } });
     o.agents.fateOf = (task) => (task.slot === 1 ? { ends: { afterMs: 1_000, as: "COMPLETE" } } : {});
@@ -532,7 +532,7 @@ describe("the constraint enforcer and jobs", () => {
 });
 
 describe("many services", () => {
-  test("are looked at in several transactions, none forgotten", async () => {
+  test("are processed in several transactions, and none is missed", async () => {
     await cluster(30);
     await o.writer.update((tx) => {
       for (let n = 0; n < 150; n++) putService(tx, aService({ id: `s${n}`, spec: { mode: global } as never }));
@@ -545,7 +545,7 @@ describe("many services", () => {
   });
 });
 
-describe("an event makes the loops read what it concerns", () => {
+describe("the loops read only the rows that an event concerns", () => {
   const nodes = 200;
   const labelled = (): Promise<void> => putNode({ id: "n7", labels: { a: "b" } });
   const failed = async (): Promise<void> => {
@@ -553,7 +553,7 @@ describe("an event makes the loops read what it concerns", () => {
     await o.clock.advance(100);
   };
 
-  test("a label of a node: one slot, and nothing is written but the label", async () => {
+  test("a node's label reads one slot, and writes only the label", async () => {
     await cluster(nodes);
     await create({ mode: global });
     const before = o.store.version;

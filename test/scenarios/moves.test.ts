@@ -74,7 +74,7 @@ describe("a drain under follow", () => {
     expect([row()?.move, row()?.failure]).toEqual([undefined, undefined]);
   });
 
-  test("that is taken back during the copy restarts nothing", async () => {
+  test("that is cancelled during the copy restarts nothing", async () => {
     const { cluster, home, row, drain, isUntouched } = await database();
     await drain();
     await cluster.eventually("the copy begins", () => row()?.move !== undefined);

@@ -51,7 +51,7 @@ const startFirst = { spec: { update: { order: UpdateOrder.START_FIRST, paralleli
 const minute = 60_000;
 const wanted = (): readonly Task[] => tasksOf(o, "web").filter(isWanted);
 
-describe("drained", () => {
+describe("a drained node", () => {
   test("R-209 a start-first service never runs less than it should", async () => {
     await running(3, { replicas: 6, ...startFirst });
     o.agents.fateOf = () => ({ prepareMs: 5_000, stopMs: 3_000 });
@@ -64,7 +64,7 @@ describe("drained", () => {
     expect(o.agents.running.size).toBe(6);
   });
 
-  test("R-209 what cannot run elsewhere runs on until the time is over, and then says why it stopped", async () => {
+  test("R-209 keeps a task that cannot run elsewhere until the timeout, and then stops it with a reason", async () => {
     await running(1, { replicas: 2, ...startFirst });
     await available("n1", NodeAvailability.DRAIN, 5 * minute);
     await o.clock.advance(5 * minute - 1_000);
@@ -76,7 +76,7 @@ describe("drained", () => {
     expect(reasons).toEqual(Array(2).fill("node n1 is drained, and no replacement ran within 5m"));
   });
 
-  test("R-209 a shorter timeout counts at once", async () => {
+  test("R-209 a shorter timeout applies at once", async () => {
     await running(1, { replicas: 1, ...startFirst });
     await available("n1", NodeAvailability.DRAIN);
     await o.clock.advance(2 * minute);
@@ -86,7 +86,7 @@ describe("drained", () => {
     expect(o.agents.running.size).toBe(0);
   });
 
-  test("R-209 while replacements fail and fail again the old ones run on", async () => {
+  test("R-209 the old tasks keep running while their replacements keep failing", async () => {
     await running(2, { replicas: 2, ...startFirst });
     o.agents.fateOf = ({ nodeId }) => (nodeId === "n2" ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
     const [before] = [spread(o, "web")];
@@ -99,7 +99,7 @@ describe("drained", () => {
     expect(spread(o, "web")).toEqual({ n2: 2 });
   });
 
-  test("and active again before that, it keeps what it has", async () => {
+  test("that is active again before the timeout keeps its tasks", async () => {
     await running(1, { replicas: 2, ...startFirst });
     await available("n1", NodeAvailability.DRAIN);
     await o.clock.advance(minute);
@@ -110,8 +110,8 @@ describe("drained", () => {
   });
 });
 
-describe("paused", () => {
-  test("R-206 it keeps its tasks and gets no new ones until it is active again", async () => {
+describe("a paused node", () => {
+  test("R-206 keeps its tasks and gets no new tasks until it is active again", async () => {
     await running(2, { replicas: 2 });
     await available("n1", NodeAvailability.PAUSE);
     await add("api");
@@ -125,8 +125,8 @@ describe("paused", () => {
   });
 });
 
-describe("lost", () => {
-  test("R-207 R-208 it is replaced; back again it gets nothing back, and what was replaced stops there", async () => {
+describe("a lost node", () => {
+  test("R-207 R-208 has its tasks replaced, and stops the replaced tasks when it returns", async () => {
     await running(2, { replicas: 2 });
     await o.agents.cut("n1");
     await o.clock.advance(1_000);
@@ -138,7 +138,7 @@ describe("lost", () => {
     expect([...o.agents.running.values()].map(({ nodeId }) => nodeId)).toEqual(["n2", "n2"]);
   });
 
-  test("R-207 removed for good it is replaced as well, also under condition none", async () => {
+  test("R-207 that is removed permanently has its tasks replaced, also under condition none", async () => {
     await running(2, { replicas: 2, restart: "NONE" });
     await o.agents.cut("n1");
     await o.writer.update((tx) => tx.delete("node", "n1"));
@@ -146,7 +146,7 @@ describe("lost", () => {
     expect(replicas(o, "web").map((line) => line.slice(2))).toEqual(["n2 RUNNING", "n2 RUNNING"]);
   });
 
-  test("R-208 back before anything could take its place, it keeps its task", async () => {
+  test("R-208 keeps its task if it returns before a replacement could run", async () => {
     await running(1, { replicas: 1 });
     await o.agents.cut("n1");
     await o.clock.advance(1_000);
@@ -159,7 +159,7 @@ describe("lost", () => {
   });
 });
 
-test("R-512 with its engine gone it keeps its tasks and gets none until the engine is back", async () => {
+test("R-512 a node without its engine keeps its tasks, and gets none until the engine is back", async () => {
   await running(2, { replicas: 2 });
   const suspended = (to: boolean) =>
     change("n1", (node) => ({ ...node, status: node.status && { ...node.status, suspended: to } }));
@@ -174,7 +174,7 @@ test("R-512 with its engine gone it keeps its tasks and gets none until the engi
   expect(spread(o, "db")).toEqual({ n1: 1, n2: 1 });
 });
 
-test("R-606 re-labelled, what no longer fits is rejected there and runs elsewhere", async () => {
+test("R-606 a task that no longer fits a relabelled node is rejected there, and runs elsewhere", async () => {
   await running(2, { replicas: 2, constraints: ["node.labels.disk==ssd"] });
   await change("n1", (node) => aNode({ ...node, id: "n1", labels: { disk: "hdd" } }));
   await o.clock.advance(10_000);

@@ -14,8 +14,8 @@ const seeds = Array.from({ length: 20 }, (_, seed) => seed + 1);
 const nodesTotal = 5;
 const stepsTotal = 60;
 
-describe("a storm over services and hosts", () => {
-  test.each(seeds)("settles, and no stop-first slot ever ran twice: seed %i", async (seed) => {
+describe("random changes to services and hosts", () => {
+  test.each(seeds)("end in convergence, and no stop-first slot ever runs twice: seed %i", async (seed) => {
     const random = new SeededRandom(seed);
     const o = orchestration();
     o.agents.fateOf = (task) => {

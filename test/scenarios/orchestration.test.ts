@@ -79,7 +79,7 @@ describe("a replicated service", () => {
   test.each([
     { title: "unset", grace: undefined, waitsMs: 70_000 },
     { title: "5 minutes", grace: { seconds: 300, nanos: 0 }, waitsMs: 360_000 },
-  ])("R-308 a replacement waits for one that does not stop: grace $title", async ({ grace, waitsMs }) => {
+  ])("R-308 a replacement waits for a task that does not stop: grace $title", async ({ grace, waitsMs }) => {
     await cluster(2);
     o.agents.fateOf = () => ({ stopMs: 3_600_000 });
     await create(o, { replicas: 1, spec: { task: { container: { image: "a", stopGracePeriod: grace } } } });
@@ -106,7 +106,7 @@ describe("a replicated service", () => {
     expect(replicas(o, "web")).toEqual(["1 n2 RUNNING"]);
   });
 
-  test("R-308 what was replaced on a lost host is waited for when that is back", async () => {
+  test("R-308 a replaced task on a lost host is waited for when the host returns", async () => {
     await cluster(2);
     o.agents.fateOf = () => ({ stopMs: 30_000, ends: { afterMs: 1_000, as: "FAILED" } });
     await create(o, { replicas: 1, restartDelayMs: 120_000 });
@@ -123,7 +123,7 @@ describe("a replicated service", () => {
     expect(replicas(o, "web")).toEqual(["1 n2 RUNNING"]);
   });
 
-  test("scaled 3 → 20 → 2 it stays even", async () => {
+  test("a service scaled 3 → 20 → 2 stays evenly spread", async () => {
     await cluster(4);
     await create(o, { replicas: 3 });
     await o.clock.advance(100);
@@ -136,7 +136,7 @@ describe("a replicated service", () => {
     expect(tasksOf(o, "web").length).toBe(2);
   });
 
-  test("removed, it leaves nothing: no task, no revision", async () => {
+  test("a removed service leaves no task and no revision", async () => {
     await cluster(3);
     await create(o, { replicas: 6 });
     await o.clock.advance(100);
@@ -160,7 +160,7 @@ describe("a replicated service", () => {
     expect(replicas(o, "web")).toEqual(["1 n1 RUNNING", "2 n1 RUNNING"]);
   });
 
-  test("without a node it says why, and since when; a node that comes takes it", async () => {
+  test("a task without a node shows why and since when, and a new node takes it", async () => {
     await cluster(0);
     await create(o, { replicas: 1, constraints: ["node.labels.disk==ssd"] });
     await o.writer.update((tx) => tx.put("node", aNode({ id: "n1" })));
@@ -179,7 +179,7 @@ describe("a replicated service", () => {
 });
 
 describe("a change of the leader", () => {
-  test("in the middle of a scale-up goes on where it was", async () => {
+  test("in the middle of a scale-up continues the scale-up", async () => {
     await cluster(3);
     await create(o, { replicas: 3 });
     await scaleTo(o, 9);
@@ -293,7 +293,7 @@ describe("an update of the image", () => {
     expect(onNewest()).toBe(0);
   });
 
-  test("rolls back by itself when asked to, and ends with the old image everywhere", async () => {
+  test("rolls back automatically if configured, and ends with the old image everywhere", async () => {
     await cluster(3);
     await create(o, { replicas: 3 });
     await o.clock.advance(100);
@@ -307,7 +307,7 @@ describe("an update of the image", () => {
     expect(onNewest()).toBe(3);
   });
 
-  test("a new leader goes on with it", async () => {
+  test("continues under a new leader", async () => {
     await cluster(3);
     await create(o, { replicas: 3 });
     await o.clock.advance(100);
@@ -330,7 +330,7 @@ async function setAvailability(nodeId: string, availability: NodeAvailability): 
 describe("tasks that always fail", () => {
   const fails = { ends: { afterMs: 1_000, as: "FAILED" } } as const;
 
-  test("R-303 R-304 the limit a user set ends them within its window, as in Docker", async () => {
+  test("R-303 R-304 stop at the user's limit within its window, as in Docker", async () => {
     await cluster(3);
     const restart = {
       condition: RestartCondition.ANY,

@@ -138,7 +138,7 @@ describe("R-207 a node that returns keeps each task whose replacement does not r
     expect(ids()).toEqual(before);
   });
 
-  test("when its replacement has failed for good", async () => {
+  test("when its replacement has failed permanently", async () => {
     const { cluster, host, ids, before, untilDown } = await running({ restart: "NONE", image: "app:1" });
     for (const { engine } of cluster.hosts) engine.failPull("app:1", { message: "toomanyrequests" });
     host.cutLine();
@@ -265,7 +265,7 @@ test("a job's task that completes during the outage is not run again", async () 
 });
 
 describe("R-710 a leader that freezes for 15 s", () => {
-  test.each([1, 3])("costs no other node its state, and no container its life: %i managers", async (managers) => {
+  test.each([1, 3])("changes no other node's state, and stops no container: %i managers", async (managers) => {
     const options = { managers, hosts: 2, areManagersHosts: true };
     const { cluster, ids, before } = await running({ mode: "global" }, options);
     const leader = cluster.host(cluster.managers.leader?.name ?? "");

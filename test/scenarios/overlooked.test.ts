@@ -16,7 +16,7 @@ const stepsTotal = 40;
 const nodesTotal = 5;
 const hour = 3_600_000;
 
-describe("after a storm over services of all modes", () => {
+describe("after random changes to services of all modes", () => {
   test.each(seeds)("the store is quiet, and a new leader has nothing to do: seed %i", async (seed) => {
     const random = new SeededRandom(seed);
     const o = orchestration();
@@ -66,7 +66,7 @@ async function ended(o: Orchestration): Promise<void> {
   expect(o.failures).toEqual([]);
 }
 
-test("R-606 a new leader in the middle of an update to other constraints takes nothing down at once", async () => {
+test("R-606 a new leader during an update of constraints stops no task at once", async () => {
   const o = await halfLabelled();
   const order = UpdateOrder.START_FIRST;
   const options = { name: "web", replicas: 8, spec: { update: { order, parallelism: 1 } } } as const;
@@ -85,7 +85,7 @@ test("R-606 a new leader in the middle of an update to other constraints takes n
   await ended(o);
 });
 
-test("R-218 a spec that came while every node was paused is followed when one is active", async () => {
+test("R-218 a spec that arrived while every node was paused is applied when a node is active", async () => {
   const o = await halfLabelled();
   const options = { name: "web", spec: { mode: { $case: "global", value: {} } } } as const;
   await o.writer.update((tx) => putService(tx, aService({ id: "web", ...options })));
@@ -120,7 +120,7 @@ test("R-218 an update whose task waits on a node that is then paused goes on els
   await ended(o);
 });
 
-test("R-225 a job begins anew when the host on which its old run stopped is down", async () => {
+test("R-225 a job starts again when the host of its stopping old run is down", async () => {
   const o = await halfLabelled();
   const mode = { $case: "replicatedJob", value: { totalCompletions: 1, maxConcurrent: 1 } } as const;
   const options = { name: "web", constraints: ["node.labels.disk==ssd"], spec: { mode } } as const;
@@ -137,7 +137,7 @@ test("R-225 a job begins anew when the host on which its old run stopped is down
   await ended(o);
 });
 
-test("R-207 what ran on a node that is removed by force runs elsewhere at once, also with condition none", async () => {
+test("R-207 the tasks of a node that is removed by force run elsewhere at once, also with condition none", async () => {
   const o = await halfLabelled();
   await o.writer.update((tx) => putService(tx, aService({ id: "web", replicas: 4, restart: "NONE" })));
   await o.clock.advance(1_000);

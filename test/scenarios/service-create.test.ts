@@ -9,7 +9,7 @@ import { SimCluster } from "../../src/sim/cluster/index.js";
 const page = new URL("service-create.md", import.meta.url);
 const block = /```trace\n([\s\S]*?)```/;
 
-test("the trace of `service create --replicas 3` is the one the docs tell", async () => {
+test("the trace of `service create --replicas 3` matches the docs", async () => {
   const trace = await traceOfCreate();
   const text = readFileSync(page, "utf8");
   if (process.env["UPDATE_TRACE"])

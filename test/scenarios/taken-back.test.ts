@@ -5,7 +5,7 @@ import { isWanted } from "../../src/model/index.js";
 import { type ServiceWish, SimCluster } from "../../src/sim/cluster/index.js";
 import { specOf } from "../../src/store/index.js";
 
-test("start-first: of two tasks that waited, the one whose spec is asked for again stays, though it runs last", async () => {
+test("start-first: of two waiting tasks, the task with the restored spec stays although it starts last", async () => {
   const cluster = await SimCluster.start();
   const web: ServiceWish = {
     name: "web",

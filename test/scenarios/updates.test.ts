@@ -118,7 +118,7 @@ describe.each([
     expect(history.mostInSlot).toBe(mostInSlot);
   });
 
-  test.each([1, 2])("nor when another spec comes in the middle, and again (seed %i)", async (seed) => {
+  test.each([1, 2])("the same holds when new specs arrive in the middle (seed %i)", async (seed) => {
     const history = await running({ order });
     unevenly(seed);
     for (const image of ["nginx:2", "nginx:3", "nginx:2"]) {
@@ -131,22 +131,25 @@ describe.each([
     expect(history.mostInSlot).toBeLessThanOrEqual(mostInSlot);
   });
 
-  test.each([1, 2])("nor does it take down more while failed tasks wait for their restart (seed %i)", async (seed) => {
-    const failureAction = UpdateFailureAction.CONTINUE;
-    const history = await running({ order, failureAction });
-    unevenly(seed, (task, random) => {
-      if (task.revision === 1 || random.next() > 0.3) return undefined;
-      return { afterMs: Math.floor(random.next() * 3_000), as: random.next() < 0.5 ? "FAILED" : "REJECTED" };
-    });
-    await update("nginx:2", { order, failureAction });
-    await o.clock.advance(300_000);
-    expect(status()).toMatchObject({ done: 25 });
-    expect(status()?.failed).toBeGreaterThan(0);
-    expect(history.leastAfterStop).toBeGreaterThanOrEqual(20);
-    expect(history.mostInSlot).toBeLessThanOrEqual(mostInSlot);
-  });
+  test.each([1, 2])(
+    "no further tasks are stopped while failed tasks wait for their restart (seed %i)",
+    async (seed) => {
+      const failureAction = UpdateFailureAction.CONTINUE;
+      const history = await running({ order, failureAction });
+      unevenly(seed, (task, random) => {
+        if (task.revision === 1 || random.next() > 0.3) return undefined;
+        return { afterMs: Math.floor(random.next() * 3_000), as: random.next() < 0.5 ? "FAILED" : "REJECTED" };
+      });
+      await update("nginx:2", { order, failureAction });
+      await o.clock.advance(300_000);
+      expect(status()).toMatchObject({ done: 25 });
+      expect(status()?.failed).toBeGreaterThan(0);
+      expect(history.leastAfterStop).toBeGreaterThanOrEqual(20);
+      expect(history.mostInSlot).toBeLessThanOrEqual(mostInSlot);
+    },
+  );
 
-  test("nor after the leader changed", async () => {
+  test("the same holds after a change of leader", async () => {
     const history = await running({ order });
     unevenly(4);
     await update("nginx:2", { order });
@@ -160,7 +163,7 @@ describe.each([
   });
 });
 
-test("R-403 start-first: while the new task fails and fails again, the old one runs on", async () => {
+test("R-403 start-first: the old task keeps running while the new task keeps failing", async () => {
   const failureAction = UpdateFailureAction.CONTINUE;
   const fields = { order: UpdateOrder.START_FIRST, failureAction };
   const history = await running(fields);
@@ -174,7 +177,7 @@ test("R-403 start-first: while the new task fails and fails again, the old one r
   expect(history.least).toBe(25);
 });
 
-test("R-413 a service of which nothing runs is mended by an update at once", async () => {
+test("R-413 an update repairs a service without running tasks at once", async () => {
   o = orchestration();
   const broken = { constraints: ["node.labels.disk==ssd"] };
   await o.writer.update((tx) => {
@@ -192,7 +195,7 @@ describe("R-413 an image that never runs, under continue", () => {
   const fields = { failureAction: UpdateFailureAction.CONTINUE };
   const rejected: Fate = { ends: { afterMs: 0, as: "REJECTED" } };
 
-  test("takes no more than parallelism down, and goes on with five every ten minutes", async () => {
+  test("stops no more tasks than the parallelism, and continues with five every ten minutes", async () => {
     const history = await running(fields);
     o.agents.fateOf = (task) => (task.revision === 1 ? {} : rejected);
     await update("missing:1", fields);
@@ -203,7 +206,7 @@ describe("R-413 an image that never runs, under continue", () => {
     expect(status()).toMatchObject({ state: UpdateState.COMPLETED, done: 25 });
   });
 
-  test("goes over a service of which nothing runs as fast as Docker does", async () => {
+  test("updates a service without running tasks as fast as Docker does", async () => {
     await running(fields, { restartDelayMs: 3_600_000 });
     for (const task of tasksOf(o, "web")) await o.agents.end(task.id);
     o.agents.fateOf = () => rejected;
@@ -234,7 +237,7 @@ describe("R-406 R-413 a failure ratio above 0", () => {
     expect(history.least).toBe(replicas - 6);
   });
 
-  test("a task that fails later than the monitor looks still holds the update up", async () => {
+  test("a task that fails after the monitor period still blocks the update", async () => {
     const fields = { parallelism: 1, maxFailureRatio: 0.2 };
     const history = await running(fields);
     o.agents.fateOf = (task) => (task.revision === 1 ? {} : { ends: { afterMs: 8_000, as: "FAILED" } });
@@ -245,7 +248,7 @@ describe("R-406 R-413 a failure ratio above 0", () => {
   });
 });
 
-test("R-407 a rollback that fails is told as failed, and stays so", async () => {
+test("R-407 a failed rollback is reported as failed, and stays so", async () => {
   const fields = { failureAction: UpdateFailureAction.ROLLBACK, parallelism: 1 };
   await running(fields);
   o.agents.fateOf = () => ({ ends: { afterMs: 0, as: "REJECTED" } });
@@ -260,7 +263,7 @@ test("R-407 a rollback that fails is told as failed, and stays so", async () => 
   expect(tasksOf(o, "web").filter(countsAs)).toHaveLength(25);
 });
 
-test("R-410 a paused update goes on with the next one, from where it was", async () => {
+test("R-410 the next update resumes a paused update where it stopped", async () => {
   await running({});
   o.agents.fateOf = (task) => (task.slot === 7 ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
   await update("nginx:2", {});
@@ -280,7 +283,7 @@ test("R-410 a paused update goes on with the next one, from where it was", async
   expect(status()).toMatchObject({ state: UpdateState.COMPLETED, failed: 0 });
 });
 
-describe("R-412 an update that gets no further", () => {
+describe("R-412 an update without progress", () => {
   test("pauses after ten minutes, and names the task and its reason", async () => {
     await running({});
     await update("nginx:2", {}, { constraints: ["node.labels.disk==ssd"] });
@@ -293,7 +296,7 @@ describe("R-412 an update that gets no further", () => {
     );
   });
 
-  test("a pull that moves is waited for", async () => {
+  test("waits for a pull that makes progress", async () => {
     await running({});
     o.agents.fateOf = (task) => (task.revision === 1 ? {} : { prepareMs: 3_600_000 });
     await update("large:1", {});
@@ -321,7 +324,7 @@ describe("R-416 the order becomes stop-first in the middle", () => {
   const startFirst = { order: UpdateOrder.START_FIRST };
   const inSlots = () => Math.max(...o.agents.most.values());
 
-  test("of an update: no slot runs two, and none falls below its floor", async () => {
+  test("of an update: no slot runs two tasks, and no slot falls below its minimum", async () => {
     const history = await running(startFirst);
     o.agents.fateOf = () => slow;
     await update("image:2", startFirst);

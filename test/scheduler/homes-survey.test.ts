@@ -80,7 +80,7 @@ describe("R-521 a volume without a row", () => {
     expect(w.where("web1")).toBe(w.where("db1"));
   });
 
-  test("costs no question in a task without such a volume", async () => {
+  test("causes no query for a task without such a volume", async () => {
     const w = await started({ mounts: [] });
     await w.service("clock", { mounts: [folder("/etc/localtime", { readOnly: true })] });
     await w.service("web", { replicas: 2 });
@@ -88,7 +88,7 @@ describe("R-521 a volume without a row", () => {
     expect(w.questions).toEqual([]);
   });
 
-  test("shares one question for each node with other new volumes", async () => {
+  test("shares one query per node with other new volumes", async () => {
     const w = await started({ replicas: 30, mounts: [volume("data-{{.Task.Slot}}")] });
     await w.add(...Array.from({ length: 30 }, (_, at): [string, object] => [`db${at}`, { slot: at + 1 }]));
     expect([[...w.store.table("volume").all()].length, w.questions.length]).toEqual([30, 3]);

@@ -71,7 +71,7 @@ describe("why a node refuses a task, with figures", () => {
         why: "resource: 2 gpu needed, 0 free of 0",
       },
     ];
-  test("a node's own sentence on overlay networks", async () => {
+  test("a node's own error about overlay networks is shown", async () => {
     const network = Network.fromPartial({ id: "web", name: "web", spec: {}, allocation: { mtu: 1_450 } });
     const why = async (overlay: DeepPartial<OverlayAbility> | undefined): Promise<string | undefined> => {
       const { store, writer } = await withTask({}, { node: { description: { hostname: "h1", overlay } } });
@@ -93,7 +93,7 @@ describe("why a node refuses a task, with figures", () => {
     expect(refusal && `${refusal.filter}: ${refusal.detail}`).toBe(why);
   });
 
-  test("what one node holds is the same whether it is looked at alone or with all", async () => {
+  test("a node's usage is the same whether it is computed alone or with all nodes", async () => {
     const { store } = await withTask({ nanoCpus: 1e9, hostPorts: [80] });
     const row = store.table("node").get("n1");
     const [alone, among] = [row && nodeInfoOf(store, row), nodeSetOf(store, 0).get("n1")];

@@ -5,7 +5,7 @@ import { aTask } from "../support/memory.js";
 
 const groupsCount = 50;
 
-test("a group whose tasks are placed is held no more, nor is the spec in it", async () => {
+test("a group whose tasks are placed is released with its spec", async () => {
   const pending = new Pending();
   const held: WeakRef<object>[] = [];
   for (let number = 1; number <= groupsCount; number += 1) {

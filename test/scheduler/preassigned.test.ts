@@ -57,7 +57,7 @@ describe("R-516 a task that is made for one node", () => {
     });
   });
 
-  it("is asked for again when its node changed", async () => {
+  it("is checked again when its node changes", async () => {
     await m.writer.update((tx) => tx.put("node", aNode({ id: "n1", availability: NodeAvailability.PAUSE })));
     await put(preassigned("t", "n1"));
     await m.writer.update((tx) => tx.put("node", aNode({ id: "n1" })));
@@ -65,7 +65,7 @@ describe("R-516 a task that is made for one node", () => {
     expect(get("t")?.status?.state).toBe(TaskState.ASSIGNED);
   });
 
-  it("is asked for again when a task of its node made room", async () => {
+  it("is checked again when another task frees room on its node", async () => {
     await m.writer.update((tx) => tx.put("node", aNode({ id: "n1" })));
     await put(preassigned("first", "n1"), preassigned("second", "n1"));
     expect([get("first")?.status?.state, get("second")?.status?.state]).toEqual([
@@ -77,7 +77,7 @@ describe("R-516 a task that is made for one node", () => {
     expect(get("second")?.status?.state).toBe(TaskState.ASSIGNED);
   });
 
-  it("waits for a node that is not there, and is over once nobody wants it", async () => {
+  it("waits for a missing node, and ends once it is no longer wanted", async () => {
     await put(preassigned("t", "n1"));
     expect(get("t")?.status?.state).toBe(TaskState.PENDING);
     await put({ ...preassigned("t", "n1"), desiredState: TaskState.SHUTDOWN });

@@ -64,7 +64,7 @@ async function end(id: string, state: TaskState = TaskState.FAILED): Promise<voi
 }
 
 describe("the scheduler", () => {
-  test("assigns what waits at the start and what comes later, with Docker's words", async () => {
+  test("assigns the tasks that wait at its start and later tasks, with Docker's messages", async () => {
     await given({ tasks: 1 });
     start();
     await m.clock.settle();
@@ -77,7 +77,7 @@ describe("the scheduler", () => {
     expect(task("t2")?.nodeId).toBe("n1");
   });
 
-  test("a task that is held at READY is placed too; one that is not PENDING is left alone", async () => {
+  test("places a task that is held at READY, and leaves a task that is not PENDING alone", async () => {
     await given({ tasks: 1 });
     await m.writer.update((tx) => {
       tx.put("task", aTask({ id: "held", serviceId: "s", slot: 2, state: "PENDING", desired: "READY" }));
@@ -98,7 +98,7 @@ describe("the scheduler", () => {
     expect(task("t2")?.status?.state).toBe(TaskState.PENDING);
   });
 
-  test("R-502 a reason is written once, and again only when it changes; since when stays", async () => {
+  test("R-502 a reason is written only when it changes, and its start time stays", async () => {
     await given({ tasks: 1, nodes: ["n1"], nanoCpus: 9e9 });
     start();
     await m.clock.advance(1_000);
@@ -131,7 +131,7 @@ describe("the scheduler", () => {
     expect(task(waits)).toMatchObject({ nodeId: "n1", wait: undefined });
   });
 
-  test("R-502 one that is held until the task it replaces has stopped says so, and only then what no node has", async () => {
+  test("R-502 a task that waits for its predecessor to stop says so, and only then names the missing resource", async () => {
     await given({ tasks: 2, hostPorts: [80] });
     start();
     await m.clock.settle();
@@ -186,7 +186,7 @@ describe("the scheduler", () => {
     expect(task("t1")?.nodeId).toBe("n2");
   });
 
-  test("R-513 no service starves: a small one is placed while a large one is worked off", async () => {
+  test("R-513 no service starves: a small service is placed while a large one is in progress", async () => {
     await given({ tasks: 0 });
     await m.writer.update((tx) => {
       for (let n = 1; n <= 1_500; n++)
@@ -208,7 +208,7 @@ describe("the scheduler", () => {
 });
 
 describe("R-514 a start-first update of a service that fills its nodes", () => {
-  test("goes on: each new task stands beside the one it replaces, and takes its place", async () => {
+  test("proceeds: each new task runs beside the task that it replaces, and then takes its place", async () => {
     await given({ tasks: 0, nodes: ["n1", "n2"], maxReplicas: 1 });
     const old = (n: number) => aTask({ id: `old${n}`, serviceId: "s", slot: n, state: "RUNNING", nodeId: `n${n}` });
     const replacing = (n: number) =>
@@ -225,7 +225,7 @@ describe("R-514 a start-first update of a service that fills its nodes", () => {
     expect(task("more")?.status?.err).toBe("no suitable node (max replicas per node limit exceed)");
   });
 
-  test("two of one node go one after the other", async () => {
+  test("replaces two tasks of one node one after the other", async () => {
     await given({ tasks: 0, nodes: ["n1"], maxReplicas: 2 });
     await m.writer.update((tx) => {
       for (const n of [1, 2]) {
@@ -244,8 +244,8 @@ describe("R-514 a start-first update of a service that fills its nodes", () => {
   });
 });
 
-describe("R-517 what waits is tried again", () => {
-  test("where a node that changed would take it, however many wait for other things", async () => {
+describe("R-517 waiting tasks are retried", () => {
+  test("when a changed node would take them, however many tasks wait for other reasons", async () => {
     await given({ tasks: 1, nodes: ["n1"], constraints: ["node.labels.disk==ssd"] });
     await m.writer.update((tx) => {
       for (let n = 0; n < 50; n++) {
@@ -277,8 +277,8 @@ describe("R-517 what waits is tried again", () => {
   });
 });
 
-describe("R-515 all is looked at again in slices", () => {
-  test("and what changes between two of them counts once", async () => {
+describe("R-515 a full rescan runs in slices", () => {
+  test("and a change between two slices counts once", async () => {
     const cluster = new ClusterState(m.store);
     await m.writer.update((tx) => {
       putService(tx, aService({ id: "s", nanoCpus: 1 }));

@@ -61,17 +61,17 @@ describe("all modes", () => {
   const job = { name: "job", mode: "replicated-job", replicas: 4, maxConcurrent: 2, sim: "exit=0@3s" } as const;
   const everywhere = { name: "all", mode: "global" } as const;
 
-  test("no bug, nothing found", async () => {
+  test("the checks find nothing without a planted bug", async () => {
     expect(await found({}, { ...job, restart: "ON_FAILURE" })).toBe("nothing was found");
     expect(await found({}, everywhere)).toBe("nothing was found");
   });
 
-  test("a job that runs more than its max-concurrent", async () => {
+  test("a job that exceeds its max-concurrent is found", async () => {
     const plant = bent(same, (row) => ({ ...row, id: twinId(row.id), slot: row.slot + 10 }));
     expect(await found(plant, { ...job, restart: "ON_FAILURE" })).toMatch(/job \w+ runs [34] at once, and not 2/);
   });
 
-  test("a node that runs two of a global service", async () => {
+  test("a node that runs two tasks of a global service is found", async () => {
     const cluster = await SimCluster.start(bent((row) => (row.desiredState === TaskState.READY ? hurried(row) : row)));
     await cluster.do(cluster.user.create({ ...everywhere, sim: "hang=stop", stopGraceMs: 3_000 }));
     await cluster.advance(3_000);
@@ -81,7 +81,7 @@ describe("all modes", () => {
 });
 
 describe("several managers", () => {
-  test("one of them applies another entry than the others", async () => {
+  test("a manager that applies another entry than the others is found", async () => {
     const cluster = await SimCluster.start({ managers: 3, hosts: 0 });
     const store = cluster.managers.get("m2")?.store ?? expect.unreachable();
     const apply = store.apply.bind(store);
@@ -91,19 +91,19 @@ describe("several managers", () => {
     );
   });
 
-  test("two of them lead in one term", () => {
+  test("two leaders in one term are found", () => {
     const check = new ConsensusCheck();
     expect([check.leads("m1", 2), check.leads("m1", 2), check.leads("m2", 3)].flat()).toEqual([]);
     expect(check.leads("m2", 2)).toEqual(["m1 and m2 both lead in term 2"]);
   });
 
-  test("they hold other rows in the end", async () => {
+  test("managers that end with different rows are found", async () => {
     const [one, other] = [await SimCluster.start({ seed: 1, hosts: 1 }), await SimCluster.start({ seed: 2, hosts: 1 })];
     expect(() => checkSameRows([one.manager, other.manager])).toThrow("differ in table cluster");
     expect(() => checkSameRows([one.manager, one.manager])).not.toThrow();
   });
 
-  test("leadership moves, a manager dies and comes back, one is cut off, and nothing is found", async () => {
+  test("the checks find nothing when leadership moves, a manager restarts and another is cut off", async () => {
     const cluster = await SimCluster.start({ managers: 3, hosts: 1 });
     await cluster.do(cluster.user.create({ name: "web", replicas: 4 }));
     for (const name of ["m1", "m2", "m3"]) {
@@ -123,8 +123,8 @@ describe("several managers", () => {
   });
 });
 
-describe("in the end", () => {
-  test("an engine that does not stop what it is told to", async () => {
+describe("the final checks find", () => {
+  test("an engine that does not stop its containers", async () => {
     const cluster = await SimCluster.start({ hosts: 1 });
     await cluster.do(cluster.user.create({ name: "web", replicas: 1, stopGraceMs: 1_000 }));
     await cluster.eventually("it runs", () => cluster.running("web").length === 1);
@@ -137,7 +137,7 @@ describe("in the end", () => {
     );
   });
 
-  test("a service that was acknowledged and is not there; one that nobody asked for", async () => {
+  test("an acknowledged service that is missing, and a service that nobody created", async () => {
     const cluster = await SimCluster.start({ hosts: 1, areManagersHosts: true });
     const model = new Model();
     const wish = { name: "web", replicas: 1, image: "app:1" };
@@ -152,7 +152,7 @@ describe("in the end", () => {
     expect(() => actual("db", [wantedOf(wish)], cluster)).toThrow("is gone");
   });
 
-  test("a service with too few, with another image, or that still stops", async () => {
+  test("a service with too few tasks, a wrong image or a task that is still stopping", async () => {
     const cluster = await SimCluster.start({ hosts: 1, areManagersHosts: true });
     const model = new Model();
     const wish = { name: "web", replicas: 2, image: "app:1", sim: "hang=stop", stopGraceMs: 2_000 };
@@ -169,8 +169,8 @@ describe("in the end", () => {
   });
 });
 
-describe("a plan that fails is made smaller", () => {
-  test("to the steps that are needed, while it fails in the same way", async () => {
+describe("a failing plan is shrunk", () => {
+  test("to the steps that are needed for the same failure", async () => {
     const plan = drawPlan(3);
     const needed = plan.steps.slice(4, 6).map(({ detail }) => detail);
     const run = ({ steps }: typeof plan): Promise<SeedResult> => {

@@ -69,7 +69,7 @@ describe("one writer per field", () => {
 const aWait = { stage: WaitStage.SCHEDULER, reason: "no suitable node", since: undefined };
 const anUpdate = Service.fromPartial({ updateStatus: { state: 1 } }).updateStatus;
 
-describe("only forward", () => {
+describe("task states only move forward", () => {
   test.each<[what: string, change: RowChange, isBackward: boolean]>([
     ["RUNNING → FAILED", status(placed, "FAILED"), false],
     ["RUNNING → STARTING", status(placed, "STARTING"), true],
@@ -136,7 +136,7 @@ function nodeNamed(tx: Transaction, hostname: string): Node {
 const toW1: Bend = (row, tx) => (row.nodeId === "" ? row : { ...row, nodeId: nodeNamed(tx, "w1").id });
 
 describe("a bug planted into a running swarm is found", () => {
-  test("no bug, nothing found", async () => {
+  test("the checks find nothing without a planted bug", async () => {
     expect(await found({}, {})).toBe("nothing was found");
   });
 
@@ -145,7 +145,7 @@ describe("a bug planted into a running swarm is found", () => {
     expect(await found(plant, {})).toContain("one writer per field: dispatcher changed task.desiredState");
   });
 
-  test("a dispatcher that takes a status back", async () => {
+  test("a dispatcher that moves a status backwards", async () => {
     const back = { ...newStatus, state: TaskState.ACCEPTED };
     const plant = bent("dispatcher", (row) =>
       row.status?.state === TaskState.RUNNING ? { ...row, status: back } : row,
@@ -185,7 +185,7 @@ describe("a bug planted into a running swarm is found", () => {
     expect(await found(bent("scheduler", toW1), { maxReplicasPerNode: 1 })).toContain("3 replicas are more than 1");
   });
 
-  test("a scheduler that says nothing", async () => {
+  test("a scheduler that gives no reason", async () => {
     const plant = bent("scheduler", (row) => (row.wait ? undefined : row));
     expect(await found(plant, { constraints: ["node.hostname==w9"] })).toMatch(
       /nothing waits silently: task \w+ has been pending for [\d.]+ ms without a reason/,
@@ -204,7 +204,7 @@ describe("a bug planted into a running swarm is found", () => {
     expect(await found(plant, { sim: "hang=stop" }, update)).toMatch(/one task per slot: slot \w+\/1 runs \w+ and \w+/);
   });
 
-  test("a reaper that deletes what still runs", async () => {
+  test("a reaper that deletes a running task", async () => {
     const plant: SimClusterOptions["plant"] = (part, tx) => {
       if (part !== "orchestrator") return tx;
       const { cluster, version: revision } = tx;
@@ -232,7 +232,7 @@ describe("a bug planted into a running swarm is found", () => {
     );
   });
 
-  test("an orchestrator that stops what runs", async () => {
+  test("an orchestrator that stops a running task", async () => {
     const plant = bent("orchestrator", (row) =>
       row.status?.state === TaskState.RUNNING ? { ...row, desiredState: TaskState.SHUTDOWN } : row,
     );
@@ -261,7 +261,7 @@ describe("a bug planted into a running swarm is found", () => {
     expect(await found(plant, pinned, freeze)).toContain("a short outage restarts nothing: task");
   });
 
-  test("a dispatcher that gives a node up for nothing", async () => {
+  test("a dispatcher that marks a node as down without a cause", async () => {
     const isDown = { value: false };
     const plant: SimClusterOptions["plant"] = (part, tx) => {
       if (part !== "dispatcher" || !isDown.value) return tx;
@@ -318,7 +318,7 @@ describe("a bug planted into a running swarm is found", () => {
     await expect(cluster.startManager()).rejects.toThrow(/nothing applied is lost/);
   });
 
-  test("a node that lost its heartbeat is no bug", async () => {
+  test("a node that lost its heartbeat is not reported as a bug", async () => {
     const cut = async (cluster: SimCluster): Promise<void> => {
       cluster.host("w1").cutLine();
       await cluster.eventually("w1 is down", () => cluster.node("w1").status?.state === NodeState.DOWN);

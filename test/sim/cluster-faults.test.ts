@@ -40,7 +40,7 @@ describe("a flipped bit", () => {
     await cluster.eventually("five run", () => cluster.running("web").length === 5);
   });
 
-  test("of which nobody knows is a bug", async () => {
+  test("that the simulator did not inject is reported as a bug", async () => {
     const cluster = await three();
     const { disk } = managerOf(cluster, "m2");
     const [log = expect.unreachable()] = disk.files().filter((path) => path.includes("segment"));
@@ -72,7 +72,7 @@ describe("a log may be lost only while the others can do without it", () => {
     if (asked instanceof Promise) asked.catch(() => undefined);
   });
 
-  test("they count other majorities: a follower has not heard yet who votes", async () => {
+  test("members count different majorities while a follower does not know the current voters", async () => {
     const cluster = await SimCluster.start({ managers: 3, hosts: 0 });
     const others = ["m1", "m3"].map((name) => [name, managerOf(cluster, name)] as const);
     const known = others.map(([, { manager }]) => String(manager?.membership.voters));
@@ -82,7 +82,7 @@ describe("a log may be lost only while the others can do without it", () => {
     expect(cluster.managers.mayLose(managerOf(cluster, "m2"))).toBe(true);
   });
 
-  test("who is lost is in doubt until the others count on it no more", async () => {
+  test("a member that lost its log counts as uncertain until the others no longer rely on it", async () => {
     const cluster = await three();
     const manager = managerOf(cluster, "m2");
     manager.wipe();
@@ -93,7 +93,7 @@ describe("a log may be lost only while the others can do without it", () => {
   });
 });
 
-test("a network that loses, holds up, repeats and replays messages is borne", async () => {
+test("the cluster tolerates a network that loses, delays, repeats and replays messages", async () => {
   const cluster = await three();
   cluster.lines.mix = { loss: 0.1, repeat: 0.3, delayMsMax: 50, isUnordered: true, lies: 0.3 };
   for (let count = 4; count < 8; count++) {
@@ -113,7 +113,7 @@ test("nothing is written while every message is lost", async () => {
   await expect(cluster.do(cluster.user.scale("web", 4), 10_000)).rejects.toThrow("the answer did not come");
 });
 
-test("a machine whose clock is slow keeps its place", async () => {
+test("a machine with a slow clock stays a member", async () => {
   const cluster = await three();
   for (const rate of [3, 0.3, 1]) {
     cluster.disturb();
@@ -124,7 +124,7 @@ test("a machine whose clock is slow keeps its place", async () => {
   await cluster.eventually("all lead and run", () => areVoting(cluster) && cluster.running("web").length === 3);
 });
 
-test("the last manager goes on alone, with everything", async () => {
+test("the last manager continues alone with the whole state", async () => {
   const cluster = await three();
   await loseAllButOne(cluster, new SeededRandom(1));
   expect(cluster.managers.all).toHaveLength(1);
@@ -133,7 +133,7 @@ test("the last manager goes on alone, with everything", async () => {
   await cluster.eventually("three run again", () => cluster.running("web").length === 3);
 });
 
-test("an orchestrator that stops what a global service runs is found", async () => {
+test("an orchestrator that stops a global service's task is found", async () => {
   const armed = { value: false };
   const plant: SimClusterOptions["plant"] = (part, tx) => {
     if (part !== "orchestrator" || !armed.value) return tx;

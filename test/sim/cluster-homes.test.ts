@@ -118,7 +118,7 @@ describe("a bug planted into the scheduler is found", () => {
     return run().then(() => "nothing was found", String);
   }
 
-  test("no bug, nothing found", async () => {
+  test("the checks find nothing without a planted bug", async () => {
     expect(await found((_table, row) => row)).toBe("nothing was found");
   });
 

@@ -81,7 +81,7 @@ test("a node that is cut off keeps connections on its own tasks without a leader
 });
 
 describe("a bug in overlay networks is found", () => {
-  test("no bug, nothing found", async () => {
+  test("the checks find nothing without a planted bug", async () => {
     const cluster = await published();
     expect(strayPacket(cluster.hosts, cluster.store)).toBeUndefined();
     const [one, two] = cluster.running("web");
@@ -96,7 +96,7 @@ describe("a bug in overlay networks is found", () => {
     for (const host of cluster.hosts) expect(await unequalDigests(host, cluster.store)).toBeUndefined();
   });
 
-  test("an address that runs twice", async () => {
+  test("an address that two containers use", async () => {
     const cluster = await networked();
     const [one, two] = cluster.running("web");
     if (!one || !two) expect.unreachable();
@@ -126,7 +126,7 @@ describe("a bug in overlay networks is found", () => {
     );
   });
 
-  test("a network that the host has no part in", async () => {
+  test("a network on a host that does not belong to it", async () => {
     const cluster = await networked();
     const { engine } = cluster.host("w1");
     const [bridge] = engine.localNetworks;
@@ -139,7 +139,7 @@ describe("a bug in overlay networks is found", () => {
     ).rejects.toThrow("w1 holds network 5000, and never had a part in it");
   });
 
-  test("an address that is given again before it has rested", async () => {
+  test("an address that is reused before its quarantine ends", async () => {
     const plant: SimClusterOptions["plant"] = (part, tx) => {
       if (part !== "allocator") return tx;
       const { cluster, version } = tx;
@@ -208,7 +208,7 @@ describe("a bug in overlay networks is found", () => {
     expect(strayPacket(cluster.hosts, cluster.store)).toMatch(packets);
   });
 
-  test("a memory that lacks a row", async () => {
+  test("a node's stored state that lacks a row", async () => {
     const original = { write: Object.getOwnPropertyDescriptor(MemoryState.prototype, "write")?.value as Write };
     vi.spyOn(MemoryState.prototype, "write").mockImplementation(function (this: MemoryState, changes) {
       const kept = changes.map((change) =>

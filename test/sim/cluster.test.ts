@@ -21,7 +21,7 @@ describe("seeds", () => {
 
   const { first, all } = drawSeeds(8);
 
-  test(`all is well, from ${first} on`, async () => {
+  test(`all checks pass for the seeds from ${first} on`, async () => {
     const totals = new Totals();
     for (const seed of all) {
       const result = await runPlan(drawPlan(seed));

@@ -18,7 +18,7 @@ async function aDiskWithFile(length: number): Promise<{ disk: SimDisk; file: Awa
 }
 
 describe("a crash", () => {
-  test("forgets what was not synced, and keeps what was", async () => {
+  test("loses unsynced data, and keeps synced data", async () => {
     const { disk, file } = await aDiskWithFile(10);
     await file.write(filled(5, 2), 5);
     await file.truncate(20);
@@ -26,14 +26,14 @@ describe("a crash", () => {
     expect(disk.content("a")).toEqual(filled(10, 1));
   });
 
-  test("may keep all of it too", async () => {
+  test("may also keep all unsynced data", async () => {
     const { disk, file } = await aDiskWithFile(10);
     await file.write(filled(10, 2), 5);
     disk.crash("everything", random);
     expect(disk.content("a")).toEqual(new Uint8Array([1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2]));
   });
 
-  test("forgets names whose folder was not synced: made, renamed, removed", async () => {
+  test("loses creations, renames and removals in a folder that was not synced", async () => {
     const { disk } = await aDiskWithFile(1);
     const made = await disk.open("b", { create: true });
     await made.write(filled(3, 3), 0);
@@ -71,7 +71,7 @@ describe("a crash", () => {
     expect(seen.hole).toBeGreaterThan(50);
   });
 
-  test("a failed sync leaves what was written to be read, and no later one makes it durable", async () => {
+  test("a failed sync leaves the written data readable, and no later sync makes it durable", async () => {
     const { disk, file } = await aDiskWithFile(10);
     disk.failNext = "sync";
     await file.write(filled(5, 2), 0);
@@ -83,7 +83,7 @@ describe("a crash", () => {
     expect(disk.content("a")).toEqual(new Uint8Array([1, 1, 1, 1, 1, 1, 1, 1, 1, 3]));
   });
 
-  test("kills who was there: files opened before it do nothing more", async () => {
+  test("invalidates the files that were open before it", async () => {
     const { disk, file } = await aDiskWithFile(1);
     disk.crash("nothing", random);
     await expect(file.write(filled(1, 9), 0)).rejects.toMatchObject({ code: "CRASHED" });
@@ -91,7 +91,7 @@ describe("a crash", () => {
     expect(disk.content("a")).toEqual(filled(1, 1));
   });
 
-  test("comes at the operation it was set for, which has its effect and is not synced", async () => {
+  test("happens at the chosen operation, which takes effect but is not synced", async () => {
     const { disk, file } = await aDiskWithFile(4);
     disk.crashAfter(2);
     await file.write(filled(1, 2), 0);
@@ -104,7 +104,7 @@ describe("a crash", () => {
   });
 });
 
-test("a sync covers what was written before it began, not what came while it ran", async () => {
+test("a sync covers the writes before its start, and not the writes during it", async () => {
   const clock = new VirtualClock();
   const disk = new SimDisk({ clock });
   const file = await disk.open("a", { create: true });
@@ -134,7 +134,7 @@ test("a sync the crash interrupts makes nothing durable", async () => {
   expect(disk.content("a").length).toBe(0);
 });
 
-test("a full disk refuses what needs more room, and takes what overwrites", async () => {
+test("a full disk refuses writes that need more space, and accepts overwrites", async () => {
   const disk = new SimDisk({ capacityBytes: 10 });
   const file = await disk.open("a", { create: true });
   await file.write(filled(8, 1), 0);

@@ -50,7 +50,7 @@ test.each<[string, boolean, readonly string[]]>([
   expect(checkLinearizable(history(...lines), registers).ok).toBe(ok);
 });
 
-test("keys are apart: what is right for each is right", () => {
+test("keys are checked independently", () => {
   const on = (key: string, calls: readonly Call[]): Call[] =>
     calls.map((call) => ({ ...call, input: { ...call.input, key } }));
   const good = on("a", history("a 1..2 w x", "b 3..4 r x"));
@@ -59,7 +59,7 @@ test("keys are apart: what is right for each is right", () => {
   expect(checkLinearizable([...good, ...bad], registers)).toMatchObject({ ok: false, explain: /^b: / });
 });
 
-test("a failure tells how far it came and what did not fit", () => {
+test("a failure reports how far the check got, and which operation did not fit", () => {
   expect(checkLinearizable(history("a 1..2 w x", "b 3..4 r -"), registers)).toEqual({
     ok: false,
     explain:
@@ -68,7 +68,7 @@ test("a failure tells how far it came and what did not fit", () => {
   });
 });
 
-test("beyond its bound it does not decide", () => {
+test("the checker gives no verdict beyond its limit", () => {
   const many = Array.from({ length: 12 }, (_, at) => `c${at} 1..9 w v${at}`);
   const calls = history(...many, "z 10..11 r none-of-them");
   expect(checkLinearizable(calls, registers, { configurationsMax: 50 })).toMatchObject({ ok: undefined });
@@ -127,8 +127,8 @@ function isLinearizableDumbly(calls: readonly Call[], value?: string): boolean {
   });
 }
 
-describe("drawn histories", () => {
-  test("a long one of a register that works is linearizable", () => {
+describe("random histories", () => {
+  test("a long history of a correct register is linearizable", () => {
     for (let seed = 1; seed <= 20; seed++) {
       expect(checkLinearizable(drawn(new SeededRandom(seed), 500, 5), registers)).toEqual({ ok: true });
     }
@@ -147,7 +147,7 @@ describe("drawn histories", () => {
     }
   });
 
-  test("what the dumb one says of short ones, good and spoilt", () => {
+  test("the checker agrees with a brute-force search on short valid and corrupted histories", () => {
     const said = { good: 0, bad: 0 };
     for (let seed = 1; seed <= 1500; seed++) {
       const random = new SeededRandom(seed);

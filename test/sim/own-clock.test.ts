@@ -23,14 +23,14 @@ describe("a clock at another speed", () => {
     { rate: 1, comesAt: 600, shows: 3_000, gained: 0 },
     { rate: 3, comesAt: 1_800, shows: 1_000, gained: 0 },
     { rate: 0.5, comesAt: 300, shows: 6_000, gained: 3_000 },
-  ])("$rate ms for one", async ({ rate, comesAt, shows, gained }) => {
+  ])("advances $rate ms per real millisecond", async ({ rate, comesAt, shows, gained }) => {
     own.skew(rate);
     wait(600);
     await clock.advance(3_000);
     expect([came, own.monotonic(), own.gainedMs, own.isRight]).toEqual([[comesAt], shows, gained, rate === 1]);
   });
 
-  test("what is waited for comes in its time, whenever the speed changes", async () => {
+  test("fires a timer at its own time, whenever the speed changes", async () => {
     wait(1_000);
     await clock.advance(400);
     own.skew(3);
@@ -40,7 +40,7 @@ describe("a clock at another speed", () => {
     expect(came).toEqual([1_400]);
   });
 
-  test("a wait that is cancelled does not come back with another speed", async () => {
+  test("does not revive a cancelled timer when the speed changes", async () => {
     const timer = wait(1_000);
     timer.cancel();
     own.skew(0.5);
@@ -48,7 +48,7 @@ describe("a clock at another speed", () => {
     expect(came).toEqual([]);
   });
 
-  test("who finds itself early by a hair gets on", async () => {
+  test("lets a timer that fires slightly early make progress", async () => {
     await clock.advance(16_467.6);
     own.leap(0.1);
     const untilMs = own.monotonic() + 1e-12;
@@ -64,7 +64,7 @@ describe("a clock at another speed", () => {
   });
 });
 
-test("a leap shows at once, and moves neither wall time nor what is waited for", async () => {
+test("shows a leap at once, and moves neither wall time nor timers", async () => {
   wait(600);
   own.leap(10_000);
   expect([own.monotonic(), own.now(), own.gainedMs]).toEqual([10_000, 0, 10_000]);
@@ -72,7 +72,7 @@ test("a leap shows at once, and moves neither wall time nor what is waited for",
   expect(came).toEqual([600]);
 });
 
-test("wall time may be off", () => {
+test("may have an offset in wall time", () => {
   own.wallOffsetMs = -4_000;
   expect([own.now(), own.monotonic()]).toEqual([-4_000, 0]);
 });

@@ -40,7 +40,7 @@ async function heldShare(cluster: SimCluster): Promise<number> {
   return held / gone.length;
 }
 
-test("rows that are gone are held by nobody; a part that holds them is found", async () => {
+test("deleted rows are released, and a component that retains them is found", async () => {
   const cluster = await SimCluster.start({ hosts: 2, isSilent: true });
   const wish = { replicas: 3, parallelism: 0, monitorMs: 1, stopGraceMs: 1_000 };
   await cluster.do(cluster.user.create({ name: "lasting", ...wish }));

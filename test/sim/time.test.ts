@@ -37,7 +37,7 @@ describe("virtual clock", () => {
     expect(seen).toEqual(expected.sort((a, b) => a[0] - b[0] || a[1] - b[1]).map(([, n]) => n));
   });
 
-  test("a cancelled timer does not run, and cancelling twice is nothing", async () => {
+  test("a cancelled timer does not run, and cancelling twice is harmless", async () => {
     const clock = new VirtualClock();
     let ran = false;
     const timer = clock.after(1, () => {
@@ -50,7 +50,7 @@ describe("virtual clock", () => {
     expect(clock.pending).toBe(0);
   });
 
-  test("long promise chains come to rest before the next timer", async () => {
+  test("long promise chains settle before the next timer", async () => {
     const clock = new VirtualClock();
     const seen: string[] = [];
     clock.after(1, () => {

@@ -31,7 +31,7 @@ function aLoop(work: (seen: readonly string[]) => void): ControlLoop & { readonl
 }
 
 describe("runControlLoop", () => {
-  test("rebuilds, then works on what is committed, in batches while busy", async () => {
+  test("rebuilds, then processes commits, in batches while it is busy", async () => {
     const m = memoryStore();
     const stop = new AbortController();
     const f = aLoop(() => {});
@@ -44,7 +44,7 @@ describe("runControlLoop", () => {
     await expect(run).rejects.toThrow("enough");
   });
 
-  test("a write of unknown outcome makes it look at everything again", async () => {
+  test("rescans everything after a write with an unknown outcome", async () => {
     const m = memoryStore();
     const stop = new AbortController();
     let failures = 1;
@@ -120,7 +120,7 @@ describe("a rebuild in turns", () => {
     while (!calls.includes(call)) await turns.one();
   }
 
-  test("hears of what is committed meanwhile, works on it, and sees what came", async () => {
+  test("receives concurrent commits, processes them, and sees the new rows", async () => {
     const s = slow();
     await s.write(["a", "b", ...Array.from({ length: 20 }, (_, at) => `n${at}`)]);
     void runControlLoop(s.m.store, s.m.clock, s.f, never);
@@ -136,7 +136,7 @@ describe("a rebuild in turns", () => {
     expect(s.calls.at(-1)).toBe("work");
   });
 
-  test("begins anew when events were lost meanwhile", async () => {
+  test("restarts when events were lost meanwhile", async () => {
     const s = slow();
     await s.write(["a", "b", "c"]);
     void runControlLoop(s.m.store, s.m.clock, s.f, never);
@@ -154,7 +154,7 @@ describe("a rebuild in turns", () => {
     expect(s.calls.slice(-again.length)).toEqual(again);
   });
 
-  test("begins anew when a write failed meanwhile: what was to be done is not known any more", async () => {
+  test("restarts when a write failed meanwhile, because the pending work is then unknown", async () => {
     const s = slow();
     await s.write(Array.from({ length: 200 }, (_, at) => `n${at}`));
     void runControlLoop(s.m.store, s.m.clock, s.f, never);
@@ -169,7 +169,7 @@ describe("a rebuild in turns", () => {
     expect(s.calls.at(-1)).toBe("work");
   });
 
-  test("ends between two rows when the loop is to end", async () => {
+  test("stops between two rows when the loop is stopped", async () => {
     const s = slow();
     await s.write(["a", "b", "c", "d", "e"]);
     const stop = new AbortController();

@@ -73,7 +73,7 @@ async function writeSome(writer: Writer, random: SeededRandom, count: number): P
 
 describe("the same entries make the same state, to the byte", () => {
   test.each([1, 2, 3])(
-    "whoever leads, whatever the clocks say, from a snapshot or from the first entry (seed %i)",
+    "with any leader and any clocks, from a snapshot or from the first entry (seed %i)",
     async (seed) => {
       const random = new SeededRandom(seed);
       const members = aGroup(3);

@@ -24,7 +24,7 @@ function onNode(rows: Iterable<Task>, nodeId: string): readonly string[] {
     .sort();
 }
 
-test("a draft sees what is applied and what it wrote, by id and by index, until it is taken back", () => {
+test("a draft sees the applied state and its own writes, by id and by index, until it is rolled back", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), fc.subarray(ids), (steps, applied) => {
       const tables = newTables();

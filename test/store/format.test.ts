@@ -32,7 +32,7 @@ function aMember(): { store: Store; entries: Uint8Array[]; write: (fn: (tx: Tran
 
 const cluster = (level: number): Cluster => Cluster.fromPartial({ id: "c", level });
 
-describe("what proto/ stores beyond format 1", () => {
+describe("every field in proto/ beyond format 1", () => {
   const first = new Set(
     readFileSync(new URL("format-1.txt", import.meta.url), "utf8")
       .trim()
@@ -54,7 +54,7 @@ describe("what proto/ stores beyond format 1", () => {
   });
 });
 
-describe("what is newer than the swarm's level", () => {
+describe("a field that is newer than the swarm's level", () => {
   const task = Task.fromPartial({ id: "t", jobIteration: 7, status: { message: "m", container: { pid: 1 } } });
   const wish: DeepPartial<Revision> = {
     id: "s.1",
@@ -81,7 +81,7 @@ describe("what is newer than the swarm's level", () => {
     expect(withoutNewer("task", row, 2, { [path]: 2 })).toBe(row);
   });
 
-  test("in each element of a list, and in the case of a oneof", () => {
+  test("is left out in each element of a list, and in the case of a oneof", () => {
     const mounts = withoutNewer("revision", revision, 1, { "revision.spec.task.container.mounts.target": 2 });
     expect(mounts.spec?.task?.container?.mounts.map(({ target }) => target)).toEqual([undefined]);
     const replicas = withoutNewer("revision", revision, 1, { "revision.spec.mode.replicated.replicas": 2 });
@@ -116,7 +116,7 @@ describe("entries and snapshots", () => {
     return [...entries.map((data) => Entry.decode(data).format), chunk?.$case === "header" && chunk.value.format];
   };
 
-  test("have the swarm's level as their format: an older Skep reads them, or says that it cannot", async () => {
+  test("use the swarm's level as their format, so an older Skep reads them or says that it cannot", async () => {
     const member = aMember();
     await member.write((tx) => tx.put("cluster", cluster(1)));
     await member.write((tx) => tx.put("node", Node.fromPartial({ id: "n" })));
@@ -127,7 +127,7 @@ describe("entries and snapshots", () => {
     expect(levelOf(undefined)).toBe(newestLevel);
   });
 
-  test("of a newer format than this version reads are refused with what to do", () => {
+  test("of a newer format are refused with a remedy", () => {
     const data = Entry.encode({ format: newestLevel + 1, baseRevision: 8, transactions: [] }).finish();
     expect(() => aMember().store.apply({ term: 1, data })).toThrow(
       `the log entry has format ${newestLevel + 1}, this Skep reads up to ${newestLevel}: run a newer Skep on this node`,

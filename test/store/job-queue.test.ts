@@ -13,7 +13,7 @@ function drained(queue: JobQueue<Job>, nowMs = 0): string[] {
   return order;
 }
 
-test("what a user waits for goes first, each kind in its order", () => {
+test("users' jobs go first, and each kind keeps its order", () => {
   const queue = new JobQueue<Job>();
   queue.push(aJob("loop 1"), false);
   queue.push(aJob("user 1"), true);
@@ -23,7 +23,7 @@ test("what a user waits for goes first, each kind in its order", () => {
   expect(drained(queue)).toEqual(["user 1", "user 2", "loop 1", "loop 2"]);
 });
 
-test("a user who comes later still goes before a loop that waits", () => {
+test("a later user's job still goes before a waiting loop", () => {
   const queue = new JobQueue<Job>();
   queue.push(aJob("loop"), false);
   expect(queue.peek(0)?.name).toBe("loop");
@@ -32,7 +32,7 @@ test("a user who comes later still goes before a loop that waits", () => {
   expect(drained(queue)).toEqual(["user", "loop"]);
 });
 
-test("however many users there are, the loops have their turn", () => {
+test("the loops get their turn however many users write", () => {
   const queue = new JobQueue<Job>();
   for (let at = 0; at < 250; at += 1) queue.push(aJob("user"), true);
   for (let at = 0; at < 3; at += 1) queue.push(aJob("loop"), false);

@@ -22,16 +22,16 @@ async function waitsFor(task: Task, ...others: readonly Task[]): Promise<string 
 }
 
 describe("a held task waits", () => {
-  test("for the one it replaces", async () => {
+  test("for the task that it replaces", async () => {
     const restart = { starts: [], backoffMs: 0, notBefore: undefined, replaces: "b", runningSince: undefined };
     expect(await waitsFor(held(restart), old("a", "RUNNING"), old("b", "RUNNING"))).toBe("b");
   });
 
-  test("replacing none, for one of its slot that has yet to stop", async () => {
+  test("for a stopping task of its slot, if it replaces no task", async () => {
     expect(await waitsFor(held(), old("a", "SHUTDOWN"), old("b", "RUNNING"))).toBe("b");
   });
 
-  test("for nobody, where all have stopped", async () => {
+  test("for no task when all have stopped", async () => {
     expect(await waitsFor(held(), old("a", "SHUTDOWN"))).toBeUndefined();
   });
 });

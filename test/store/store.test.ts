@@ -55,7 +55,7 @@ const task = (id: string, nodeId = ""): Task => Task.fromPartial({ id, serviceId
 const ids = (rows: Iterable<{ id: string }>): string[] => [...rows].map((row) => row.id).sort();
 
 describe("update", () => {
-  it("has a turn of the loop for what the leader's loops write, and none is waited for by a user", () => {
+  it("gives the leader's loops one turn of the event loop to write, and makes no user wait for it", () => {
     const log = new HeldLog();
     const turns: (() => void)[] = [];
     const modules = {
@@ -83,7 +83,7 @@ describe("update", () => {
     expect(store.view((view) => view.table("node").get("a")?.meta?.version)).toBe(store.version);
   });
 
-  it("runs what was queued while an entry was in flight in order, as separate transactions of one entry", async () => {
+  it("runs the updates queued during an entry in order, as separate transactions of one entry", async () => {
     const { store, log } = aStore();
     const writer = store.lead(1);
     const first = writer.update((tx) => tx.put("node", node("a")));
@@ -134,31 +134,34 @@ describe("update", () => {
   it.each([
     ["committed", (log: HeldLog) => log.held[1]?.commit(), "SwarmError: a is taken"],
     ["lost", (log: HeldLog) => log.held[1]?.fail(new UnknownOutcome()), String(new NotLeader())],
-  ])("that throws because of a write in its entry is told so once that is %s", async (_fate, decide, told) => {
-    const { store, log } = aStore();
-    const writer = store.lead(1);
-    const before = writer.update((tx) => tx.put("node", node("before")));
-    await settle();
-    const outcome = Promise.allSettled([
-      writer.update((tx) => tx.put("node", node("a"))),
-      writer.update((tx) => {
-        if (tx.table("node").get("a")) throw new SwarmError("AlreadyExists", "a is taken");
-      }),
-    ]);
-    let isTold = false;
-    void outcome.then(() => {
-      isTold = true;
-    });
-    log.held[0]?.commit();
-    await before;
-    await settle();
-    expect([log.held.length, isTold]).toEqual([2, false]);
-    decide(log);
-    const [, second] = await outcome;
-    expect(second?.status === "rejected" && String(second.reason)).toBe(told);
-  });
+  ])(
+    "that throws because of a write in its own entry gets its error once that entry is %s",
+    async (_fate, decide, told) => {
+      const { store, log } = aStore();
+      const writer = store.lead(1);
+      const before = writer.update((tx) => tx.put("node", node("before")));
+      await settle();
+      const outcome = Promise.allSettled([
+        writer.update((tx) => tx.put("node", node("a"))),
+        writer.update((tx) => {
+          if (tx.table("node").get("a")) throw new SwarmError("AlreadyExists", "a is taken");
+        }),
+      ]);
+      let isTold = false;
+      void outcome.then(() => {
+        isTold = true;
+      });
+      log.held[0]?.commit();
+      await before;
+      await settle();
+      expect([log.held.length, isTold]).toEqual([2, false]);
+      decide(log);
+      const [, second] = await outcome;
+      expect(second?.status === "rejected" && String(second.reason)).toBe(told);
+    },
+  );
 
-  it("that throws because of what is applied is told so at once", async () => {
+  it("that throws because of the applied state gets its error at once", async () => {
     const { store } = aStore();
     const refused = store.lead(1).update(() => {
       throw new SwarmError("AlreadyExists", "no");
@@ -166,7 +169,7 @@ describe("update", () => {
     await expect(refused).rejects.toThrow("no");
   });
 
-  it("keeps indexes of a transaction in step with what it wrote", async () => {
+  it("keeps a transaction's indexes in step with its writes", async () => {
     const { store, log } = aStore();
     const writer = store.lead(1);
     const setUp = writer.update((tx) => ["t1", "t2"].forEach((id) => tx.put("task", task(id, "n1"))));
@@ -188,7 +191,7 @@ describe("update", () => {
     expect(await check).toEqual({ n1: ["t3"], n2: ["t2"], all: ["t2", "t3"], size: 2, prefix: ["t2", "t3"] });
   });
 
-  it("spreads more than one entry holds over several, and refuses a transaction larger than one", async () => {
+  it("splits many transactions over several entries, and refuses a transaction larger than one entry", async () => {
     const { store, log } = aStore();
     const writer = store.lead(1);
     const blocker = writer.update((tx) => tx.put("node", node("first")));
@@ -234,7 +237,7 @@ describe("update", () => {
 const status = (state: TaskState) => TaskStatus.fromPartial({ state, appliedAt: { seconds: 5 } });
 
 describe("leadership", () => {
-  it("rejects what is queued with NotLeader and what is in flight by what the log says", async () => {
+  it("rejects queued writes with NotLeader, and settles writes in flight by the log", async () => {
     const { store, log } = aStore();
     const writer = store.lead(1);
     const inFlight = writer.update((tx) => tx.put("node", node("a"))).catch((error: unknown) => error);
@@ -330,7 +333,7 @@ describe("a second member", () => {
 });
 
 describe("watch", () => {
-  it("groups what was committed since the reader last looked, with what was there before", async () => {
+  it("groups the commits since the reader's last read, with the rows' earlier values", async () => {
     const { store, log } = aStore();
     const writer = store.lead(1);
     const stop = new AbortController();
@@ -356,7 +359,7 @@ describe("watch", () => {
     await expect(reader.next()).rejects.toThrow("enough");
   });
 
-  it("tells a reader that fell behind to look at everything again", async () => {
+  it("tells a reader that fell behind to rescan everything", async () => {
     const { store, log } = aStore();
     const writer = store.lead(1);
     const reader = store.watch({ max: 2 }, new AbortController().signal)[Symbol.asyncIterator]();

@@ -16,7 +16,7 @@ function count(steps: number): { readonly steps: Iterable<void>; readonly taken:
 }
 
 describe("long work", () => {
-  test("begins in the next turn, and takes so many steps a turn", async () => {
+  test("starts in the next turn, and takes a bounded number of steps per turn", async () => {
     const clock = new VirtualClock();
     const manual = new ManualTurns(clock);
     const turns = new Turns({ turnSteps: 3 }, { clock, nextTurn: manual.nextTurn });
@@ -31,7 +31,7 @@ describe("long work", () => {
     expect(seen).toEqual([0, 2, 5, 7]);
   });
 
-  test("gives way once its time is over, however few steps it took", async () => {
+  test("yields when its time is over, however few steps it took", async () => {
     const clock = new VirtualClock();
     let nowMs = 0;
     const manual = new ManualTurns(clock);
@@ -53,7 +53,7 @@ describe("long work", () => {
     }
   });
 
-  test("of several takes turns", async () => {
+  test("alternates with other long work", async () => {
     const clock = new VirtualClock();
     const manual = new ManualTurns(clock);
     const turns = new Turns({ turnSteps: 2 }, { clock, nextTurn: manual.nextTurn });
@@ -71,7 +71,7 @@ describe("long work", () => {
     }
   });
 
-  test("ends between two turns when it is told to", async () => {
+  test("stops between two turns when it is aborted", async () => {
     const clock = new VirtualClock();
     const manual = new ManualTurns(clock);
     const turns = new Turns({ turnSteps: 2 }, { clock, nextTurn: manual.nextTurn });

@@ -24,7 +24,7 @@ function someWatches(count: number) {
   return { watches, heard, turns, turn };
 }
 
-test("each watcher has a turn of its own, and none who has nothing to hear", async () => {
+test("each watcher with events gets a turn of its own, and the others get none", async () => {
   const { watches, heard, turns, turn } = someWatches(3);
   await turn();
   watches.committed(1, [change]);
@@ -35,7 +35,7 @@ test("each watcher has a turn of its own, and none who has nothing to hear", asy
   expect(heard).toEqual([1, 2]);
 });
 
-test("commits that come before its turn are heard in one", async () => {
+test("commits before a watcher's turn are delivered together", async () => {
   const { watches, heard, turns, turn } = someWatches(2);
   await turn();
   watches.committed(1, [change]);

@@ -7,7 +7,7 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const text = (read: Uint8Array | undefined): string | undefined => read && new TextDecoder().decode(read);
 
 export function diskContract(open: () => Disk): void {
-  test("a file holds what was written where it was written", async () => {
+  test("a file holds the written bytes at their offsets", async () => {
     const disk = open();
     const file = await disk.open("a", { create: true });
     await file.write(bytes("hello"), 0);
@@ -25,7 +25,7 @@ export function diskContract(open: () => Disk): void {
     expect(text(await disk.readFile("a"))).toBe("Jell\0\0");
   });
 
-  test("opening what is absent fails unless it is to be made; reading it gives nothing", async () => {
+  test("opening a missing file fails unless it is created, and reading it gives nothing", async () => {
     const disk = open();
     await expect(disk.open("none")).rejects.toMatchObject({ code: "ENOENT" });
     await expect(disk.open("no/folder", { create: true })).rejects.toMatchObject({ code: "ENOENT" });
@@ -42,7 +42,7 @@ export function diskContract(open: () => Disk): void {
     expect(text(await disk.readFile("a"))).toBe("kept");
   });
 
-  test("folders are made with those above them, listed sorted, and removed with all they hold", async () => {
+  test("folders are created with their parents, listed in order, and removed with their contents", async () => {
     const disk = open();
     await disk.makeFolder("x/y");
     await disk.makeFolder("x/y");
@@ -55,7 +55,7 @@ export function diskContract(open: () => Disk): void {
     expect(await disk.readFile("x/y/a")).toBeUndefined();
   });
 
-  test("a rename takes the other's place, and an open file stays what it was", async () => {
+  test("a rename replaces the target, and an open file keeps its content", async () => {
     const disk = open();
     const old = await disk.open("a", { create: true });
     await old.write(bytes("old"), 0);

@@ -52,7 +52,7 @@ export async function linkEnd({ raftId, credentials, calls, peers, log }: LinkEn
     ...calls,
   };
   const debug = (text: string, fields?: LogFields): void => {
-    if (text === "link to a manager stands") standing.push(Number(fields?.["raftId"]));
+    if (text === "connected to manager") standing.push(Number(fields?.["raftId"]));
   };
   const modules = { clock: systemClock, log: { ...(log ?? silentLog), debug } };
   const server = await testServer({ identity: sourceOf(credentials), bindings: [raftBinding(all, modules)] });

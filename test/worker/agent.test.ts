@@ -135,7 +135,7 @@ function aWorker(options: { readonly connects?: (tries: number) => Error | undef
 const { FAILED, RUNNING, SHUTDOWN } = TaskState;
 
 describe("an agent's session", () => {
-  test("opens with who the node is and what it holds, and beats every period", async () => {
+  test("opens with the node's description and held tasks, and sends a heartbeat every period", async () => {
     const { session, clock, states } = aWorker();
     const first = await session(1);
     expect(first.open).toMatchObject({
@@ -188,7 +188,7 @@ describe("an agent's session", () => {
     expect(statesOf(first)).toEqual([RUNNING, FAILED]);
   });
 
-  test("a gap in the assignments ends it, and the next one starts from what is held", async () => {
+  test("ends at a gap in the assignments, and the next session starts from the held tasks", async () => {
     const { session } = aWorker();
     const first = await session(1);
     first.welcome();
@@ -199,7 +199,7 @@ describe("an agent's session", () => {
     expect(second.open.tasks.map(({ id }) => id)).toEqual(["t1"]);
   });
 
-  test("ends when the leader leaves two beats unanswered", async () => {
+  test("ends when the leader leaves two heartbeats unanswered", async () => {
     const { session, clock } = aWorker();
     const first = await session(1);
     first.answersBeats = false;
@@ -210,7 +210,7 @@ describe("an agent's session", () => {
     expect(clock.monotonic() - welcomedMs).toBeLessThan(2_200);
   });
 
-  test("ends when nobody welcomes the node within 5 s", async () => {
+  test("ends when no welcome arrives within 5 s", async () => {
     const { session, clock } = aWorker();
     await session(1);
     const openedMs = clock.monotonic();
@@ -218,7 +218,7 @@ describe("an agent's session", () => {
     expect(clock.monotonic() - openedMs).toBeGreaterThanOrEqual(5_000);
   });
 
-  test("is tried again with growing waits, at most 3 s: a new leader's grace is 5 s", async () => {
+  test("is retried with growing delays of at most 3 s, within a new leader's grace period of 5 s", async () => {
     const { clock, connectedAtMs } = aWorker({ connects: () => new SwarmError("Unavailable", "nobody there") });
     await clock.advance(120_000);
     const waits = connectedAtMs.slice(1).map((at, index) => at - (connectedAtMs[index] ?? 0));
@@ -228,7 +228,7 @@ describe("an agent's session", () => {
     expect(waits.at(-1)).toBeGreaterThanOrEqual(1_500);
   });
 
-  test("follows a manager that does not lead to the one that does, but not round in circles", async () => {
+  test("follows a redirect to the leader, but not a redirect loop", async () => {
     const { session, clock, leaders, connectedAtMs } = aWorker();
     const first = await session(1);
     first.refuse(RefusalKind.NOT_LEADER, "10.0.0.2:2377");
@@ -306,7 +306,7 @@ describe("an agent's session", () => {
     await said;
   });
 
-  test("tells when the engine falls silent and when it is back, also when it opens", async () => {
+  test("reports when the engine falls silent and when it returns, also in its first message", async () => {
     const { session, clock, engine } = aWorker();
     const first = await session(1);
     first.welcome();
@@ -328,7 +328,7 @@ describe("an agent's session", () => {
     });
   });
 
-  test("an engine that is back between the opening of a session and its welcome is told of at the welcome", async () => {
+  test("reports at the welcome that the engine returned while the session was opening", async () => {
     const { session, clock, engine } = aWorker();
     const first = await session(1);
     first.welcome();

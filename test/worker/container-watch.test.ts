@@ -6,7 +6,7 @@ import { ContainerWatch } from "../../src/worker/container-watch.js";
 
 test.each([
   ["off: that is said already", true, []],
-  ["on and gives no events", false, ["events of the engine broke off"]],
+  ["on and gives no events", false, ["engine event stream interrupted"]],
 ])("an hour without events of an engine that is %s", async (_title, isSilent, expected) => {
   const clock = new VirtualClock();
   const lines: string[] = [];

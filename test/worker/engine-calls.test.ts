@@ -33,7 +33,7 @@ async function counting(failures: Partial<Record<keyof Engine, SwarmError>> = {}
   return { bench, calls, run };
 }
 
-test("a task takes three calls to start, and three to go", async () => {
+test("a task takes three calls to start, and three to be removed", async () => {
   const { bench, calls, run } = await counting();
   await run("busybox");
   expect(calls).toEqual({ pull: 1, create: 10, start: 10, inspect: 10 });

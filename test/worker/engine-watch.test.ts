@@ -34,7 +34,7 @@ test("an engine that cannot read its host's size any more keeps the size it had"
   expect(watch.info).toMatchObject(fake.read);
 });
 
-test("an engine describes itself every 20 s, and at once when it is suspected", async () => {
+test("an engine's info is read every 20 s, and at once when it seems unhealthy", async () => {
   const { clock, fake, watch } = await watched();
   await clock.advance(20_000);
   watch.suspect();
@@ -42,7 +42,7 @@ test("an engine describes itself every 20 s, and at once when it is suspected", 
   expect(fake.calls).toEqual(["info", "ping", "ping", "ping", "info", "info"]);
 });
 
-test("a ping finds a silent engine within 5 s, and a description ends the silence", async () => {
+test("a ping detects a silent engine within 5 s, and a successful info ends the outage", async () => {
   const { clock, fake, watch } = await watched();
   fake.isOff = true;
   await clock.advance(5_000);

@@ -10,7 +10,7 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 const contents = (report: StatusReport | undefined): string[] | undefined =>
   report?.tasks.map((task) => `${task.taskId}=${task.status?.state}`);
 
-test("gathers a turn's statuses in one report, then only the newest of each until that is acknowledged", async () => {
+test("batches a turn's statuses in one report, and keeps only each task's newest status until that is acknowledged", async () => {
   const reporter = new Reporter();
   const sent: StatusReport[] = [];
   reporter.attach((report) => sent.push(report));
@@ -28,7 +28,7 @@ test("gathers a turn's statuses in one report, then only the newest of each unti
   expect(contents(sent[1])).toEqual([`t1=${RUNNING}`]);
 });
 
-test("a new session hears everything again, acknowledged or not, but nothing of forgotten tasks", async () => {
+test("resends every status to a new session, except those of forgotten tasks", async () => {
   const reporter = new Reporter();
   reporter.attach(() => undefined);
   for (const id of ["t1", "t2", "t3"]) reporter.report(id, status(RUNNING));
@@ -53,7 +53,7 @@ test("a report stays below the size of a message", async () => {
   expect(sent.map(({ tasks }) => tasks.length)).toEqual([5, 5, 5, 5, 5, 5]);
 });
 
-test("a step waits a moment for the next one; what somebody acts on goes at once and takes it along", async () => {
+test("an intermediate state waits briefly for the next, and an urgent state is sent at once together with it", async () => {
   const clock = new VirtualClock();
   const reporter = new Reporter(clock);
   const sent: StatusReport[] = [];
@@ -72,7 +72,7 @@ test("a step waits a moment for the next one; what somebody acts on goes at once
   expect(contents(sent[1])).toEqual([`t1=${PREPARING}`, `t2=${RUNNING}`]);
 });
 
-test("a step that comes while a report is under way does not go with its acknowledgement, but in its time", async () => {
+test("an intermediate state that arrives during a report waits for its own delay, and not for the acknowledgement", async () => {
   const clock = new VirtualClock();
   const reporter = new Reporter(clock);
   const sent: StatusReport[] = [];
@@ -87,7 +87,7 @@ test("a step that comes while a report is under way does not go with its acknowl
   expect(contents(sent[1])).toEqual([`t2=${ACCEPTED}`]);
 });
 
-test("while more tasks are to start, RUNNING waits like a step, but a failure does not", async () => {
+test("while more tasks are starting, RUNNING is delayed like an intermediate state, but a failure is not", async () => {
   const clock = new VirtualClock();
   const reporter = new Reporter(clock);
   const sent: StatusReport[] = [];

@@ -54,16 +54,16 @@ const table: readonly { title: string; ends: readonly End[]; waits: readonly num
   },
 ];
 
-describe("an agent that comes again", () => {
+describe("an agent that reconnects", () => {
   test.each(table)("$title", ({ ends, waits }) => {
     expect(waitsAfter(ends)).toEqual(waits);
   });
 
-  test("spreads over half of each wait", () => {
+  test("adds jitter over half of each delay", () => {
     expect(waitsAfter(["failed", "failed", "leaderless"], earliest)).toEqual([50, 100, 50]);
   });
 
-  test("is more patient after a failure, not after an election", () => {
+  test("backs off after a failure, but not after an election", () => {
     const retry = new Retry();
     const patience = (end: SessionEnd, livedMs = 0): number => {
       retry.after(end, livedMs, latest);

@@ -21,7 +21,7 @@ function visitor(semaphore: Semaphore, order: number, entered: number[], signal 
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("lets in as many as it holds, then the lowest order first", async () => {
+test("admits callers up to its capacity, and then the lowest order first", async () => {
   const semaphore = new Semaphore(() => 2);
   const entered: number[] = [];
   const visitors = [5, 4, 9, 1, 3].map((order) => visitor(semaphore, order, entered));
@@ -34,7 +34,7 @@ test("lets in as many as it holds, then the lowest order first", async () => {
   expect(entered).toEqual([5, 4, 1, 3]);
 });
 
-test("a cancelled wait takes no place, and one inside is not thrown out", async () => {
+test("a cancelled wait takes no permit, and an admitted caller is not evicted", async () => {
   const semaphore = new Semaphore(() => 1);
   const entered: number[] = [];
   const abort = new AbortController();
@@ -53,7 +53,7 @@ test("a cancelled wait takes no place, and one inside is not thrown out", async 
   await next.left;
 });
 
-test("a failure inside frees the place", async () => {
+test("a failure inside releases the permit", async () => {
   const semaphore = new Semaphore(() => 1);
   await expect(semaphore.run(1, () => Promise.reject(new Error("no")), never)).rejects.toThrow("no");
   expect(await semaphore.run(2, () => Promise.resolve("in"), never)).toBe("in");

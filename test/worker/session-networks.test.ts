@@ -3,7 +3,7 @@ import { AgentOpen, type ManagerMessage, NetworkPart } from "../../src/gen/skep/
 import { VirtualClock } from "../../src/sim/time.js";
 import { AgentSession, type SessionEvents } from "../../src/worker/session.js";
 
-test("a network change in several messages is taken in whole or not at all", async () => {
+test("a network change in several messages is applied completely or not at all", async () => {
   const parts = ["a", "b", "c"].map((networkId) => NetworkPart.fromPartial({ networkId }));
   async function* messages(): AsyncGenerator<ManagerMessage> {
     for (const [at, part] of parts.entries()) {

@@ -27,7 +27,7 @@ const removal: ManagerMessage = {
 };
 
 describe("a session in which nothing can be sent", () => {
-  test("ends with what the manager said, not with the failure to send", async () => {
+  test("ends with the manager's error, and not with the failure to send", async () => {
     const session = sessionThatHears(async function* () {
       yield removal;
     });
@@ -45,15 +45,15 @@ describe("a session in which nothing can be sent", () => {
   });
 });
 
-describe("beats without an answer", () => {
-  test("end the session after two periods and a last look", async () => {
+describe("unanswered heartbeats", () => {
+  test("end the session after two periods and a final check", async () => {
     const { clock, beatsAtMs, endedAtMs } = aSession();
     await clock.advance(10_000);
     expect(beatsAtMs).toEqual([0, 1_000]);
     expect(endedAtMs()).toBe(2_100);
   });
 
-  test("are answered by whatever the manager says", async () => {
+  test("count as answered by any message from the manager", async () => {
     const { clock, say, endedAtMs } = aSession();
     for (let at = 0; at < 5; at += 1) {
       await clock.advance(1_500);
@@ -64,7 +64,7 @@ describe("beats without an answer", () => {
     expect(endedAtMs()).toBeGreaterThan(9_000);
   });
 
-  test("end nothing when what waited in the socket is read in the last look", async () => {
+  test("do not end the session if the final check finds data in the socket", async () => {
     const { clock, say, beatsAtMs, endedAtMs } = aSession();
     await clock.advance(2_050);
     say({ $case: "heartbeat", value: { number: 2 } });

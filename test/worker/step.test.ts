@@ -286,7 +286,7 @@ describe("the next step of a task", () => {
     expect(nextStep(input)).toEqual(step);
   });
 
-  test("a reported state never falls, whatever is seen", () => {
+  test("a reported state never moves backwards, whatever is observed", () => {
     const seen = [
       unknown,
       absent,

@@ -38,7 +38,7 @@ const seen =
     });
 
 describe("a task's life", () => {
-  test("goes through Docker's states in Docker's words", async () => {
+  test("goes through Docker's states with Docker's messages", async () => {
     const bench = await Bench.start({ embedded: { pullMs: 100, createMs: 50, startMs: 100 } });
     await bench.assign(task("t1"));
     await bench.until(RUNNING, "t1");
@@ -115,7 +115,7 @@ describe("a task's life", () => {
     expect((await bench.state.load()).tasks).toEqual([]);
   });
 
-  test("that is to be deleted needs no second word: its container goes once it stopped", async () => {
+  test("that is to be deleted loses its container once it has stopped, without a second message", async () => {
     const bench = await Bench.start();
     await bench.assign(task("t1"));
     await bench.until(RUNNING, "t1");
@@ -125,7 +125,7 @@ describe("a task's life", () => {
     expect(bench.engine.machines).toEqual([]);
   });
 
-  test("never begun is shut down without a container", async () => {
+  test("that never started is shut down without a container", async () => {
     const bench = await Bench.start({ embedded: { pullMs: 60_000 } });
     await bench.assign(task("t1"));
     await bench.clock.advance(1_000);
@@ -146,7 +146,7 @@ describe("a task's life", () => {
     expect(bench.clock.monotonic()).toBeLessThan(4_000);
   });
 
-  test("that ended does not run again, whoever starts it", async () => {
+  test("that ended does not run again, even if somebody starts its container", async () => {
     const bench = await Bench.start();
     await bench.assign(task("t1", "exit=1@1s"));
     await bench.until(FAILED, "t1");
@@ -156,7 +156,7 @@ describe("a task's life", () => {
     expect(bench.containers("running")).toEqual([]);
   });
 
-  test("tells where its ports really are", async () => {
+  test("reports its actual ports", async () => {
     const bench = await Bench.start();
     const ports = [{ targetPort: 80, publishMode: 1 as const }];
     await bench.assign(task("t1", "", { endpoint: { ports } }));
@@ -206,7 +206,7 @@ describe("many tasks", () => {
 });
 
 describe("whose container", () => {
-  test("one that is there already under the task's name and id is adopted (W1)", async () => {
+  test("an existing container with the task's name and id is adopted (W1)", async () => {
     const bench = await Bench.start();
     bench.engine.addImage("busybox");
     bench.engine.loseAnswers(1);
@@ -228,7 +228,7 @@ describe("whose container", () => {
     expect(bench.engine.machines.map(({ name }) => name)).toEqual(["committed"]);
   });
 
-  test("a name taken by somebody else's container rejects the task in the engine's words", async () => {
+  test("a name that a foreign container holds rejects the task with the engine's message", async () => {
     const bench = await Bench.start();
     bench.engine.addImage("busybox");
     await bench.engine.create(
@@ -282,7 +282,7 @@ describe("whose container", () => {
     expect(bench.engine.machines.map(({ id }) => id)).toEqual(before);
   });
 
-  test("a task after whose start the engine died twice is not started again; one that ran long before is", async () => {
+  test("a task is not restarted if the engine died twice right after its start, unless it had run for long", async () => {
     const bench = await Bench.start();
     await bench.assign(task("old"));
     await bench.until(RUNNING, "old");
@@ -300,7 +300,7 @@ describe("whose container", () => {
     expect(bench.statuses.get("bad")).toMatchObject({ state: FAILED, err: engineDiedTwice });
   });
 
-  test("what ends by itself while the engine is away has ended", async () => {
+  test("a container that exits by itself while the engine is away counts as ended", async () => {
     const bench = await Bench.start();
     await bench.assign(task("t1", "exit=0@5s"), task("t2", "exit=3@5s"));
     await bench.until(RUNNING, "t1", "t2");
@@ -312,7 +312,7 @@ describe("whose container", () => {
     expect(bench.told).toContain("t2 FAILED started task: non-zero exit (3)");
   });
 
-  test("without a leader nothing is begun, stopped or removed (W3)", async () => {
+  test("without a leader no container is started, stopped or removed (W3)", async () => {
     const first = await Bench.start({ embedded: { startMs: 5_000 } });
     await first.assign(task("t1"), task("t2"));
     await first.clock.advance(1_000);
@@ -325,7 +325,7 @@ describe("whose container", () => {
     await second.until(RUNNING, "t1", "t2");
   });
 
-  test("containers nobody knows are kept until a leader's whole set, then stopped and removed (W4)", async () => {
+  test("unknown containers are kept until a leader's full set, and then stopped and removed (W4)", async () => {
     const first = await Bench.start();
     await first.assign(task("t1"), task("t2"));
     await first.until(RUNNING, "t1", "t2");
@@ -352,7 +352,7 @@ describe("whose container", () => {
     expect(mine.containers("running")).toEqual(["web.1.x1"]);
   });
 
-  test("after a reboot what ran is started again: at once by a leader's word, else by itself after a while", async () => {
+  test("after a reboot tasks restart at once on a leader's assignment, or else by themselves after a while", async () => {
     for (const hasLeader of [true, false]) {
       const first = await Bench.start();
       await first.assign(task("t1"), task("t2"));
@@ -424,7 +424,7 @@ describe("whose container", () => {
     expect(bench.engine.machines).toEqual([]);
   });
 
-  test("a node that leaves begins nothing more, whatever a leader that has not heard of it assigns", async () => {
+  test("a node that is leaving starts nothing, even if an uninformed leader assigns tasks", async () => {
     const bench = await Bench.start();
     await bench.assign(task("t1"));
     await bench.until(RUNNING, "t1");
@@ -434,7 +434,7 @@ describe("whose container", () => {
     expect(bench.engine.machines).toEqual([]);
   });
 
-  test("a node that dies as it leaves, and is still a member, begins no task a second time", async () => {
+  test("a node that dies while leaving, and is still a member, starts no task a second time", async () => {
     const bench = await Bench.start();
     await bench.assign(task("t1"));
     await bench.until(RUNNING, "t1");
@@ -449,8 +449,8 @@ describe("whose container", () => {
   });
 });
 
-describe("the node's memory", () => {
-  test("hears of a status before any leader does (W2)", async () => {
+describe("the node's stored state", () => {
+  test("gets a status before any leader does (W2)", async () => {
     const memory = new MemoryState();
     let release = (): void => {};
     const state: LocalState = {
@@ -474,7 +474,7 @@ describe("the node's memory", () => {
     expect(bench.told).toEqual(["t1 ACCEPTED accepted"]);
   });
 
-  test("that cannot be written for an hour: tasks run all the same, and are told of once it can", async () => {
+  test("can be unwritable for an hour: tasks still run, and are reported once it is writable", async () => {
     const memory = new MemoryState();
     let isFull = false;
     const state: LocalState = {
@@ -509,7 +509,7 @@ describe("an engine that is away", () => {
     expect(bench.engine.machines).toHaveLength(3);
   });
 
-  test("and lost the answer to anything: still one container each", async () => {
+  test("and lost any of its answers leaves one container for each task", async () => {
     const bench = await Bench.start();
     bench.engine.addImage("busybox");
     bench.engine.loseAnswers(9);
@@ -518,7 +518,7 @@ describe("an engine that is away", () => {
     expect(bench.engine.machines).toHaveLength(3);
   });
 
-  test("a death whose event was lost is found by the sweep", async () => {
+  test("an exit whose event was lost is found by the sweep", async () => {
     const silent = seen((engine) => ({
       events: (labels, signal) => {
         const events = engine.events(labels, signal);
@@ -539,7 +539,7 @@ describe("an engine that is away", () => {
 });
 
 describe("images", () => {
-  test("the registry's words reject a task whose image is nowhere", async () => {
+  test("a task whose image exists nowhere is rejected with the registry's message", async () => {
     const bench = await Bench.start();
     await bench.assign(task("t1", "", { spec: { container: { image: "missing/app:1" } } }));
     await bench.until(REJECTED, "t1");
@@ -548,7 +548,7 @@ describe("images", () => {
     );
   });
 
-  test("a failed pull does not matter while the image is here", async () => {
+  test("a failed pull does not matter if the image is local", async () => {
     const bench = await Bench.start();
     bench.engine.addImage("busybox");
     bench.engine.failPull("busybox", { message: "no such host" });
@@ -557,7 +557,7 @@ describe("images", () => {
     expect(bench.clock.monotonic()).toBe(0);
   });
 
-  test("tasks of one update share one pull, and its progress is told", async () => {
+  test("tasks of one update share one pull, and its progress is reported", async () => {
     let pullsTotal = 0;
     const counting = seen((engine) => ({
       pull: (...args) => {
@@ -578,7 +578,7 @@ describe("images", () => {
     expect(pullsTotal).toBe(2);
   });
 
-  test("pulls that no task waits for any more end, and leave their places to others", async () => {
+  test("a pull that no task waits for is cancelled, and frees its slot", async () => {
     const bench = await Bench.start();
     const stuck = ["a", "b", "c"].map((name) => `stuck/${name}`);
     for (const image of stuck) bench.engine.failPull(image, { hangs: true });
@@ -605,7 +605,7 @@ describe("images", () => {
     expect(bench.clock.monotonic()).toBe(22_000);
   });
 
-  test("a digest that is here and an image id are never pulled", async () => {
+  test("a local digest and an image id are never pulled", async () => {
     const refusing = seen(() => ({ pull: () => Promise.reject(new SwarmError("Internal", "pulled")) }));
     const bench = await Bench.start({ seenAs: refusing });
     const pinned = `busybox@sha256:${"a".repeat(64)}`;

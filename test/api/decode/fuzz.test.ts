@@ -92,7 +92,7 @@ const weird = fc.letrec((tie) => ({
   ),
 })).value;
 
-describe("whatever comes in", () => {
+describe("arbitrary input", () => {
   test("JSON is read exactly as JSON.parse reads it, or refused", () => {
     fc.assert(
       fc.property(anyText, (text) => {
@@ -243,7 +243,7 @@ const specs = some<unknown>({
   }),
 });
 
-test("a spec that is shown and sent back is the same spec: no task is replaced for having been looked at", () => {
+test("a spec that is inspected and sent back is unchanged, so no task is replaced", () => {
   fc.assert(
     fc.property(specs, (json) => {
       // Every kind of task needs a container, but the random input may lack it.

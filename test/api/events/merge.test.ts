@@ -15,8 +15,8 @@ function queues(count: number): Queue<object>[] {
   return Array.from({ length: count }, (_, at) => new Queue<object>(`source ${at}`, eventsCount));
 }
 
-describe("several streams as one", () => {
-  test("gives what any of them has, and ends with the last", async () => {
+describe("merged streams", () => {
+  test("yield the items of every stream, and end with the last stream", async () => {
     const [one, two] = queues(2);
     const read = all(merge([one, two] as AsyncIterable<object>[], new AbortController().signal));
     one?.push({ n: 1 });
@@ -27,7 +27,7 @@ describe("several streams as one", () => {
     expect(await read).toEqual([{ n: 1 }, { n: 2 }]);
   });
 
-  test("one that fails ends all; so does the signal", async () => {
+  test("all end when one stream fails or the signal aborts", async () => {
     const [one, two, three] = queues(3);
     const failing = all(merge([one, two] as AsyncIterable<object>[], new AbortController().signal));
     one?.end(new Error("the engine is gone"));
@@ -40,7 +40,7 @@ describe("several streams as one", () => {
     expect(await reading).toEqual([{ n: 3 }]);
   });
 
-  test("keeps nothing of what was read, however long another one is silent", async () => {
+  test("keep no delivered item in memory while another stream is silent", async () => {
     const [busy, silent] = queues(2);
     const end = new AbortController();
     const stream = merge([busy, silent] as AsyncIterable<object>[], end.signal);

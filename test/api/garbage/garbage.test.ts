@@ -27,7 +27,7 @@ interface Row {
   readonly message: string;
 }
 
-describe("garbage in", () => {
+describe("invalid input", () => {
   let fixture: Fixture;
   let outside: Fixture;
   const rows: Row[] = [];
@@ -44,14 +44,14 @@ describe("garbage in", () => {
   });
   afterAll(() => Promise.all([fixture.close(), outside.close()]));
 
-  test("is answered as garbage.md says, more than a hundred times", () => {
+  test("gets the answers in garbage.md, which has more than a hundred cases", () => {
     const text = introduction + rows.map(line).join("");
     if (process.env["SKEP_WRITE_DOCS"]) writeFileSync(page, text);
     expect(text).toBe(readFileSync(page, "utf8"));
     expect(rows.length).toBeGreaterThan(100);
   });
 
-  test("is refused with a status of refusal and a message for a person", () => {
+  test("is refused with an error status and a readable message", () => {
     for (const { each, status, message } of rows) {
       const what = `${each.kind}: ${each.what}`;
       expect(status, what).toBeGreaterThanOrEqual(400);
@@ -60,7 +60,7 @@ describe("garbage in", () => {
     }
   });
 
-  test("leaves nothing behind", async () => {
+  test("changes nothing", async () => {
     expect(fixture.store.table("service").size).toBe(1);
     expect(fixture.node.calls).toEqual([]);
     expect(outside.node.calls).toEqual([]);

@@ -24,7 +24,7 @@ if (recordFrom) {
     writeFileSync(file, `${JSON.stringify(answers, null, 1)}\n`);
   });
 } else {
-  describe("as Docker 20.10 answered", () => {
+  describe("the answers match those of Docker 20.10", () => {
     let fixture: Fixture;
     // Skep's default heartbeat is 1 s, and its swarm has a data policy.
     const text = readFileSync(file, "utf8")

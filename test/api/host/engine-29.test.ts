@@ -30,11 +30,11 @@ describe("with Engine 29", () => {
     });
   }
 
-  test("clients that want API 1.44 or newer, as `docker` 29.0 does, are told of one that they take", async () => {
+  test("a client that needs API 1.44 or newer, such as `docker` 29.0, is offered such a version", async () => {
     expect((await fixture.ask("HEAD", "/_ping")).headers).toMatchObject({ "api-version": "1.52" });
   });
 
-  test("what it refuses for another reason is refused in its words", async () => {
+  test("other errors of the engine keep the engine's message", async () => {
     const reply = await fixture.ask(
       "GET",
       "/v1.50/events?since=1&until=2&filters=%7B%22scope%22%3A%5B%22local%22%5D%2C%22type%22%3A%5B%22odd%22%5D%7D",

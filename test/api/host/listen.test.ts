@@ -25,13 +25,13 @@ const modules = {
   insight: async () => createInsight(async () => undefined),
 };
 
-test("the unix socket is for its owner and its group", async () => {
+test("only the owner and the group can use the unix socket", async () => {
   const fixture = await apiFixture();
   expect(statSync(fixture.socketPath).mode & 0o777).toBe(0o660);
   await fixture.close();
 });
 
-test("a path that cannot be had is refused, and nothing is left listening", async () => {
+test("an unusable socket path is refused, and no listener stays open", async () => {
   const folder = mkdtempSync(join(tmpdir(), "skep-listen-"));
   const good = join(folder, "a.sock");
   const server = createApiServer(
@@ -49,7 +49,7 @@ test("a path that cannot be had is refused, and nothing is left listening", asyn
   rmSync(folder, { recursive: true });
 });
 
-test("requests wait until the node knows its place", async () => {
+test("requests wait until the node has loaded its membership", async () => {
   const folder = mkdtempSync(join(tmpdir(), "skep-listen-"));
   const path = join(folder, "api.sock");
   let open = (): void => {};
@@ -79,7 +79,7 @@ describe(...needs(["openssl"], "TLS"), () => {
   const file = (name: string): string => readFileSync(join(folder, name), "utf8");
   const openssl = (...args: string[]): void => void execFileSync("openssl", args, { cwd: folder, stdio: "ignore" });
 
-  test("asks for a certificate of its authority and refuses others", async () => {
+  test("requires a client certificate from its CA, and refuses other certificates", async () => {
     openssl(
       "req",
       "-x509",
@@ -152,7 +152,7 @@ describe(...needs(["openssl"], "TLS"), () => {
   });
 });
 
-test("an engine inside this process is asked through its handler", async () => {
+test("an in-process engine is called through its handler", async () => {
   const asked: HandlerRequest[] = [];
   const fixture = await apiFixture({
     engine: {

@@ -142,7 +142,7 @@ describe("passing through to the engine", () => {
 
   const last = (): Seen | undefined => engine.seen.findLast((seen) => seen.url !== "/_ping");
 
-  test("method, path, query, headers and answer are as they came", async () => {
+  test("method, path, query, headers and answer pass unchanged", async () => {
     const reply = await fixture.ask("PUT", "/v1.40/containers/x/archive?path=%2Ftmp&a=b+c", "data", { "X-Mine": "1" });
     expect(reply).toMatchObject({ status: 200, text: "took 4" });
     expect(reply.headers).toMatchObject({ "x-odd": "one", "content-type": "application/odd" });
@@ -150,7 +150,7 @@ describe("passing through to the engine", () => {
     expect(last()?.headers).toMatchObject({ "x-mine": "1", "content-length": "4" });
   });
 
-  test("a version above the engine's becomes the engine's", async () => {
+  test("an API version above the engine's is lowered to the engine's", async () => {
     await fixture.ask("GET", "/_ping");
     await fixture.ask("GET", "/v1.50/containers/json?all=1");
     expect(last()?.url).toBe("/v1.41/containers/json?all=1");
@@ -158,7 +158,7 @@ describe("passing through to the engine", () => {
     expect(last()?.url).toBe("/containers/json");
   });
 
-  test("16 MB up arrive, of known length and in chunks", async () => {
+  test("a 16 MB upload arrives, with a known length and in chunks", async () => {
     const upload = (headers: Record<string, string>): Promise<string> =>
       new Promise((resolve, reject) => {
         const outgoing = httpRequest(
@@ -185,7 +185,7 @@ describe("passing through to the engine", () => {
     expect(await upload({ "Transfer-Encoding": "chunked" })).toBe(`took ${16 << 20}`);
   });
 
-  test("a reader that is slow slows the engine down", async () => {
+  test("a slow reader slows the engine down", async () => {
     const outgoing = httpRequest({ socketPath: fixture.socketPath, path: "/containers/x/endless" });
     outgoing.end();
     const [incoming] = (await once(outgoing, "response")) as [IncomingMessage];
@@ -198,14 +198,14 @@ describe("passing through to the engine", () => {
     incoming.destroy();
   });
 
-  test("what the engine refuses is refused in its words", async () => {
+  test("an error of the engine keeps the engine's message", async () => {
     expect(await fixture.ask("POST", "/images/refuse", "x".repeat(100_000))).toMatchObject({
       status: 400,
       text: '{"message":"no"}\n',
     });
   });
 
-  test("a refusal that comes before the upload has been read arrives, also at a client that sends it all first", async () => {
+  test("an early error reaches a client that sends its whole upload first", async () => {
     for (let time = 0; time < 5; time++) {
       const socket = connect({ path: fixture.socketPath });
       let text = "";
@@ -237,7 +237,7 @@ describe("passing through to the engine", () => {
     expect(last()).toMatchObject({ method: "POST", url: "/v1.41/exec/e/start" });
   });
 
-  test("an upgrade of a path of ours is answered as if none had been offered", async () => {
+  test("a route of Skep ignores an offer to upgrade the connection", async () => {
     const reply = await fixture.ask("GET", "/nodes/h2", undefined, {
       Connection: "Upgrade, HTTP2-Settings",
       Upgrade: "h2c",
@@ -245,7 +245,7 @@ describe("passing through to the engine", () => {
     expect(reply).toMatchObject({ status: 200, json: { Description: { Hostname: "h2" } } });
   });
 
-  test("/info, /version and /_ping are the engine's with our part put in", async () => {
+  test("/info, /version and /_ping add Skep's fields to the engine's answer", async () => {
     const info = await fixture.ask("GET", "/v1.50/info");
     expect(info.json).toMatchObject({
       ID: "E",
@@ -313,8 +313,8 @@ describe("passing through to the engine", () => {
   });
 });
 
-describe("with an engine that is gone", () => {
-  test("its paths say so and name the socket; ours answer", async () => {
+describe("without an engine", () => {
+  test("the engine's routes fail and name the socket, and the swarm's routes still answer", async () => {
     const fixture = await apiFixture();
     const reply = await fixture.ask("GET", "/containers/json");
     expect(reply.status).toBe(503);
@@ -326,7 +326,7 @@ describe("with an engine that is gone", () => {
     await fixture.close();
   });
 
-  test("/info waits a second for an engine that does not answer, no longer", async () => {
+  test("/info waits at most one second for a silent engine", async () => {
     const silent = createServer(() => undefined);
     const folder = mkdtempSync(join(tmpdir(), "skep-silent-"));
     const path = join(folder, "docker.sock");

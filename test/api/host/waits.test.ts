@@ -28,7 +28,7 @@ function say(text: string): Promise<{ readonly answer: string; readonly tookMs: 
 
 const head = "POST /services/create HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n";
 
-describe("a client that says no more is not waited for", () => {
+describe("the server times out a client that stops sending", () => {
   test.each<[what: string, text: string, answer: RegExp]>([
     ["nothing at all", "", /^(HTTP\/1.1 408 |$)/],
     ["half a head", "GET /_ping HTTP/1.1\r\nHost:", /^HTTP\/1.1 408 /],

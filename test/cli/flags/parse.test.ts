@@ -37,7 +37,7 @@ describe("flags as pflag reads them", () => {
     expect(parse(line)).toEqual({ values, args, help: false });
   });
 
-  it("ends at the image when asked to: what follows is the container's", () => {
+  it("stop at the image when asked to, and leave the rest to the container", () => {
     expect(parse("-d image --name x -q", true)).toEqual({
       values: { detach: true },
       args: ["image", "--name", "x", "-q"],

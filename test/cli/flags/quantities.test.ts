@@ -18,7 +18,7 @@ describe("durations", () => {
     expect(parseDuration(text)).toBe(nanoseconds);
   });
 
-  it.each(["", "s", "1", "1x", "-", "1s1", "1.2.3s", "1 s", "1d", "9999999999h"])("%j is none", (text) => {
+  it.each(["", "s", "1", "1x", "-", "1s1", "1.2.3s", "1 s", "1d", "9999999999h"])("%j is invalid", (text) => {
     expect(() => parseDuration(text)).toThrow(/^time: /);
   });
 
@@ -69,6 +69,6 @@ it.each([
   expect(parseNanoCpus(text)).toBe(nanos);
 });
 
-it.each(["", ".", "1/0", "1e9999", "0x1", "NaN"])("%j is no part of a CPU", (text) => {
+it.each(["", ".", "1/0", "1e9999", "0x1", "NaN"])("%j is not a valid number of CPUs", (text) => {
   expect(() => parseNanoCpus(text)).toThrow("failed to parse");
 });

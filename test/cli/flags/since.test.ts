@@ -22,7 +22,7 @@ const verbs = [
 ];
 
 describe("the API version that a flag needs", () => {
-  it.each(Object.keys(stock))("%s: as docker has it", (path) => {
+  it.each(Object.keys(stock))("%s: matches docker", (path) => {
     const flags = Object.keys(verbs.find((each) => each.path === path)?.verb.flags ?? {});
     const lowest = stock[path]?.["(command)"];
     expect(commandSince(path)).toBe(lowest);
@@ -31,7 +31,7 @@ describe("the API version that a flag needs", () => {
     expect(Object.fromEntries(ours)).toEqual(Object.fromEntries(theirs));
   });
 
-  it("has an answer for every flag that docker gives one for", () => {
+  it("is known for every flag that docker gives a version for", () => {
     expect(Object.values(stock).flatMap((flags) => Object.keys(flags)).length).toBeGreaterThan(100);
   });
 });
@@ -56,7 +56,7 @@ describe("a daemon of an older API", () => {
   }
   const score = ["service", "create", "--detach", "--no-resolve-image", "--oom-score-adj", "-500", "nginx"];
 
-  it("is asked nothing: the flags are named, a line each", async () => {
+  it("gets no request, and each unsupported flag is named on its own line", async () => {
     const words = (flag: string, since: string, is: string) =>
       `"--${flag}" requires API version ${since}, but the Docker daemon API version is ${is}\n`;
     expect(await run(score, "1.41")).toEqual({ exit: 1, err: words("oom-score-adj", "1.46", "1.41"), calls: [] });
@@ -71,14 +71,14 @@ describe("a daemon of an older API", () => {
     });
   });
 
-  it("a whole command that it does not know", async () => {
+  it("refuses a command that it does not know", async () => {
     expect(await run(["service", "rollback", "web"], "1.30")).toMatchObject({
       exit: 1,
       err: "requires API version 1.31, but the Docker daemon API version is 1.30\n",
     });
   });
 
-  it("one that is new enough gets the flag", async () => {
+  it("gets the flag if it is new enough", async () => {
     expect(await run(score, "1.46")).toMatchObject({ exit: 0, calls: ["POST /v1.46/services/create"] });
   });
 });

@@ -62,39 +62,36 @@ describe("a service that cannot converge", () => {
     ["rollback", "web"],
     ["create", "--no-resolve-image", "nginx"],
     ["update", "--quiet", "--force", "web"],
-  ])(
-    "service %s %s tells after five seconds what explain knows, and ends with 1 after five minutes",
-    async (...args) => {
-      const world = play(stuck);
-      expect(await runCli(["service", ...args], world)).toBe(1);
-      const [told = "", ended] = world
-        .err()
-        .split("Press Ctrl-C to stop waiting. The operation continues in the background.\n");
-      expect(told).toContain(
-        `web: 2 of 3 tasks running, 1 waiting.\nweb.3 has been waiting in the scheduler since 12:00:00 UTC`,
-      );
-      expect(told).toContain(`${port}.\nPossible fix: 'skep service scale web=2'.\n`);
-      expect(ended).toMatch(
-        /^(?:web: )?service (web|service1) has not converged, and has made no progress for 5 minutes\.\nOperation continuing in background\.\nUse `skep service explain (web|service1)` to see why\.\n$/,
-      );
-      expect(world.elapsedMs()).toBeGreaterThanOrEqual(stallLimitMs);
-      expect(world.elapsedMs()).toBeLessThan(stallLimitMs + 2000);
-    },
-  );
+  ])("service %s %s explains the cause after five seconds, and exits with 1 after five minutes", async (...args) => {
+    const world = play(stuck);
+    expect(await runCli(["service", ...args], world)).toBe(1);
+    const [told = "", ended] = world
+      .err()
+      .split("Press Ctrl-C to stop waiting. The operation continues in the background.\n");
+    expect(told).toContain(
+      `web: 2 of 3 tasks running, 1 waiting.\nweb.3 has been waiting in the scheduler since 12:00:00 UTC`,
+    );
+    expect(told).toContain(`${port}.\nPossible fix: 'skep service scale web=2'.\n`);
+    expect(ended).toMatch(
+      /^(?:web: )?service (web|service1) has not converged, and has made no progress for 5 minutes\.\nOperation continuing in background\.\nUse `skep service explain (web|service1)` to see why\.\n$/,
+    );
+    expect(world.elapsedMs()).toBeGreaterThanOrEqual(stallLimitMs);
+    expect(world.elapsedMs()).toBeLessThan(stallLimitMs + 2000);
+  });
 
-  it("tells another cause when there is one, and none twice", async () => {
+  it("prints each new cause once", async () => {
     const world = play({ ...stuck, why: (elapsedMs) => (elapsedMs < 30_000 ? port : "insufficient resources") });
     expect(await runCli(["service", "scale", "web=3"], world)).toBe(1);
     expect(world.err().match(/ago\): [^(.]*/g)).toHaveLength(2);
   });
 
-  it("ends also where nobody can explain", async () => {
+  it("also ends when no manager can explain", async () => {
     const world = play({ tasks: stuck.tasks });
     expect(await runCli(["service", "scale", "web=3"], world)).toBe(1);
     expect(world.err()).toMatch(/^web: service web has not converged/);
   });
 
-  it("tells nothing when a task starts within seconds", async () => {
+  it("prints no cause when a task starts within seconds", async () => {
     const world = play({ ...stuck, tasks: (elapsedMs) => third(elapsedMs < 4000 ? "pending" : "running") });
     expect(await runCli(["service", "scale", "web=3"], world)).toBe(0);
     expect(world.err()).toBe("");

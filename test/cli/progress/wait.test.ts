@@ -42,7 +42,7 @@ const all = (state: TaskState): Task[] => [1, 2, 3].map((slot) => aTask(slot, st
 const update = ["service", "update", "--force", "web"];
 
 describe("waiting for a service to converge", () => {
-  it("tells what changes, then verifies, then says so in docker's words", async () => {
+  it("prints the progress, verifies, and ends with docker's message", async () => {
     const world = play([{ tasks: [] }, { tasks: all("preparing") }, { tasks: all("running") }]);
     expect(await runCli(update, world)).toBe(0);
     expect(world.out()).toBe(
@@ -114,7 +114,7 @@ describe("waiting for a service to converge", () => {
     expect(world.out().match(/due to x/g)).toHaveLength(1);
   });
 
-  it("tells after a second what a task waits for, and not again every second", async () => {
+  it("prints after a second why a task waits, and does not repeat it", async () => {
     const pending = aTask(1, "pending");
     const stuck = { ...pending, Status: { ...pending.Status, Err: "no suitable node (x)" } };
     const world = play([...Array.from({ length: 20 }, () => ({ tasks: [stuck] })), { tasks: all("running") }]);
@@ -125,7 +125,7 @@ describe("waiting for a service to converge", () => {
     ]);
   });
 
-  it("leaves it to go on at Ctrl-C, and exits 0", async () => {
+  it("leaves the operation running at Ctrl-C, and exits 0", async () => {
     const world = play([{ tasks: [] }], { onLook: (look) => look === 3 && world.interrupt() });
     expect(await runCli(update, world)).toBe(0);
     expect(world.out()).toBe(
@@ -133,7 +133,7 @@ describe("waiting for a service to converge", () => {
     );
   });
 
-  it("outlives an election, and says what it waits for", async () => {
+  it("survives an election, and says what it waits for", async () => {
     const trouble = { status: 500, message: "rpc error: The swarm does not have a leader." };
     const world = play([{ tasks: [] }, { tasks: [], trouble }, { tasks: [], trouble }, { tasks: all("running") }]);
     expect(await runCli(update, world)).toBe(0);
@@ -154,7 +154,7 @@ describe("waiting for a service to converge", () => {
     expect(world.err()).toBe("Error response from daemon: service service1 not found\n");
   });
 
-  it.each([["--detach"], ["-d"], ["--detach=true"]])("does not look at all with %s", async (flag) => {
+  it.each([["--detach"], ["-d"], ["--detach=true"]])("does not poll with %s", async (flag) => {
     const world = play([{ tasks: [] }]);
     expect(await runCli(["service", "update", flag, "--force", "web"], world)).toBe(0);
     expect(world.out()).toBe("web\n");
@@ -167,7 +167,7 @@ describe("waiting for a service to converge", () => {
     expect(world.elapsedMs()).toBe(1200);
   });
 
-  it("draws bars over one another on a terminal, and the seconds of a wait", async () => {
+  it("redraws the bars in place on a terminal, with the seconds of a wait", async () => {
     const waiting = aTask(3, "pending", {
       Wait: { Stage: "scheduler", Reason: "no suitable node", Since: "2026-11-20T12:00:00Z" },
     });

@@ -80,7 +80,7 @@ test("v lists the homes of volumes by name, and escape returns", async () => {
   expect(shown(filled, after(filled, ["v", "escape"]))).toBe(shown(filled, firstState));
 });
 
-test("a log stands still while the user scrolls, and follows again at its end", async () => {
+test("a log stops following while the user scrolls, and follows again at its end", async () => {
   const board = await boardOf("web");
   const from = (first: number) => ({
     loaded: {

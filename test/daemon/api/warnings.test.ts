@@ -26,7 +26,7 @@ test("the warning says that containers run only when the engine runs them", asyn
   expect(await said(rebooted)).toBe("It runs 1 of 2 tasks: web.2 has ended.");
 });
 
-test("a silent engine gives no promise, and a long list is cut", () => {
+test("the warning promises nothing for a silent engine, and truncates a long list", () => {
   expect(noSessionText(undefined)).toContain("Its engine does not say which containers run.");
   const notRunning = Array.from({ length: 12 }, (_, n) => ({ id: `t${n}`, name: `web.${n}`, reason: "has ended" }));
   expect(noSessionText({ running: 0, notRunning })).toMatch(/0 of 12 tasks: web\.0 has ended, .* and 2 more\.$/);

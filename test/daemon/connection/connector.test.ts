@@ -46,7 +46,7 @@ function aConnector(
 }
 
 describe("an agent looks for its leader", () => {
-  test("among the managers it knows, until one answers; who failed is asked last from then on", async () => {
+  test("among the known managers until one answers, and tries a failed manager last afterwards", async () => {
     const { connector, connect, down } = aConnector(["a", "b", "c"]);
     down.add("a");
     expect(await connect()).toEqual(["a", "b"]);
@@ -54,7 +54,7 @@ describe("an agent looks for its leader", () => {
     expect(await connect()).toEqual(["b"]);
   });
 
-  test("where it is sent, and elsewhere when that one is gone", async () => {
+  test("at the address of a redirect, and elsewhere when that manager is gone", async () => {
     const { connector, connect, down } = aConnector(["a", "b", "c"]);
     await connect();
     connector.leaderIs("c");
@@ -71,7 +71,7 @@ describe("an agent looks for its leader", () => {
     expect(await connect()).toEqual(["b"]);
   });
 
-  test("where a manager that does not lead sends it, in the same breath", async () => {
+  test("at once at the address that a follower names", async () => {
     const { connect, following, failures } = aConnector(["a", "b", "c"]);
     following.set("a", "c");
     expect(await connect()).toEqual(["a", "c"]);
@@ -79,7 +79,7 @@ describe("an agent looks for its leader", () => {
     expect(failures).toEqual([]);
   });
 
-  test("and learns when those that answer know none: an election is under way", async () => {
+  test("and detects an election when no manager knows a leader", async () => {
     const { connect, down, following, failures } = aConnector(["a", "b", "c"]);
     down.add("a");
     for (const addr of ["b", "c"]) following.set(addr, "");
@@ -89,21 +89,21 @@ describe("an agent looks for its leader", () => {
     expect(failures[0]).toMatchObject({ refusal: { kind: RefusalKind.NOT_LEADER, leaderAddr: "" } });
   });
 
-  test("not at its own manager, though another names that", async () => {
+  test("but not at its own manager, although another manager names it", async () => {
     const { connect, following } = aConnector(["me", "b", "c"], { addr: "me", leaderAddr: "" });
     following.set("b", "me");
     following.set("c", "me");
     expect(await connect()).toEqual(["b", "c"]);
   });
 
-  test("where its own manager says, and never at its own manager that does not lead", async () => {
+  test("at the address that its own manager names, and never at its own manager while that is a follower", async () => {
     const { connect } = aConnector(["me", "b", "c"], { addr: "me", leaderAddr: "c" });
     expect(await connect()).toEqual(["c"]);
     const alone = aConnector(["me"], { addr: "me", leaderAddr: "me" });
     expect(await alone.connect()).toEqual([]);
   });
 
-  test("and remembers the managers a leader tells", async () => {
+  test("and remembers the managers that a leader lists", async () => {
     const { connector, connect, remembered } = aConnector(["a"]);
     connector.managersAre([{ nodeId: "1", addr: "b" }]);
     connector.managersAre([{ nodeId: "1", addr: "b" }]);
@@ -111,7 +111,7 @@ describe("an agent looks for its leader", () => {
     expect(await connect()).toEqual(["b"]);
   });
 
-  test("each beginning with another one, so that not all ask the same", () => {
+  test("starting at a random manager, so that the agents spread out", () => {
     const random = new SeededRandom(1);
     const first = Array.from({ length: 300 }, () => {
       const { connector } = aConnector([], undefined, random);
@@ -181,13 +181,13 @@ describe("the leader is frozen, and the other managers name it until they have e
     return { end: await clock.finish(caught, 60_000, "the session's end"), endMs: clock.monotonic(), asked };
   }
 
-  test.each([100, 1_600, 3_100])("an agent that waits for its welcome is sent on: election at %i ms", async (ms) => {
+  test.each([100, 1_600, 3_100])("an agent that waits for its welcome is redirected: election at %i ms", async (ms) => {
     const { end, endMs } = await accepted(30_000, ms);
     expect(end).toMatchObject({ refusal: { kind: RefusalKind.NOT_LEADER, leaderAddr: "elected" } });
     expect(endMs - ms).toBeLessThanOrEqual(1_500);
   });
 
-  test("a leader that is only slow keeps its agent, and nobody is asked after the welcome", async () => {
+  test("a slow leader keeps its agent, and no other manager is asked after the welcome", async () => {
     const { end, asked } = await accepted(4_000, Number.POSITIVE_INFINITY);
     expect(end).toBeUndefined();
     expect(Math.max(...asked)).toBeLessThan(4_000);

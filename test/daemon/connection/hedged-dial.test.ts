@@ -46,8 +46,8 @@ function dialling(answers: Readonly<Record<string, Answer | readonly Answer[]>>)
   return { result, clock, dialled, failures, closed, dropped, abort: () => signal.abort(new Error("stopped")) };
 }
 
-describe("of several managers", () => {
-  test("the first is taken when it answers in time, and nobody else is dialled", async () => {
+describe("dialling several managers", () => {
+  test("uses the first manager if it answers in time, and dials no other", async () => {
     const { result, clock, dialled } = dialling({ a: { opensMs: 20 }, b: { opensMs: 1 } });
     await clock.advance(2_000);
     expect((await result).addr).toBe("a");
@@ -55,7 +55,7 @@ describe("of several managers", () => {
     expect(clock.pending).toBe(0);
   });
 
-  test("the next is dialled at once when one refuses", async () => {
+  test("dials the next manager at once when one refuses", async () => {
     const { result, clock, dialled, failures } = dialling({ a: { refusesMs: 1 }, b: { opensMs: 5 } });
     await clock.advance(2_000);
     expect((await result).addr).toBe("b");
@@ -63,7 +63,7 @@ describe("of several managers", () => {
     expect(failures).toEqual(["a"]);
   });
 
-  test("one that is silent keeps the next waiting for a moment only, and is dropped", async () => {
+  test("dials the next manager after a short delay when one is silent, and drops the silent one", async () => {
     const { result, clock, dialled, dropped } = dialling({ a: "silent", b: { opensMs: 5 } });
     await clock.advance(2_000);
     expect((await result).addr).toBe("b");
@@ -71,7 +71,7 @@ describe("of several managers", () => {
     expect(dropped).toEqual(["a"]);
   });
 
-  test("one that answers after another was taken is closed", async () => {
+  test("closes a connection that opens after another was chosen", async () => {
     const clock = new VirtualClock();
     const closed: string[] = [];
     const result = firstOpen<{ close(): void }>(["slow", "quick"], {
@@ -89,7 +89,7 @@ describe("of several managers", () => {
     expect(closed).toEqual(["slow"]);
   });
 
-  test("when none answers, the last failure is told, and each is known to have failed", async () => {
+  test("reports the last failure when no manager answers, and marks each as failed", async () => {
     const { result, clock, failures } = dialling({ a: { refusesMs: 300 }, b: { refusesMs: 1 } });
     const caught = result.catch((error: Error) => error.message);
     await clock.advance(2_000);
@@ -98,7 +98,7 @@ describe("of several managers", () => {
     expect(clock.pending).toBe(0);
   });
 
-  test("who waits no more drops them all", async () => {
+  test("drops all attempts when the caller aborts", async () => {
     const { result, clock, dropped, abort } = dialling({ a: "silent", b: "silent" });
     const caught = result.catch((error: Error) => error.message);
     await clock.advance(1_000);
@@ -109,22 +109,22 @@ describe("of several managers", () => {
   });
 });
 
-describe("the one that another names", () => {
-  test("is dialled at once, before those whose turn it would be", async () => {
+describe("a manager named by a redirect", () => {
+  test("is dialled at once, before the remaining managers", async () => {
     const { result, clock, dialled } = dialling({ a: { refusesMs: 5, names: "c" }, b: "silent", c: { opensMs: 5 } });
     await clock.advance(2_000);
     expect((await result).addr).toBe("c");
     expect(dialled).toEqual(["a@0", "c@5"]);
   });
 
-  test("goes on being dialled, if it is: it may have others to let in first", async () => {
+  test("keeps its running attempt, because it may have a queue of handshakes", async () => {
     const { result, clock, dialled } = dialling({ a: { opensMs: 900 }, b: { refusesMs: 5, names: "a" }, c: "silent" });
     await clock.advance(2_000);
     expect((await result).addr).toBe("a");
     expect(dialled).toEqual(["a@0", "b@250"]);
   });
 
-  test("is given more time, then the others are asked again, ever more seldom", async () => {
+  test("gets more time, and then the other managers are asked again with backoff", async () => {
     const stale = { refusesMs: 5, names: "a" };
     const { clock, dialled, dropped } = dialling({ a: "silent", b: stale });
     await clock.advance(7_000);
@@ -132,14 +132,14 @@ describe("the one that another names", () => {
     expect(dropped).toEqual([]);
   });
 
-  test("is not the only hope when it is frozen: an address that was unreachable is asked again", async () => {
+  test("does not block the search when it is frozen, because unreachable addresses are retried", async () => {
     const { result, clock, dialled } = dialling({ a: "silent", b: [{ refusesMs: 5 }, { opensMs: 5 }] });
     await clock.advance(2_000);
     expect(dialled).toEqual(["a@0", "b@250", "b@1255"]);
     expect((await result).addr).toBe("b");
   });
 
-  test("may be another one then", async () => {
+  test("can be replaced by a later redirect", async () => {
     const { result, clock, dialled } = dialling({
       a: "silent",
       b: [{ refusesMs: 5, names: "a" }, { opensMs: 5 }],
@@ -150,7 +150,7 @@ describe("the one that another names", () => {
     expect(dialled).toEqual(["a@0", "b@250", "c@1255", "b@2260"]);
   });
 
-  test("may have failed before, and was elected since", async () => {
+  test("is dialled although it failed before its election", async () => {
     const { result, clock, dialled } = dialling({
       a: [{ refusesMs: 5 }, { opensMs: 5 }],
       b: { refusesMs: 5, names: "a" },
@@ -160,7 +160,7 @@ describe("the one that another names", () => {
     expect(dialled).toEqual(["a@0", "b@5", "a@10"]);
   });
 
-  test("is not followed round in circles", async () => {
+  test("is not followed in a redirect loop", async () => {
     const { result, clock, dialled } = dialling({
       a: { refusesMs: 5, names: "b" },
       b: { refusesMs: 5, names: "a" },
@@ -172,7 +172,7 @@ describe("the one that another names", () => {
     expect(clock.pending).toBe(0);
   });
 
-  test("is nobody: who is silent is not waited for", async () => {
+  test("is absent, so silent managers are not waited for", async () => {
     const { result, clock, dropped } = dialling({ a: "silent", b: { refusesMs: 5, names: "" } });
     const caught = result.catch((error: Error) => error.message);
     await clock.advance(300);

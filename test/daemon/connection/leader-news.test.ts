@@ -7,7 +7,7 @@ afterEach(() => nodes.close());
 
 const leaderAt = ({ node }: TestNode): string => (node.control() ? "here" : (node.leader()?.key ?? "nobody"));
 
-test("many changes at once are told once, and not in their midst", async () => {
+test("a batch of changes causes one notification, after the batch", async () => {
   const news = new LeaderNews();
   let told = 0;
   const stop = news.listen(() => {
@@ -24,7 +24,7 @@ test("many changes at once are told once, and not in their midst", async () => {
   expect(told).toBe(1);
 });
 
-test("who looks only when told knows who leads: a swarm begins, a manager joins, the leader goes", async () => {
+test("notifications alone keep the known leader current through init, join and the loss of the leader", async () => {
   const all = [await nodes.start(), await nodes.start(), await nodes.start()] as const;
   const seen = new Map(all.map((each) => [each, leaderAt(each)]));
   for (const each of all) each.node.onLeaderChange(() => seen.set(each, leaderAt(each)));

@@ -13,7 +13,7 @@ const before: Pems = { root: "root 1", certificate: "certificate 1", key: "key 1
 const after: Pems = { root: "root 2", certificate: "certificate 2", key: "key 2" };
 
 describe("the files of an identity", () => {
-  test("are Docker's, readable by their owner only, and no others are left", async () => {
+  test("have Docker's names, are readable only by their owner, and leave no other files", async () => {
     const folder = mkdtempSync(join(tmpdir(), "skep-identity-"));
     await storePems(openDisk(folder), before);
     await storePems(openDisk(folder), after);
@@ -24,7 +24,7 @@ describe("the files of an identity", () => {
     rmSync(folder, { recursive: true });
   });
 
-  test("are none before there is an identity", async () => {
+  test("do not exist before the node has an identity", async () => {
     expect(await loadPems(new SimDisk())).toBeUndefined();
   });
 
@@ -99,7 +99,7 @@ describe("an identity is not loaded", () => {
     await expect(loadIdentity(modulesOn(disk))).rejects.toThrow(says);
   });
 
-  test("with a file missing, which is named", async () => {
+  test("when a file is missing, and the error names the file", async () => {
     const disk = new SimDisk();
     await storePems(disk, swarm.manager);
     await disk.remove("certificates/swarm-node.key");

@@ -67,7 +67,7 @@ describe("joining", () => {
     expect(identity.role).toBe(NodeRole.MANAGER);
   });
 
-  test("tells of the first manager that answers among several addresses", async () => {
+  test("reports the first of several managers that answers", async () => {
     const { managerAddr } = await join({ remoteAddrs: ["127.0.0.1:1", manager.addr] });
     expect(managerAddr).toBe(manager.addr);
   });
@@ -123,7 +123,7 @@ describe("joining", () => {
     expect(manager.memory.store.table("node").size).toBe(nodes);
   });
 
-  test("does not hand the token to a swarm it was not made for", async () => {
+  test("does not send the token to another swarm", async () => {
     const other = await startManager();
     const asked: string[] = [];
     other.ca.issue = async (_caller, request) => {
@@ -153,7 +153,7 @@ describe("renewing", () => {
     await (await open(identity)).close();
   });
 
-  test("happens by itself between half and four fifths of the life, with hours between the looks", async () => {
+  test("happens between half and four fifths of the certificate's lifetime, with hours between the checks", async () => {
     const clock = new VirtualClock();
     const local = await startManager(clock);
     const stop = new AbortController();
@@ -176,7 +176,7 @@ describe("renewing", () => {
     await running;
   });
 
-  test("that fails is tried again, and the old certificate stays in force", async () => {
+  test("is retried after a failure, and the old certificate stays valid", async () => {
     const { identity } = await join();
     const before = identity.current;
     await expect(identity.renew({ local: () => undefined, managers: () => ["127.0.0.1:1"] }, signal)).rejects.toThrow(
@@ -188,7 +188,7 @@ describe("renewing", () => {
     expect(identity.current).toBe(before);
   });
 
-  test("soon is one renewal for several wishes", async () => {
+  test("happens once for several requests", async () => {
     const { identity } = await join();
     let renewals = 0;
     identity.onChange(() => {
@@ -228,7 +228,7 @@ describe("renewing", () => {
     );
   });
 
-  test("after the certificate has expired goes against the node's key", async () => {
+  test("after expiry proves the node's identity with its key", async () => {
     const disk = new SimDisk();
     const joined = await join({ disk, token: tokenOf(manager, "worker") });
     await expireOnDisk(disk, joined);
@@ -241,7 +241,7 @@ describe("renewing", () => {
   });
 });
 
-describe("what the node shows of itself", () => {
+describe("the node's TLS information", () => {
   test("has the trust root and its issuer as Docker shows them", async () => {
     const { identity } = await join();
     const { trustRoot, certIssuerSubject, certIssuerPublicKey } = identity.tlsInfo;

@@ -18,7 +18,7 @@ function aNode() {
 }
 
 describe("a certificate for another role", () => {
-  test("is asked for at once, and again until it is there", async () => {
+  test("is requested at once, and again until it arrives", async () => {
     const { clock, node, wish } = aNode();
     node.wanted = MANAGER;
     wish.look();
@@ -32,7 +32,7 @@ describe("a certificate for another role", () => {
     expect(clock.pending).toBe(0);
   });
 
-  test("is asked for at once when the role changes back right after it came", async () => {
+  test("is requested at once when the role changes back right after a renewal", async () => {
     const { clock, node, wish } = aNode();
     node.wanted = MANAGER;
     wish.look();
@@ -44,7 +44,7 @@ describe("a certificate for another role", () => {
     expect(node.asked).toEqual([0, 100]);
   });
 
-  test("is not asked for while no leader has said which, nor by a node that is leaving", async () => {
+  test("is not requested before a leader names the role, or by a node that is leaving", async () => {
     const { clock, node, wish } = aNode();
     wish.look();
     node.wanted = MANAGER;

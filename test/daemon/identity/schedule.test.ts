@@ -10,11 +10,11 @@ describe("a certificate is renewed", () => {
     [0, 500],
     [0.5, 650],
     [0.999999, 799],
-  ])("between half and four fifths of its life (chance %d)", (chance, minutes) => {
+  ])("between half and four fifths of its lifetime (chance %d)", (chance, minutes) => {
     expect(renewalAtMs(validity, chance)).toBe(minutes * minuteMs);
   });
 
-  test("again after a failure: 5 s, doubled up to an hour, spread out", () => {
+  test("again after a failure, with a jittered delay that doubles from 5 s to an hour", () => {
     const random = new SeededRandom(1);
     const bounds = [1, 2, 3, 10, 11, 50].map((failures) => {
       const waits = Array.from({ length: 200 }, () => renewalRetryMs(failures, true, random));
@@ -26,7 +26,7 @@ describe("a certificate is renewed", () => {
     for (const [least = 0, most = 0] of bounds) expect(least).toBeGreaterThanOrEqual(most / 2 - 1);
   });
 
-  test("every half minute at least while no certificate is in force", () => {
+  test("at least every 30 seconds while the node has no valid certificate", () => {
     expect(renewalRetryMs(1, false, new SeededRandom(1))).toBeLessThanOrEqual(1_000);
     expect(renewalRetryMs(50, false, new SeededRandom(1))).toBeLessThanOrEqual(30_000);
   });

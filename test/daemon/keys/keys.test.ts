@@ -69,7 +69,7 @@ async function text(disk: Disk, path: string): Promise<string> {
 }
 
 describe("a manager's keys", () => {
-  test("lie in the open until the swarm locks them, and then nothing of them does", async () => {
+  test("are stored unencrypted until the swarm is locked, and then fully encrypted", async () => {
     const disk = new SimDisk();
     const keys = await settled(disk, []);
     const [dataKey] = keys.dataKeys.map((key) => Buffer.from(key).toString("base64"));
@@ -92,7 +92,7 @@ describe("a manager's keys", () => {
     expect(loaded.unlock(k1.key).dataKeys).toEqual(dataKeys);
   });
 
-  test("follow a new unlock key, and lie in the open again when locking ends", async () => {
+  test("follow a new unlock key, and are stored unencrypted again when autolock ends", async () => {
     const disk = new SimDisk();
     const keys = await settled(disk, [k1, k2]);
     expect((await start(disk, [k1, k2])).needed).toBe(2);
@@ -101,7 +101,7 @@ describe("a manager's keys", () => {
     expect(await text(disk, keyPath)).toContain("-----BEGIN PRIVATE KEY-----");
   });
 
-  test("seal with a data key that never lay in the open once they are locked (K3), and still open the old (K1)", async () => {
+  test("use a data key that was never stored unencrypted once they are locked (K3), and still decrypt old data (K1)", async () => {
     const disk = new SimDisk();
     const keys = await settled(disk, []);
     const sealer = keys.newSealer();
@@ -128,7 +128,7 @@ describe("a manager's keys", () => {
     expect((await start(disk, [k1])).keys.dataKeys).toEqual([needed]);
   });
 
-  test("turn on and off as often as one likes without losing the data key in use", async () => {
+  test("keep the data key in use however often autolock is switched", async () => {
     const disk = new SimDisk();
     const keys = await settled(disk, []);
     const first = keys.dataKeys[0];
@@ -140,14 +140,14 @@ describe("a manager's keys", () => {
     expect(keys.dataKeys).toContainEqual(first);
   });
 
-  test("never follow an older row than they did (K2), after a restart neither", async () => {
+  test("never apply an older version of the setting (K2), also after a restart", async () => {
     const disk = new SimDisk();
     await settled(disk, [k1, k2]);
     const { keys } = await start(disk, [k2]);
     expect([k1, k2, off, undefined].map((each) => keys.isBehind(each))).toEqual([false, false, true, false]);
   });
 
-  test("of before there were locks are read, and written anew", async () => {
+  test("from a release without autolock are read and rewritten", async () => {
     const disk = new SimDisk();
     const dataKey = new Uint8Array(32).fill(7);
     await disk.replaceFile("raft.key", dataKey);
@@ -158,7 +158,7 @@ describe("a manager's keys", () => {
     expect((await start(disk, [k1])).keys.dataKeys).toContainEqual(dataKey);
   });
 
-  test("are gone when the node is a manager no more, and its identity is in the open", async () => {
+  test("are deleted when the node is demoted, and its identity is stored unencrypted", async () => {
     const disk = new SimDisk();
     await settled(disk, [k1]);
     const ring = await KeyRing.open(k1.key, modulesOn(disk));
@@ -181,7 +181,7 @@ describe("a manager's keys", () => {
     ["something else", "[1]"],
     ["without keys", '{"format":1,"keys":{"data":[],"passphrase":"secret","lockVersion":1}}'],
   ] as const;
-  test.each(damaged)("are refused when the file is %s, and nothing of it is repeated", async (_title, content) => {
+  test.each(damaged)("are refused when the file is %s, and the error quotes none of it", async (_title, content) => {
     const disk = new SimDisk();
     await disk.replaceFile("raft.key", Buffer.from(content));
     await expect(NodeKeys.load(modulesOn(disk))).rejects.toThrow(
@@ -205,7 +205,7 @@ describe("a crash at any point", () => {
   const survivals = ["nothing", "everything", "torn"] as const;
   const cases = changes.flatMap((change) => survivals.map((survival) => [...change, survival] as const));
 
-  test.each(cases)("%s leaves one key that opens all (K1)", async (...given) => {
+  test.each(cases)("%s leaves one key that decrypts everything (K1)", async (...given) => {
     const [, before, change, expected, survival] = given;
     const needed = new Set<number>();
     for (let at = 1; ; at += 1) {

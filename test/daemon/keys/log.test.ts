@@ -52,7 +52,7 @@ async function live(disk: Disk, isFirst: boolean, clock = new VirtualClock()): P
   };
 }
 
-test("a log is read again through any number of locks, and data keys it needs no more are forgotten", async () => {
+test("a log stays readable through any number of key changes, and unused data keys are dropped", async () => {
   const disk = new SimDisk();
   const said: string[] = [];
   const counts: number[] = [];

@@ -5,7 +5,7 @@ import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 
 type Modules = ConstructorParameters<typeof ManagerPart>[0];
 
-test("a manager that breaks while its node is made a worker does not want to be one again", async () => {
+test("a manager that fails during its demotion does not restart as a manager", async () => {
   const clock = new VirtualClock();
   // A part that was never started uses no other modules.
   const modules: Partial<Modules> = { clock, random: new SeededRandom(1), log: silentLog };
@@ -21,7 +21,7 @@ test("a manager that breaks while its node is made a worker does not want to be 
   expect({ state: part.state, failure: part.failure }).toEqual({ state: "no", failure: undefined });
 });
 
-test("a manager that broke twice waits for its disk, and says so once", async () => {
+test("a manager that failed twice waits for its disk, and logs that once", async () => {
   const clock = new VirtualClock();
   const lines: string[] = [];
   const full = Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
@@ -52,7 +52,7 @@ test("a manager that broke twice waits for its disk, and says so once", async ()
   // The manager's code loads in real time.
   await expect.poll(() => clock.advance(1_000).then(() => starts)).toBe(2);
   await clock.advance(3_600_000);
-  expect(lines).toEqual(["the manager broke, the worker goes on"]);
+  expect(lines).toEqual(["manager failed, worker keeps running"]);
   expect(part.failure).toBe("no space left on device");
   expect(starts).toBe(2);
   expect(trials).toBeGreaterThan(60);

@@ -22,7 +22,7 @@ async function get(path: string): Promise<{ status: number; text: string }> {
   return { status: response.status, text: await response.text() };
 }
 
-it("/healthz and /readyz say ok, or why not", async () => {
+it("/healthz and /readyz answer ok, or give the reason", async () => {
   expect(await get("/healthz")).toEqual({ status: 200, text: "ok\n" });
   healthy = { ok: false, reason: "the event loop is 7000 ms late" };
   ready = { ok: false, reason: "this node is inactive" };
@@ -30,7 +30,7 @@ it("/healthz and /readyz say ok, or why not", async () => {
   expect(await get("/readyz")).toEqual({ status: 503, text: "this node is inactive\n" });
 });
 
-it("/metrics shows what was counted, once per name however often it was asked for", async () => {
+it("/metrics shows each metric once, however often it was registered", async () => {
   for (let at = 0; at < 2; at += 1) metrics.counter("skep_test_total", "Tests.", ["kind"]).add(2, { kind: "unit" });
   metrics.histogram("skep_test_seconds", "How long.").observe(0.2);
   const { status, text } = await get("/metrics");
@@ -39,11 +39,11 @@ it("/metrics shows what was counted, once per name however often it was asked fo
   expect(text).toContain('skep_test_seconds_bucket{le="0.25"} 1');
 });
 
-it("any other path says which there are", async () => {
+it("an unknown path lists the valid paths", async () => {
   expect(await get("/")).toEqual({ status: 404, text: "try /metrics, /healthz or /readyz\n" });
 });
 
-it("an address that is taken is refused by its flag's name", async () => {
+it("an address in use is refused with the name of its flag", async () => {
   const { port } = server.address() as AddressInfo;
   const modules = { metrics, healthy: () => healthy, ready: () => ready };
   await expect(serveHealth({ host: "127.0.0.1", port }, modules)).rejects.toThrow(
@@ -51,7 +51,7 @@ it("an address that is taken is refused by its flag's name", async () => {
   );
 });
 
-it("the loop's lag is seen while it is still standing still", async () => {
+it("the event loop's lag is visible during the stall", async () => {
   const clock = new VirtualClock();
   let stalledMs = 0;
   const late = {

@@ -15,22 +15,22 @@ const full = new Error("cannot open the node's state", {
   cause: new Error("IO error: /data/node/000005.ldb: No space left on device"),
 });
 
-test("a start on a full disk waits for room, and says so once", async () => {
+test("a start on a full disk waits for free space, and logs that once", async () => {
   const clock = new VirtualClock();
   let isFull = true;
   let waits = 0;
   const open = () => (isFull ? Promise.reject(full) : Promise.resolve("opened"));
   const opened = onceThereIsRoom(open, { clock, log, waits: () => void (waits += 1) }, new AbortController().signal);
   await clock.advance(3_600_000);
-  expect(lines).toEqual(["the disk is full: the daemon waits for room"]);
+  expect(lines).toEqual(["disk full: waiting for free space"]);
   expect(waits).toBeGreaterThan(3_000);
   isFull = false;
   await clock.advance(1_000);
   expect(await opened).toBe("opened");
-  expect(lines).toEqual(["the disk is full: the daemon waits for room", "the disk has room"]);
+  expect(lines).toEqual(["disk full: waiting for free space", "disk has free space again"]);
 });
 
-test("any other failure is the caller's at once, and a signal ends the wait", async () => {
+test("any other failure is thrown at once, and a signal ends the wait", async () => {
   const clock = new VirtualClock();
   const stopping = new AbortController();
   const taken = new Error("in use by another daemon");

@@ -24,7 +24,7 @@ function aRecord() {
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("changes are in force at once and written one after another", async () => {
+test("changes apply at once, and are written in order", async () => {
   const { record, writes } = aRecord();
   void record.change((known) => ({ ...known, managers: ["b"] }));
   const second = record.change((known) => ({ ...known, raftId: 7 }));
@@ -38,7 +38,7 @@ test("changes are in force at once and written one after another", async () => {
   expect(writes[1]?.membership).toEqual(record.current);
 });
 
-test("after the end nothing is written: a membership that was given up does not come back", async () => {
+test("nothing is written after the close, so a deleted membership does not return", async () => {
   const { record, writes } = aRecord();
   void record.change((known) => ({ ...known, managers: ["b"] }));
   const late = record.change((known) => ({ ...known, managers: ["c"] }));
@@ -51,7 +51,7 @@ test("after the end nothing is written: a membership that was given up does not 
   expect(writes).toHaveLength(1);
 });
 
-test("who is a manager no more keeps nothing of its place in the consensus", () => {
+test("a demoted manager forgets its raft membership", () => {
   const peers = [{ raftId: 1, nodeId: "x", addr: "a" }];
   expect(withoutManager({ ...membership, raftId: 7, isJoining: true, peers })).toEqual(membership);
   expect(begun({ ...membership, raftId: 7, isJoining: true })).toEqual({ ...membership, raftId: 7 });
@@ -61,7 +61,7 @@ test.each([
   ["listens everywhere", "0.0.0.0:2377", "10.0.0.1:2377", "0.0.0.0:2377"],
   ["listens on the old address", "10.0.0.1:2377", "10.0.0.1:2377", "10.0.0.9:2377"],
   ["never said where it is", "0.0.0.0:2377", "", "0.0.0.0:2377"],
-])("a node that %s and moves is told of at its new address", (_title, listenAddr, advertiseAddr, listens) => {
+])("a node that %s and moves advertises its new address", (_title, listenAddr, advertiseAddr, listens) => {
   const before = {
     ...membership,
     listenAddr,
@@ -76,7 +76,7 @@ test.each([
   expect(moved(after, { host: "10.0.0.9", port: 0 })).toEqual(after);
 });
 
-test("with another port it listens there, too, and an IPv6 address is written as one", () => {
+test("a node listens on a new advertised port, and an IPv6 address gets brackets", () => {
   const after = moved({ ...membership, advertiseAddr: "10.0.0.1:2377" }, { host: "fd00::9", port: 2400 });
   expect(after).toMatchObject({ advertiseAddr: "[fd00::9]:2400", listenAddr: "0.0.0.0:2400" });
 });

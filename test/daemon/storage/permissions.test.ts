@@ -28,7 +28,7 @@ function openFolder(): string {
   return data;
 }
 
-test("a data folder that was open to others is its owner's alone afterwards, files included; the log says so, once", async () => {
+test("a data folder that others could access becomes private with all its files, and the log says so once", async () => {
   const data = openFolder();
   await makePrivate(data, log);
   expect([data, join(data, "worker"), join(data, "worker", "000003.log")].map(modeOf)).toEqual(["700", "700", "600"]);
@@ -59,7 +59,7 @@ test.each([
   },
 );
 
-test("a socket's folder lets everybody pass; of the one that is ours nobody else may write", async () => {
+test("all users can enter a socket's folder, but only the owner can write to Skep's own folder", async () => {
   const made = join(root, "run", "skep");
   await makeSocketFolder(made, true, log);
   expect([join(root, "run"), made].map(modeOf)).toEqual(["711", "711"]);

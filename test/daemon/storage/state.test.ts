@@ -20,7 +20,7 @@ const membership: SwarmMembership = {
   managers: [],
 };
 
-it("remembers the membership, in a folder only its owner reads", async () => {
+it("stores the membership in a folder that only its owner can read", async () => {
   const first = await openState(dir, 7);
   await first.setMembership(membership);
   await first.close();
@@ -30,7 +30,7 @@ it("remembers the membership, in a folder only its owner reads", async () => {
   await second.close();
 });
 
-it("a second daemon is told who holds the folder", async () => {
+it("a second daemon reports which process holds the folder", async () => {
   const holder = await openState(dir, 4711);
   await expect(openState(dir, 4712)).rejects.toThrow(
     `${dir} is in use by the daemon with process id 4711: stop it first, or use another --data-dir`,
@@ -39,7 +39,7 @@ it("a second daemon is told who holds the folder", async () => {
   await (await openState(dir, 4713)).close();
 });
 
-it("what an init that was cut off left behind is removed at the next start", async () => {
+it("the leftovers of an interrupted init are removed at the next start", async () => {
   await mkdir(join(dir, "certificates"), { recursive: true });
   await writeFile(join(dir, "certificates", "swarm-node.key"), "old");
   await (await openState(dir, 1)).close();

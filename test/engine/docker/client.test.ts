@@ -28,7 +28,7 @@ describe("API version", () => {
     ["1.50", "1.50"],
     ["1.54", "1.50"],
   ] as const) {
-    test(`an engine of ${engines} is spoken to in ${spoken}`, async () => {
+    test(`an engine with ${engines} gets requests in ${spoken}`, async () => {
       fake.apiVersion = engines;
       fake.answers["GET /info"] = json({});
       expect((await fake.client.info(signal)).apiVersion).toBe(spoken);
@@ -46,7 +46,7 @@ describe("API version", () => {
     });
   }
 
-  test("is agreed anew when another engine has come", async () => {
+  test("is negotiated again when the engine was replaced", async () => {
     fake.apiVersion = "1.50";
     fake.answers["GET /info"] = json({});
     await fake.client.info(signal);
@@ -68,7 +68,7 @@ describe("failures", () => {
     [500, "Unknown"],
     [503, "Unavailable"],
   ] as const) {
-    test(`a create answered ${status} is ${kind}, in the engine's words`, async () => {
+    test(`a create that gets ${status} fails as ${kind}, with the engine's message`, async () => {
       fake.answers["POST /containers/create"] = json({ message: "the engine's words" }, status);
       expect(await failure(fake.client.create("web", config, signal))).toMatchObject({
         kind,
@@ -100,12 +100,12 @@ describe("failures", () => {
     });
   }
 
-  test("an answer that is no JSON is shown as it is", async () => {
+  test("an answer that is not JSON is shown unchanged", async () => {
     fake.answers["POST /containers/x1/start"] = (_, response) => response.writeHead(500).end("boom\n");
     expect((await failure(fake.client.start("x1", signal))).message).toBe("boom");
   });
 
-  test("no socket: where and whether it runs", async () => {
+  test("a missing socket gives an error with the path, and asks whether the engine runs", async () => {
     await fake.close();
     expect(await failure(fake.client.info(signal))).toMatchObject({
       kind: "Unavailable",
@@ -114,7 +114,7 @@ describe("failures", () => {
     fake = await FakeEngine.start();
   });
 
-  test("a connection that breaks in the middle of an answer", async () => {
+  test("a connection that breaks in the middle of an answer fails the call", async () => {
     fake.answers["GET /info"] = (_, response) => {
       response.writeHead(200, { "Content-Length": "100" }).write("{", () => response.destroy());
     };
@@ -122,8 +122,8 @@ describe("failures", () => {
   });
 });
 
-describe("an engine that says nothing", () => {
-  test("fails a question after its bound", async () => {
+describe("a silent engine", () => {
+  test("fails a short call at its timeout", async () => {
     fake.answers["GET /info"] = silence;
     const failed = failure(fake.client.info(signal));
     await fake.received(2);
@@ -146,7 +146,7 @@ describe("an engine that says nothing", () => {
     expect(await failed).toMatchObject({ kind: "Unavailable", message: expect.stringContaining("(ping)") });
   });
 
-  test("but answers pings: the long call ends at its own bound, as its own failure", async () => {
+  test("that still answers pings fails a long call only at that call's own timeout", async () => {
     fake.answers["POST /containers/x1/stop"] = silence;
     const failed = failure(fake.client.stop("x1", 2, signal));
     await fake.received(2);
@@ -163,7 +163,7 @@ describe("an engine that says nothing", () => {
     });
   });
 
-  test("nothing is left waiting after a call", async () => {
+  test("no timer is left after a call", async () => {
     fake.answers["POST /containers/x1/start"] = (_, response) => response.writeHead(204).end();
     await fake.client.start("x1", signal);
     expect(fake.clock.pending).toBe(0);
@@ -194,7 +194,7 @@ describe("names in paths", () => {
   }
 
   for (const name of ["", ".", "..", "\ud800"]) {
-    test(`${JSON.stringify(name)} is refused here`, async () => {
+    test(`${JSON.stringify(name)} is refused by the client`, async () => {
       expect((await failure(fake.client.inspect(name, signal))).kind).toBe("InvalidArgument");
     });
   }
@@ -244,7 +244,7 @@ describe("pull", () => {
     }
   });
 
-  test("reports progress, of all layers together", async () => {
+  test("reports the combined progress of all layers", async () => {
     fake.answers["POST /images/create"] = lines(
       [
         { status: "Downloading", progressDetail: { current: 5, total: 9 }, id: "x" },
@@ -282,13 +282,13 @@ describe("pull", () => {
     });
   }
 
-  test("fails on a status before the stream, in the registry's words", async () => {
+  test("fails on an error status before the stream, with the registry's message", async () => {
     const message = "pull access denied for x, repository does not exist or may require 'docker login'";
     fake.answers["POST /images/create"] = json({ message }, 404);
     expect(await failure(pull())).toMatchObject({ kind: "NotFound", message });
   });
 
-  test("that does not move ends, naming that", async () => {
+  test("fails with the reason when it makes no progress", async () => {
     fake.answers["POST /images/create"] = lines([{ status: "Downloading", id: "a1" }], false);
     let told = 0;
     const failed = failure(fake.client.pull("nginx", "", () => void (told += 1), signal));
@@ -308,7 +308,7 @@ describe("pull", () => {
 });
 
 describe("events", () => {
-  test("are asked for by label, without the noise of probes, and from the call on", async () => {
+  test("are filtered by label, leave out health probes, and start at the time of the call", async () => {
     fake.answers["GET /events"] = lines([], false);
     const stop = new AbortController();
     const stream = fake.client.events({ a: "1", b: "" }, stop.signal)[Symbol.asyncIterator]();
@@ -325,7 +325,7 @@ describe("events", () => {
     expect((await failed).message).toBe("enough");
   });
 
-  test("end with Unavailable when the engine ends them, however politely", async () => {
+  test("end with Unavailable when the engine closes the stream, even cleanly", async () => {
     const event = { Type: "container", Action: "health_status: healthy", Actor: { ID: "x", Attributes: { a: "1" } } };
     fake.answers["GET /events"] = lines([event, { Type: "network", Action: "create", Actor: { ID: "n" } }], true);
     const stream = fake.client.events({}, signal)[Symbol.asyncIterator]();
@@ -333,7 +333,7 @@ describe("events", () => {
     expect((await failure(stream.next())).kind).toBe("Unavailable");
   });
 
-  test("end with Unavailable when something else than events comes", async () => {
+  test("end with Unavailable when the stream contains something other than events", async () => {
     fake.answers["GET /events"] = (_, response) => response.end("<html>\n");
     const stream = fake.client.events({}, signal)[Symbol.asyncIterator]();
     expect(await failure(stream.next())).toMatchObject({
@@ -343,7 +343,7 @@ describe("events", () => {
   });
 });
 
-test("a removal that somebody else has begun is waited for", async () => {
+test("a removal waits for another client's removal that is in progress", async () => {
   fake.answers["DELETE /containers/x1"] = json({ message: "removal of container x1 is already in progress" }, 409);
   fake.answers["GET /containers/x1/json"] = json({ Id: "x1", State: { Status: "removing" } });
   let done = false;

@@ -23,7 +23,7 @@ function from144(answer: Answer): Answer {
   };
 }
 
-test("is understood: who it is, whatever its image store and firewall are", async () => {
+test("its info is parsed, whatever its image store and firewall are", async () => {
   fake.answers["GET /info"] = from144(
     json({
       ID: "e29",
@@ -39,7 +39,7 @@ test("is understood: who it is, whatever its image store and firewall are", asyn
   expect(await fake.client.info(signal)).toMatchObject({ id: "e29", version: "29.1.0", apiVersion: "1.50" });
 });
 
-test("its events are understood without `status`, `id` and `from`", async () => {
+test("its events are parsed without `status`, `id` and `from`", async () => {
   const actor = { ID: "c1", Attributes: { image: "nginx", "skep.task.id": "t1" } };
   fake.answers["GET /events"] = from144(
     lines([{ Type: "container", Action: "die", Actor: actor, scope: "local", time: 1, timeNano: 1e9 }], false),
@@ -50,7 +50,7 @@ test("its events are understood without `status`, `id` and `from`", async () => 
   }
 });
 
-test("a pull that fails tells why in `errorDetail` alone", async () => {
+test("a failed pull gives its reason only in `errorDetail`", async () => {
   const message = "failed to resolve reference: not found";
   fake.answers["POST /images/create"] = from144(
     lines([{ status: "Pulling from x" }, { errorDetail: { message } }], true),

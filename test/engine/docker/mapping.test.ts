@@ -77,7 +77,7 @@ describe("published ports", () => {
   }
 });
 
-test("a list entry, and garbage in its place", () => {
+test("a list entry is parsed, and garbage in its place is tolerated", () => {
   expect(summaryOf({ Id: "x", Names: ["/web"], Labels: { a: "1", b: 2 }, State: "running" })).toEqual({
     id: "x",
     name: "web",
@@ -117,12 +117,12 @@ describe("info", () => {
     ["error", true],
     ["locked", true],
   ] as const) {
-    test(`an engine whose swarm is ${state} is ${inSwarm ? "" : "not "}in one`, () => {
+    test(`an engine whose swarm is ${state} is ${inSwarm ? "" : "not "}in a swarm`, () => {
       expect(infoOf({ Swarm: { LocalNodeState: state } }, "1.41").inSwarm).toBe(inSwarm);
     });
   }
 
-  test("the rest", () => {
+  test("the other fields are mapped", () => {
     const json = {
       ID: "i",
       Name: "host",
@@ -199,7 +199,7 @@ describe("logs", () => {
     });
   }
 
-  test("the driver's details stand between time and text, of each piece; a carriage return is a terminal's alone", async () => {
+  test("the driver's details stand between the time and the text of each chunk, and only a terminal has carriage returns", async () => {
     const bytes = Uint8Array.from([
       ...frame(1, "t1 a=1,b=x+y one "),
       ...frame(1, "t2 a=1,b=x+y more\r\n"),
@@ -213,7 +213,7 @@ describe("logs", () => {
     ]);
   });
 
-  test("the engine's own error comes after the lines, in its words, with frames and without", async () => {
+  test("the engine's own error follows the lines, with and without frames", async () => {
     const words = "invalid character '\\x00' looking for beginning of value";
     const framed = [...frame(1, "t1 one\n"), ...frame(3, `Error grabbing logs: ${words}\n`)];
     const raw = Buffer.from(`t1 Error grabbing logs: a line\r\nError grabbing logs: ${words}\n`);
@@ -229,7 +229,7 @@ describe("logs", () => {
     }
   });
 
-  test("no frame where one must be is a broken stream", async () => {
+  test("a missing frame header is a broken stream", async () => {
     const bytes = Uint8Array.from([...frame(1, "t1 one\n"), ...Buffer.from("<html>...")]);
     await expect(shown(framedLines(chunks(bytes, 100)))).rejects.toMatchObject({ kind: "Unavailable" });
   });

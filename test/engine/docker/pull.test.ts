@@ -29,8 +29,8 @@ beforeEach(() => {
   failed = followPull("nginx", clock, open, onProgress).catch((error: SwarmError) => error.message);
 });
 
-describe("a pull that loads", () => {
-  test("goes on while amounts change, however slowly", async () => {
+describe("a pull that downloads", () => {
+  test("continues while the byte counts change, however slowly", async () => {
     for (let current = 1; current <= 5; current++) {
       await clock.advance(pullStallMs - 1);
       await say("Downloading", { current, total: 9 });
@@ -57,7 +57,7 @@ describe("a pull that loads", () => {
 });
 
 describe("a pull that unpacks", () => {
-  test("takes its time in silence, tells each minute, and ends all the same when the engine never does", async () => {
+  test("may be silent, reports each minute, and times out if the engine never finishes", async () => {
     await say("Pulling fs layer");
     await say("Download complete");
     await clock.advance(4 * 60_000);
@@ -67,7 +67,7 @@ describe("a pull that unpacks", () => {
     expect(await failed).toBe("pulling nginx made no progress for 3600 s");
   });
 
-  test("does not move by the seconds that the containerd image store counts", async () => {
+  test("does not count the containerd image store's elapsed seconds as progress", async () => {
     await say("Download complete");
     for (let minute = 0; minute < pullUnpackMs / 60_000; minute++) {
       await say("Extracting", { current: 1 + minute * 60, units: "s" });

@@ -41,8 +41,8 @@ async function stateOf(id: string): Promise<unknown> {
   return (await engine.inspect(id, signal))?.state;
 }
 
-describe("what an embedded engine takes", () => {
-  test("options are for all, a label adds for one", async () => {
+describe("the timing of an embedded engine", () => {
+  test("options apply to all containers, and a label adds to them for one container", async () => {
     open({ pullMs: 1000, createMs: 100, startMs: 200, stopMs: 50 });
     expect(await tookMs(() => engine.pull("app:2", "", () => {}, signal))).toBe(1000);
     expect(await tookMs(() => engine.create("plain", aContainer(""), signal))).toBe(100);
@@ -52,7 +52,7 @@ describe("what an embedded engine takes", () => {
     expect(await tookMs(() => engine.stop("plain", 10, signal))).toBe(50);
   });
 
-  test("a rate is a rate, however many start at once", async () => {
+  test("a rate holds however many containers start at once", async () => {
     open({ startsPerSecond: 10, startMs: 200 });
     for (let n = 0; n < 20; n++) await engine.create(`web-${n}`, aContainer(""), signal);
     const ends: number[] = [];
@@ -66,8 +66,8 @@ describe("what an embedded engine takes", () => {
   });
 });
 
-describe("what a label does", () => {
-  test("exit=1@10s ends it then, and an event tells", async () => {
+describe("the effect of a label", () => {
+  test("exit=1@10s ends the container after 10 s, with an event", async () => {
     const events: string[] = [];
     void (async () => {
       for await (const { action } of engine.events({}, signal)) events.push(`${action}@${clock.monotonic()}`);
@@ -79,13 +79,13 @@ describe("what a label does", () => {
     expect(await stateOf(id)).toMatchObject({ kind: "exited", exitCode: 1, oomKilled: false });
   });
 
-  test("exit=oom is a kill for its memory", async () => {
+  test("exit=oom kills the container for lack of memory", async () => {
     const id = await run(() => started("web", aContainer("exit=oom@1s")));
     await clock.advance(1000);
     expect(await stateOf(id)).toMatchObject({ exitCode: 137, oomKilled: true });
   });
 
-  test("hang=stop needs the kill; a server without it ends when asked, with 0", async () => {
+  test("hang=stop needs a kill, while other servers exit with 0 on a stop", async () => {
     const deaf = await run(() => started("deaf", aContainer("hang=stop")));
     const polite = await run(() => started("polite", aContainer("")));
     expect(await tookMs(() => engine.stop(polite, 7, signal))).toBe(0);
@@ -118,7 +118,7 @@ describe("what a label does", () => {
     ]);
   });
 
-  test("fail=create and fail=start are refusals; a label nobody understands too", async () => {
+  test("fail=create, fail=start and an unknown label cause errors", async () => {
     await expect(engine.create("web", aContainer("fail=create"), signal)).rejects.toMatchObject({ kind: "Unknown" });
     await expect(engine.create("web", aContainer("fial=x"), signal)).rejects.toMatchObject({ kind: "InvalidArgument" });
     await expect(run(() => started("web", aContainer("fail=start")))).rejects.toMatchObject({ kind: "Unknown" });
@@ -158,7 +158,7 @@ describe("healthcheck periods", () => {
 });
 
 describe("faults", () => {
-  test("a frozen engine leaves callers waiting up to the bound, then is silent to them", async () => {
+  test("a frozen engine lets calls time out", async () => {
     const id = await run(() => started("web", aContainer("exit=3@20s")));
     engine.freeze();
     expect(await tookMs(() => expect(engine.info(signal)).rejects.toMatchObject({ kind: "Unavailable" }))).toBe(
@@ -172,7 +172,7 @@ describe("faults", () => {
     expect(await stateOf(id)).toMatchObject({ kind: "exited", exitCode: 3 });
   });
 
-  test("a crash can take the containers with it", async () => {
+  test("a crash can end the containers", async () => {
     const id = await run(() => started("web", aContainer("")));
     engine.crash();
     await expect(engine.inspect(id, signal)).rejects.toMatchObject({ kind: "Unavailable" });
@@ -180,7 +180,7 @@ describe("faults", () => {
     expect(await stateOf(id)).toMatchObject({ kind: "exited", exitCode: 137 });
   });
 
-  test("a stream from before the crash does not go on after it", async () => {
+  test("a stream from before a crash does not continue after it", async () => {
     const stream = engine.events({}, signal)[Symbol.asyncIterator]();
     await engine.create("web", aContainer(""), signal);
     await engine.create("web-2", aContainer(""), signal);
@@ -190,13 +190,13 @@ describe("faults", () => {
     await expect(stream.next()).rejects.toMatchObject({ kind: "Unavailable" });
   });
 
-  test("a lost answer: the change is made, the caller is not told", async () => {
+  test("a lost answer applies the change without telling the caller", async () => {
     engine.loseAnswers(1);
     await expect(engine.create("web", aContainer(""), signal)).rejects.toMatchObject({ kind: "Unavailable" });
     await expect(engine.create("web", aContainer(""), signal)).rejects.toMatchObject({ kind: "AlreadyExists" });
   });
 
-  test("pulls fail with given words, or never move, or work again", async () => {
+  test("pulls can fail with a given message, hang, or work again", async () => {
     const pull = (): Promise<void> => engine.pull("shop/web:1", "", () => {}, signal);
     engine.failPull("shop/web:1", { message: "toomanyrequests: slow down" });
     await expect(pull()).rejects.toThrow("toomanyrequests: slow down");
@@ -217,13 +217,13 @@ describe("faults", () => {
     });
   }
 
-  test("a process killed from outside", async () => {
+  test("a process can be killed from outside", async () => {
     const id = await run(() => started("web", aContainer("")));
     engine.killProcess("web", { oom: true });
     expect(await stateOf(id)).toMatchObject({ exitCode: 137, oomKilled: true });
   });
 
-  test("a removal under way frees a stop that waits", async () => {
+  test("a removal releases a waiting stop", async () => {
     const id = await run(() => started("web", aContainer("hang=stop")));
     const stopping = engine.stop(id, 600, signal);
     await clock.settle();
@@ -233,7 +233,7 @@ describe("faults", () => {
   });
 });
 
-test("closed, it holds nobody's clock: a daemon that stops really ends", async () => {
+test("a closed engine leaves no timer, so a daemon can exit", async () => {
   await run(() => started("web", aContainer("exit=0@1h")));
   expect(clock.pending).toBe(1);
   engine.close();

@@ -51,7 +51,7 @@ async function bytes(response: EmbeddedResponse): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-test("ping, version and info say what it is", async () => {
+test("ping, version and info identify the engine", async () => {
   expect(await ask("GET", "/_ping")).toMatchObject({ status: 200, body: "OK", headers: { "Api-Version": "1.50" } });
   expect(await ask("HEAD", "/_ping")).toMatchObject({ status: 200, body: "" });
   expect(await asked("/v1.41/version")).toMatchObject({ ApiVersion: "1.50", MinAPIVersion: "1.24", Os: "linux" });
@@ -84,7 +84,7 @@ describe("the list of containers", () => {
     });
   }
 
-  test("a row", async () => {
+  test("has Docker's fields in a row", async () => {
     await clock.advance(90_000);
     expect(await asked("/containers/json")).toMatchObject([
       {
@@ -100,7 +100,7 @@ describe("the list of containers", () => {
   });
 });
 
-test("inspection by id, name and the first digits", async () => {
+test("inspect finds a container by id, name and id prefix", async () => {
   for (const name of [web, "web", web.slice(0, 12)]) {
     expect(await asked(`/containers/${name}/json`)).toMatchObject({
       Id: web,
@@ -112,7 +112,7 @@ test("inspection by id, name and the first digits", async () => {
   expect(await asked(`/containers/${job}/json`)).toMatchObject({ State: { Status: "exited", ExitCode: 1 } });
 });
 
-test("logs in Docker's frames, the streams that were asked for", async () => {
+test("logs use Docker's frames, and contain the requested streams", async () => {
   const all = await ask("GET", "/containers/web/logs?stdout=1&stderr=1");
   expect(all.headers["Content-Type"]).toBe("application/vnd.docker.multiplexed-stream");
   expect((await bytes(all)).toString("latin1")).toBe("\x01\0\0\0\0\0\0\x03up\n\x02\0\0\0\0\0\0\x04bad\n");
@@ -131,7 +131,7 @@ test("stop and kill", async () => {
   });
 });
 
-test("events: what was, and what comes until the time is over", async () => {
+test("events include the past, and continue until the given time", async () => {
   await clock.advance(5000);
   const from = clock.now() / 1000;
   const filters = encodeURIComponent('{"event":["die"]}');
@@ -145,7 +145,7 @@ test("events: what was, and what comes until the time is over", async () => {
   expect((await coming).toString().match(/"Action":"\w+"/g)).toEqual(['"Action":"die"', '"Action":"destroy"']);
 });
 
-test("what it has none of is an empty list", async () => {
+test("unsupported objects give an empty list", async () => {
   expect(await asked("/volumes")).toEqual({ Volumes: [], Warnings: null });
   expect(await asked("/plugins")).toEqual([]);
   expect(await asked(`/networks?filters=${encodeURIComponent('{"label":["a"]}')}`)).toEqual([]);
@@ -153,7 +153,7 @@ test("what it has none of is an empty list", async () => {
   expect(await asked("/images/app/json")).toMatchObject({ RepoTags: ["app:latest"] });
 });
 
-describe("what it answers when it cannot", () => {
+describe("errors", () => {
   for (const [method, target, status, words] of [
     ["POST", "/containers/create?name=x", 501, "needs a Docker Engine"],
     ["POST", "/volumes/create", 501, "needs a Docker Engine"],
@@ -180,7 +180,7 @@ describe("what it answers when it cannot", () => {
     });
   }
 
-  test("503 while it is away", async () => {
+  test("it answers 503 while it is down", async () => {
     engine.crash();
     expect((await ask("GET", "/info")).status).toBe(503);
   });

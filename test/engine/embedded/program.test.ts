@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { parseScript } from "../../../src/engine/embedded/label.js";
 import { programOf } from "../../../src/engine/embedded/program.js";
 
-describe("what a command does", () => {
+describe("simulated commands", () => {
   for (const [argv, expected] of [
     [[], "serves"],
     [["nginx", "-g", "daemon off;"], "serves"],
@@ -46,7 +46,7 @@ describe("what a command does", () => {
     expect(programOf(["sh"], true).exit).toBeUndefined();
   });
 
-  test("writes in time, to the stream it names, quotes undone", () => {
+  test("a command writes on time to the named stream, without its quotes", () => {
     const { output } = programOf(["sh", "-c", `echo one two; sleep 2; echo 'a;b' >&2`], false);
     expect(output).toEqual([
       { afterMs: 0, stream: "stdout", text: "one two" },
@@ -54,7 +54,7 @@ describe("what a command does", () => {
     ]);
   });
 
-  test("traps by name and number", () => {
+  test("a trap takes a signal's name or number", () => {
     const { traps } = programOf(["sh", "-c", `trap "exit 3" TERM SIGINT 10; trap 'exit' HUP; sleep 9`], false);
     expect([...traps]).toEqual([
       [15, 3],

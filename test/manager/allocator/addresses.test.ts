@@ -77,12 +77,12 @@ const pending = (): number =>
   [...m.store.table("task").all()].filter(({ status }) => status?.state === TaskState.PENDING).length;
 
 describe("a network", () => {
-  test("gets what it needs as soon as it is made", async () => {
+  test("gets its subnet and VXLAN id as soon as it is created", async () => {
     await write((tx) => putNetwork(tx, "web"));
     expect(m.store.table("network").get("web")?.allocation).toMatchObject({ vni: 4097, subnet: "10.0.1.0/24" });
   });
 
-  test("without a subnet says why to its tasks, and gets one when there is one again", async () => {
+  test("without a subnet gives its tasks the reason, and gets a subnet when one is free", async () => {
     await write((tx) => {
       putNetwork(tx, "old", "10.7.0.0/24");
       putPlain(tx, "s", ["old"]);
@@ -119,7 +119,7 @@ describe("R-1103 R-1104 a task", () => {
     });
   });
 
-  test("keeps its address while its node is silent, and loses it once it is over; that rests 30 s", async () => {
+  test("keeps its address while its node is silent, and releases it with a 30 s quarantine when it ends", async () => {
     await write((tx) => {
       putNode(tx, "n1");
       putNetwork(tx, "web");
@@ -139,7 +139,7 @@ describe("R-1103 R-1104 a task", () => {
     expect(addresses()).toEqual([]);
   });
 
-  test("that is told to stop before it has a node gives its address back", async () => {
+  test("releases its address if it is stopped before it has a node", async () => {
     await write((tx) => {
       putNetwork(tx, "web");
       putPlain(tx, "s", ["web"]);
@@ -149,7 +149,7 @@ describe("R-1103 R-1104 a task", () => {
     expect(addresses()).toEqual(["10.0.1.2 t1 ended"]);
   });
 
-  test("waits where the network is full, says so, and goes on when an address is free again", async () => {
+  test("waits with a reason when the network is full, and continues when an address is free", async () => {
     await write((tx) => {
       putNetwork(tx, "web", "10.0.1.0/29");
       putPlain(tx, "s", ["web"]);
@@ -164,7 +164,7 @@ describe("R-1103 R-1104 a task", () => {
     expect(waits()).toHaveLength(1);
   });
 
-  test("R-1105 leaves the last addresses to the nodes that tasks go to", async () => {
+  test("R-1105 leaves the last addresses to the nodes that need them", async () => {
     await write((tx) => {
       for (const id of ["n1", "n2"]) putNode(tx, id);
       putNetwork(tx, "web", "10.0.1.0/29");
@@ -184,7 +184,7 @@ describe("R-1103 R-1104 a task", () => {
 });
 
 describe("R-1105 a node", () => {
-  test("for which no address is left holds its task back, and that says so", async () => {
+  test("without a free address holds its task back, and the task shows the reason", async () => {
     await write((tx) => {
       putNetwork(tx, "web", "10.0.1.0/29");
       putPlain(tx, "s", ["web"]);
@@ -204,7 +204,7 @@ describe("R-1105 a node", () => {
     expect(why()).toBe("no word of it from its node yet");
   });
 
-  test("has an address in the networks of its tasks, and keeps it when the next one comes soon", async () => {
+  test("has an address in the networks of its tasks, and keeps it if another task comes soon", async () => {
     await write((tx) => {
       putNode(tx, "n1");
       putNetwork(tx, "web");
@@ -227,7 +227,7 @@ describe("R-1105 a node", () => {
 });
 
 describe("R-1106 a service", () => {
-  test("has one virtual address in each network, from its beginning to its end", async () => {
+  test("keeps one virtual address in each network for its whole life", async () => {
     await write((tx) => {
       putNetwork(tx, "web");
       putNetwork(tx, "db");
@@ -246,7 +246,7 @@ describe("R-1106 a service", () => {
   });
 });
 
-test("a new leader goes on: what ended meanwhile ends, and nothing is given twice", async () => {
+test("a new leader releases the addresses of ended objects, and allocates no address twice", async () => {
   await write((tx) => {
     putNode(tx, "n1");
     putNetwork(tx, "web");
@@ -274,7 +274,7 @@ test("a new leader goes on: what ended meanwhile ends, and nothing is given twic
   expect(addresses()).toEqual(["10.0.1.4 t3", "10.0.1.6 t4"]);
 });
 
-test("ten thousand tasks in a /16 are given their addresses in the time of any others", async () => {
+test("ten thousand tasks in a /16 get their addresses without slowing down", async () => {
   const timed = async (networks: readonly string[]): Promise<number> => {
     await write((tx) => putPlain(tx, "s", networks));
     const before = process.cpuUsage();

@@ -44,7 +44,7 @@ test("node-local networks are found by name and by id", async () => {
   expect(task()).toMatchObject({ networkIds: ["net1", "net2"], status: { state: TaskState.PENDING } });
 });
 
-test("a task waits for its network, says so once, and goes on when it is there", async () => {
+test("a task waits for its network, reports that once, and continues when the network exists", async () => {
   await create(["mine"]);
   expect(task()).toMatchObject({
     status: { state: TaskState.NEW },
@@ -59,7 +59,7 @@ test("a task waits for its network, says so once, and goes on when it is there",
   expect(task()).toMatchObject({ networkIds: ["net"], wait: undefined, status: { state: TaskState.PENDING } });
 });
 
-test("thousands at once go in steps", async () => {
+test("thousands of tasks are allocated in batches", async () => {
   await m.writer.update((tx) => putService(tx, aService({ id: "s" })));
   for (const half of [0, 1]) {
     await m.writer.update((tx) => {

@@ -80,7 +80,7 @@ describe("R-1130 a plain container", () => {
     [{ ip: "10.9.0.02" }, "has the subnet 10.9.0.0/29"],
     [{ ip6: "fd00::99" }, "same host number"],
     [{ ip: "10.9.0.2", ip6: "fd00::3" }, "same host number"],
-  ])("is refused with %j, and nothing is given", async (spec, text) => {
+  ])("is refused with %j, and no address is allocated", async (spec, text) => {
     await create("closed", {});
     await create("safe", { attachable: true, driverOptions: { encrypted: "" } });
     await report("n1", { a: spec });

@@ -13,7 +13,7 @@ const pool = (subnet: string, more: DeepPartial<IpamConfig> = {}): AddressPool =
 const at = (text: string): number => parseIpv4(text) ?? 0;
 const always = (): boolean => true;
 
-test("gives one after the other, goes round, and leaves out what is no host's", () => {
+test("allocates in order, wraps around, and skips addresses that are not for hosts", () => {
   const small = pool("10.0.1.0/29", { auxiliaryAddresses: { printer: "10.0.1.4" } });
   expect(small.free).toBe(4);
   const given: string[] = [];
@@ -28,7 +28,7 @@ test("gives one after the other, goes round, and leaves out what is no host's", 
   expect(ipv4Text(small.next(small.last, always) ?? 0)).toBe("10.0.1.3");
 });
 
-test("gives only from the range, and believes who knows better", () => {
+test("allocates only from the range, and accepts addresses that were reserved explicitly", () => {
   const ranged = pool("10.0.1.0/24", { ipRange: "10.0.1.128/30" });
   expect(ranged.free).toBe(4);
   expect(ranged.next(ranged.last, (address) => address === at("10.0.1.130"))).toBe(at("10.0.1.130"));

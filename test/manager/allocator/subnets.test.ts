@@ -42,7 +42,7 @@ const given = (asked: Network, more: Partial<SubnetContext> = {}) => {
 };
 
 describe("R-1102 the subnet", () => {
-  test("of the first network is Docker's second: the first is the mesh's", () => {
+  test("of the first network is the pool's second, because the ingress network has the first", () => {
     expect(given(network("a"))).toEqual({ vni: 4097, subnet: "10.0.1.0/24", gateway: "10.0.1.1", mtu: 1450 });
   });
 
@@ -79,7 +79,7 @@ describe("R-1102 the subnet", () => {
     );
   });
 
-  test("that was asked for is given, once its last containers are gone", () => {
+  test("that a user requested is allocated once its last containers are gone", () => {
     const asked = network("a", { asked: "10.7.0.0/24" });
     expect(given(asked, { nodes: [node("h1", ["10.0.0.0/8"])] })).toMatchObject({
       subnet: "10.7.0.0/24",
@@ -99,7 +99,7 @@ test("the VXLAN id is the lowest free one, or the user's", () => {
   expect(given(network("a", option("4097")), { networks })).toMatch(/^waits for its vxlan id/);
 });
 
-test("the largest packet fits through every node, and may be smaller", () => {
+test("the MTU fits every node's path, and may be smaller", () => {
   const nodes = [node("h1", [], 9_000), node("h2", [], 1_400), node("h3", [], 1_410, "fd00::1")];
   const option = (mtu: string) => ({ options: { "com.docker.network.driver.mtu": mtu } });
   expect(given(network("a"), { nodes })).toMatchObject({ mtu: 1_340 });
@@ -112,7 +112,7 @@ test("the largest packet fits through every node, and may be smaller", () => {
   expect(given(network("a", option("9000")), { nodes })).toMatchObject({ mtu: 1_340 });
 });
 
-test("ten thousand networks cost the next one no second", () => {
+test("ten thousand networks do not slow down the next allocation", () => {
   const networks = Array.from({ length: 10_000 }, (_, at) =>
     network(`n${at}`, { vni: 4_097 + at, subnet: `10.${(at + 1) >> 8}.${(at + 1) & 255}.0/24` }),
   );

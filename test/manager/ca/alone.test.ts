@@ -28,23 +28,23 @@ async function issued(certificate = created.credentials.certificate, nodeId = cr
   return pki.inspect(made, created.rootCa.certificate);
 }
 
-test("it is the same node and a manager as before", async () => {
+test("a self-issued certificate names the same node and the manager role", async () => {
   const { nodeId, clusterId } = created;
   expect(await issued()).toMatchObject({ nodeId, clusterId, role: NodeRole.MANAGER });
 });
 
-test("nothing for a certificate of another root", async () => {
+test("a certificate of another root is not renewed", async () => {
   const other = await createCluster({}, { clock, pki, random: new SeededRandom(2) });
   await expect(issued(other.credentials.certificate, other.nodeId)).rejects.toThrow(
     "the certificate was not issued by this swarm's certificate authority",
   );
 });
 
-test("nothing for another node", async () => {
+test("a certificate of another node is not renewed", async () => {
   await expect(issued(undefined, "another")).rejects.toThrow("its certificate is another node's");
 });
 
-test("nothing for one that was removed, a worker, or one whose log is empty", async () => {
+test("a removed node, a worker and a manager with an empty log cannot renew their own certificates", async () => {
   const { nodeId } = created;
   const { writer, store } = memory;
   await writer.update((tx) => tx.put("node", aNode({ id: nodeId, node: { role: NodeRole.WORKER } })));

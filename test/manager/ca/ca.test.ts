@@ -61,7 +61,7 @@ describe("a new swarm", () => {
   });
 });
 
-describe("a joiner", () => {
+describe("a joining node", () => {
   const roles = [
     ["worker", NodeRole.WORKER],
     ["manager", NodeRole.MANAGER],
@@ -148,7 +148,7 @@ describe("a joiner", () => {
     expect(memory.store.table("node").size).toBe(nodes);
   });
 
-  test("is logged with its address when refused, and nothing it sent", async () => {
+  test("is logged with its address when it is refused, and without the data that it sent", async () => {
     const joinToken = `${tokenOf("worker").slice(0, -1)}_`;
     await expect(ca.issue(stranger, joining({ joinToken }))).rejects.toThrow();
     expect(lines).toEqual([
@@ -160,7 +160,7 @@ describe("a joiner", () => {
     ]);
   });
 
-  test("whose id is taken gets another", async () => {
+  test("gets another id if its id is taken", async () => {
     let drawn = 0;
     const bytes = (count: number): Uint8Array => {
       drawn += 1;
@@ -176,7 +176,7 @@ describe("a joiner", () => {
 });
 
 describe("rotating tokens", () => {
-  test("replaces the one that was named, the old one stops working, nodes stay", async () => {
+  test("replaces the named token and disables the old value, and the nodes stay", async () => {
     const [worker, manager] = [tokenOf("worker"), tokenOf("manager")];
     await memory.writer.update((tx) => ca.rotateTokens(tx, { worker: true }));
     expect([tokenOf("worker") === worker, tokenOf("manager") === manager]).toEqual([false, true]);
@@ -201,7 +201,7 @@ describe("rotating tokens", () => {
 });
 
 describe("a renewal", () => {
-  test("is given for the certificate in force, and recorded", async () => {
+  test("is granted for the current certificate, and recorded", async () => {
     const before = memory.store.table("node").get(created.nodeId);
     await memory.clock.advance(40 * dayMs);
     const response = await ca.issue({ address: "10.0.0.1", nodeId: created.nodeId }, joining({ joinToken: "" }));
@@ -224,12 +224,12 @@ describe("a renewal", () => {
     expect(pki.inspect(certificate, created.rootCa.certificate).role).toBe(NodeRole.WORKER);
   });
 
-  test("of this node itself needs no call", async () => {
+  test("of the leader's own certificate needs no RPC", async () => {
     const response = await ca.issueLocal(created.nodeId, request.csr);
     expect(response).toMatchObject({ nodeId: created.nodeId, role: NodeRole.MANAGER });
   });
 
-  test("is refused to a removed node, however soon", async () => {
+  test("is refused to a node that was just removed", async () => {
     const joined = await ca.issue(stranger, joining());
     const caller = { address: "", nodeId: joined.nodeId };
     await remove(joined.nodeId);
@@ -252,7 +252,7 @@ describe("a renewal", () => {
     expect(memory.store.table("node").get(joined.nodeId)).toBeUndefined();
   });
 
-  test("when leadership is lost can be asked for again", async () => {
+  test("can be requested again after leadership is lost", async () => {
     const slow = newCa({
       ...pki,
       issue: async (...args) => {
@@ -267,7 +267,7 @@ describe("a renewal", () => {
   });
 });
 
-describe("a node whose certificate ran out while it was away", () => {
+describe("a node whose certificate expired while it was away", () => {
   let joined: IssueResponse;
   let fresh: NewRequest;
 
@@ -277,7 +277,7 @@ describe("a node whose certificate ran out while it was away", () => {
     await memory.clock.advance(200 * dayMs);
   });
 
-  test("renews against its key", async () => {
+  test("renews by proving that it has its key", async () => {
     const response = await ca.issue(stranger, shown());
     expect(response.nodeId).toBe(joined.nodeId);
     expect(millis(response.notAfter)).toBe(memory.clock.now() + 90 * dayMs);
@@ -373,7 +373,7 @@ describe("a node whose certificate ran out while it was away", () => {
 });
 
 describe("removed nodes", () => {
-  test("are known until their certificate has run out", async () => {
+  test("are remembered until their certificate has expired", async () => {
     const joined = await ca.issue(stranger, joining());
     const removed = new RemovedNodes(memory.store);
     expect(removed.has(joined.nodeId)).toBe(false);
@@ -396,7 +396,7 @@ describe("removed nodes", () => {
     expect(cluster.removedNodes).toEqual([{ nodeId: "n", until: wallTime(1_000 + 90 * dayMs) }]);
   });
 
-  test("that can be forgotten go when the next is removed", () => {
+  test("are forgotten after expiry, when the next node is removed", () => {
     const first = aNode({ id: "a", node: { certificate: { fingerprint: "", notAfter: wallTime(2_000) } } });
     const cluster = withRemovedNode(withRemovedNode(aCluster(), first, 1_000), aNode({ id: "b" }), 2_000);
     expect(cluster.removedNodes.map(({ nodeId }) => nodeId)).toEqual(["b"]);

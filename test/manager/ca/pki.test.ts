@@ -103,7 +103,7 @@ describe("a node's certificate", () => {
     }
   });
 
-  test("says what the authority says, whatever the request asks for", async () => {
+  test("has the identity that the CA chose, whatever the request asks for", async () => {
     const csr = await csrOf(ecdsa("P-256"), "CN=swarm-ca,OU=swarm-manager,O=mine");
     const issued = await pki.issue(root, csr, profileOf(NodeRole.WORKER));
     expect(new X509Certificate(issued.certificate).subject).toBe("O=cluster-1\nOU=swarm-worker\nCN=node-1");
@@ -149,7 +149,7 @@ describe("a request that is not signed", () => {
   });
 });
 
-describe("a certificate that is not ours", () => {
+describe("a foreign certificate", () => {
   const rows: readonly { title: string; certificate: () => Promise<string> | string; says: string | RegExp }[] = [
     { title: "nothing", certificate: () => "", says: "not a PEM certificate" },
     { title: "text", certificate: () => "hello", says: "not a PEM certificate" },
@@ -197,14 +197,14 @@ describe("a certificate that is not ours", () => {
     expect(() => pki.inspect(text, root.certificate)).toThrow(says);
   });
 
-  test("does not fit a key that is not its own", async () => {
+  test("does not match another certificate's key", async () => {
     const issued = await pki.issue(root, request.csr, profileOf(NodeRole.WORKER));
     expect(pki.isKeyOf((await pki.createRequest()).key, issued.certificate)).toBe(false);
   });
 });
 
 describe("the proof with which an expired certificate is renewed", () => {
-  test("holds for this request, this key and no other", async () => {
+  test("is valid only for this request and this key", async () => {
     const { certificate } = await pki.issue(root, request.csr, profileOf(NodeRole.WORKER));
     const fresh = await pki.createRequest();
     const proof = pki.prove(request.key, fresh.csr);

@@ -73,7 +73,7 @@ if (has("openssl")) {
       });
     });
 
-    test("that is the current root gives a rotation up", async () => {
+    test("that equals the current root cancels a rotation", async () => {
       expect((await update(given(first), await update({ forceRotate: 4 }))).rootCa).toEqual(start.rootCa);
     });
   });

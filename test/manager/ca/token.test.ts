@@ -7,7 +7,7 @@ const secret = "2".repeat(25);
 const token = `SWMTKN-1-${digest}-${secret}`;
 
 describe("a join token", () => {
-  test("is read as it was made", () => {
+  test("is parsed back unchanged", () => {
     const made = joinToken(digest, new Uint8Array(tokenSecretBytes).fill(0xff));
     expect(made).toBe(`SWMTKN-1-${digest}-f5lxx1zz5pnorynqglhzmsp33`);
     expect(parseJoinToken(made)).toEqual({ digest, secret: "f5lxx1zz5pnorynqglhzmsp33" });
@@ -47,7 +47,7 @@ describe("a join token", () => {
     ["a megabyte", "SWMTKN-1-".repeat(120_000)],
   ];
 
-  test.each(wrong)("is not %s", (_title, text) => {
+  test.each(wrong)("is refused: %s", (_title, text) => {
     expect(() => parseJoinToken(text)).toThrow(/^invalid join token$/);
   });
 });

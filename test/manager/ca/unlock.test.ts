@@ -10,14 +10,14 @@ import { pki } from "../../support/pki.js";
 const form = /^SWMKEY-1-[A-Za-z0-9+/]{43}$/;
 
 describe("an unlock key", () => {
-  test("is read as it was shown", () => {
+  test("is parsed back unchanged", () => {
     const key = Uint8Array.from({ length: 32 }, (_, at) => 255 - at);
     expect(unlockKeyText(key)).toMatch(form);
     expect(parseUnlockKey(unlockKeyText(key))).toEqual(key);
   });
 
   const wrong = ["", "SWMKEY-1-", "SWMKEY-1-short", `SWMKEY-2-${"A".repeat(43)}`, `SWMKEY-1-${"A".repeat(44)}`, "key"];
-  test.each(wrong)("is not %j, which no answer repeats", (text) => {
+  test.each(wrong)("is refused for %j, and the error does not repeat it", (text) => {
     expect(() => parseUnlockKey(text)).toThrow(/^invalid key string$/);
   });
 });
@@ -52,7 +52,7 @@ describe("the swarm's unlock key", () => {
     return control.cluster.unlockKey();
   }
 
-  test("is drawn when locking turns on, and gone when it turns off", async () => {
+  test("is generated when autolock is turned on, and deleted when it is turned off", async () => {
     expect(control.cluster.unlockKey()).toBe("");
     const first = await update(true);
     expect(first).toMatch(form);
@@ -63,18 +63,18 @@ describe("the swarm's unlock key", () => {
     expect(second).not.toBe(first);
   });
 
-  test("stays through other updates, and is another one when that is asked for", async () => {
+  test("survives other updates, and changes on request", async () => {
     const first = await update(true);
     expect(await update(true)).toBe(first);
     expect(await update(true, true)).not.toBe(first);
   });
 
-  test("is not made by a wish to rotate it while managers are not locked, as in Docker", async () => {
+  test("is not created by a rotation while autolock is off, as in Docker", async () => {
     expect(await update(false, true)).toBe("");
     expect(memory.store.cluster?.unlockKey).toBeUndefined();
   });
 
-  test("has a higher version after every change, its end included", async () => {
+  test("has a higher version after every change, including its deletion", async () => {
     const versions: number[] = [];
     for (const [locked, rotate] of [
       [true, false],

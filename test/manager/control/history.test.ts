@@ -32,7 +32,7 @@ beforeEach(async () => {
 });
 
 describe("history", () => {
-  test("shows what is kept, newest first, with what each changed", () => {
+  test("lists the kept revisions with their changes, newest first", () => {
     expect(history()).toEqual([
       { rev: 3, changes: "resources, replicas 1 → 5", mark: "current" },
       { rev: 2, changes: "image", mark: "previous" },
@@ -55,7 +55,7 @@ describe("history", () => {
 });
 
 describe("rollback to a kept revision", () => {
-  test("makes it the current one, and the one it leaves the previous one", async () => {
+  test("makes that revision current, and the replaced revision the previous one", async () => {
     await c.control.history.rollBackTo(c.request(), "web", 1, version());
     expect(service()).toMatchObject({ revision: 1, previousRevision: 3, lastRevision: 3, specVersion: version() });
     expect(service().updateStatus).toMatchObject({
@@ -83,7 +83,7 @@ describe("rollback to a kept revision", () => {
     await expect(c.control.history.rollBackTo(c.request(), "web", to, undefined)).rejects.toThrow(message);
   });
 
-  test("refuses a service that changed since the caller looked", async () => {
+  test("refuses a service that changed since the caller read it", async () => {
     const seen = version();
     await update(aServiceSpec({ image: "c" }));
     await expect(c.control.history.rollBackTo(c.request(), "web", 1, seen)).rejects.toThrow("update out of sequence");

@@ -57,7 +57,7 @@ test.each([
   expect(stored()?.secret).toBe(secret);
 });
 
-test("a full table takes no other registry, but a new password", async () => {
+test("a full table refuses another registry, but accepts a new password", async () => {
   for (let at = 1; at < 100; at++) await logins.put(`r${at}`, { ...login, helper: "", id: `r${at}.example` });
   await expect(logins.put("more", { ...login, id: "more.example" })).rejects.toThrow("100 logins");
   await logins.put("again", { ...login, secret: "new" });

@@ -29,7 +29,7 @@ const joins = (target: string, name = "api") =>
   aServiceSpec({ name, spec: { task: { container: { image: "a" }, networks: [{ target }] } } });
 
 describe("R-1101 create", () => {
-  test("stores what was asked, once per request", async () => {
+  test("stores the requested network, once per request", async () => {
     const request = c.request();
     const spec: DeepPartial<NetworkSpec> = { internal: true, ipam: [{ subnet: "10.9.0.0/24" }] };
     const wish = {
@@ -96,7 +96,7 @@ describe("R-1101 create", () => {
     expect(c.store.version).toBe(version);
   });
 
-  test("names are unique, also in another case", async () => {
+  test("names are unique regardless of case", async () => {
     await create({ name: "web" });
     await expect(create({ name: "web" })).rejects.toMatchObject({
       kind: "AlreadyExists",
@@ -107,7 +107,7 @@ describe("R-1101 create", () => {
     });
   });
 
-  test("subnets and VXLAN ids are given once", async () => {
+  test("subnets and VXLAN ids are unique", async () => {
     await create({ ...withSubnet("10.1.0.0/16"), name: "wide" });
     await expect(create(withSubnet("10.1.2.0/24"))).rejects.toThrow(
       "Pool overlaps with other one on this address space: network wide has 10.1.0.0/16",
@@ -125,12 +125,12 @@ describe("R-1101 create", () => {
     );
   });
 
-  test("an IPAM entry with nothing in it asks for nothing", async () => {
+  test("an empty IPAM entry is ignored", async () => {
     const id = await create(withSubnet(""));
     expect(c.store.table("network").get(id)?.spec?.ipam).toEqual([]);
   });
 
-  test("is refused while a manager is too old, and says which", async () => {
+  test("is refused while a manager is too old, and names that manager", async () => {
     await c.writer.update((tx) => {
       if (tx.cluster) tx.put("cluster", { ...tx.cluster, level: 1 });
       const old = { role: 1, spec: { desiredRole: 1 }, description: { hostname: "h3", level: 1 } } as const;
@@ -141,7 +141,7 @@ describe("R-1101 create", () => {
 });
 
 describe("R-1107 remove", () => {
-  test("a network is found by id, name or the start of its id, and then by nobody", async () => {
+  test("a network is found by id, name or id prefix, and is gone after its removal", async () => {
     for (const by of [(id: string) => id, () => "web", (id: string) => id.slice(0, 12)]) {
       const id = await create();
       await remove(by(id));
@@ -150,7 +150,7 @@ describe("R-1107 remove", () => {
     }
   });
 
-  test("Docker's own stay", async () => {
+  test("Docker's predefined networks cannot be removed", async () => {
     await expect(remove("host")).rejects.toThrow("host is a pre-defined network and cannot be removed");
   });
 
@@ -180,7 +180,7 @@ describe("R-1107 remove", () => {
 });
 
 describe("services", () => {
-  test("join a network by name; one that is not there is no reason for a 404", async () => {
+  test("join a network by name, and a missing network does not give a 404", async () => {
     const id = await create();
     const service = await c.control.services.create(c.request(), joins("web"));
     const [revision] = c.store.table("revision").by("service", service);
@@ -191,7 +191,7 @@ describe("services", () => {
     });
   });
 
-  test("do not join an overlay network and one of the host's together", async () => {
+  test("cannot join an overlay network and a host's network together", async () => {
     await create();
     const both = aServiceSpec({
       name: "b",
@@ -203,7 +203,7 @@ describe("services", () => {
     expect(c.store.table("service").size).toBe(0);
   });
 
-  test("R-1108 do not go back to a network that was removed", async () => {
+  test("R-1108 cannot roll back to a network that was removed", async () => {
     const id = await create();
     const service = await c.control.services.create(c.request(), joins("web"));
     const update = (options = plain) => {

@@ -32,7 +32,7 @@ describe("update", () => {
     expect(node("w1").specVersion).toBe(version("w1"));
   });
 
-  test("a status that moved on does not outdate what a client saw", async () => {
+  test("a status change does not invalidate the version that a client read", async () => {
     await c.control.nodes.update(c.request(), "w1", version("w1"), spec({ availability: NodeAvailability.PAUSE }));
     const seen = version("w1");
     await down("w1");
@@ -41,7 +41,7 @@ describe("update", () => {
     await expect(c.control.nodes.update(c.request(), "w1", 0, spec({}))).rejects.toThrow("update out of sequence");
   });
 
-  test("a drain is dated when it begins, and its timeout stays when a client does not name it", async () => {
+  test("a drain records its start time, and keeps its timeout when a client omits it", async () => {
     const update = (fields: DeepPartial<NodeSpec>) =>
       c.control.nodes.update(c.request(), "w1", version("w1"), spec(fields));
     await update({ availability: NodeAvailability.DRAIN, drainTimeout: { seconds: 300 } });
@@ -75,7 +75,7 @@ describe("remove", () => {
     expect(c.store.table("node").get("w1")).toBeUndefined();
   });
 
-  test("remembers the node until its certificate has run out", async () => {
+  test("remembers the node until its certificate has expired", async () => {
     await c.writer.update((tx) =>
       tx.put("node", { ...node("w1"), certificate: { fingerprint: "", notAfter: { seconds: 99, nanos: 0 } } }),
     );
@@ -84,7 +84,7 @@ describe("remove", () => {
     expect(c.store.cluster?.removedNodes).toEqual([{ nodeId: "w1", until: { seconds: 99, nanos: 0 } }]);
   });
 
-  test("2,500 tasks become orphans in transactions that fit, those that are over stay as they were", async () => {
+  test("orphans 2,500 tasks in bounded transactions, and leaves finished tasks unchanged", async () => {
     await down("w1");
     for (let part = 0; part < 5; part++) {
       await c.writer.update((tx) => {
@@ -102,7 +102,7 @@ describe("remove", () => {
     expect(c.store.table("task").get("t0-0")?.status?.message).toBe("Task belonged to a node that has been deleted");
   });
 
-  test("a repeated request for a node that is gone by it is no error, another one is", async () => {
+  test("a repeated request for a removed node succeeds, but a new request fails", async () => {
     await down("w1");
     const request = c.request();
     await c.control.nodes.remove(request, "w1", false);
@@ -112,7 +112,7 @@ describe("remove", () => {
 });
 
 describe("the cluster", () => {
-  test("takes a new spec of the version seen, and has tokens rotated by the authority", async () => {
+  test("accepts a new spec at the current version, and lets the CA rotate the tokens", async () => {
     const { cluster } = c.store;
     if (cluster?.spec === undefined) throw new Error("no cluster");
     const at = cluster.meta?.version ?? 0;

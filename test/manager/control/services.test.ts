@@ -32,25 +32,25 @@ describe("create", () => {
     expect(specOf(c.store, service(id)).task?.container?.image).toBe("a");
   });
 
-  test("gives a service without a name one of two words", async () => {
+  test("gives an unnamed service a name of two words", async () => {
     const id = await create(aServiceSpec({ name: "" }));
     expect(service(id).name).toMatch(/^[a-z]+_[a-z]+$/);
   });
 
-  test("a repeated request makes nothing new and gets the same id", async () => {
+  test("a repeated request creates nothing and returns the same id", async () => {
     const request = c.request();
     const first = await c.control.services.create(request, image("a"));
     expect(await c.control.services.create(request, image("a"))).toBe(first);
     expect(c.store.table("service").size).toBe(1);
   });
 
-  test("of two at once with one name the second is refused", async () => {
+  test("refuses the second of two concurrent creates with one name", async () => {
     const [one, other] = await Promise.allSettled([create(image("a")), create(aServiceSpec({ name: "WEB" }))]);
     expect([one.status, other.status]).toEqual(["fulfilled", "rejected"]);
     expect(other).toMatchObject({ reason: { kind: "AlreadyExists" } });
   });
 
-  test("puts ids in place of the names of networks", async () => {
+  test("replaces network names with ids", async () => {
     const id = await create(
       aServiceSpec({ spec: { task: { container: { image: "a" }, networks: [{ target: "host" }] } } }),
     );
@@ -58,7 +58,7 @@ describe("create", () => {
     expect(c.store.table("network").get(target)).toMatchObject({ name: "host", predefined: true });
   });
 
-  test("lets two services ask for one host port: keeping them apart is the scheduler's", async () => {
+  test("accepts two services with the same host port, because the scheduler keeps them apart", async () => {
     await create(aServiceSpec({ name: "a", hostPorts: [80] }));
     await expect(create(aServiceSpec({ name: "b", hostPorts: [80] }))).resolves.toBeDefined();
   });
@@ -80,7 +80,7 @@ describe("create", () => {
     );
   });
 
-  test("is refused in Docker's words when leadership is lost", async () => {
+  test("fails with Docker's message when leadership is lost", async () => {
     c.store.unlead();
     await expect(create(image("a"))).rejects.toMatchObject({
       kind: "Unknown",
@@ -90,7 +90,7 @@ describe("create", () => {
 });
 
 describe("update", () => {
-  test("a new spec is a new revision, and the old one can be had back", async () => {
+  test("a new spec creates a revision, and the old revision can be restored", async () => {
     const id = await create(image("a"));
     await update(id, image("b"));
     expect(service(id)).toMatchObject({ revision: 2, previousRevision: 1, lastRevision: 2 });
@@ -110,7 +110,7 @@ describe("update", () => {
     expect(service(id).updateStatus).toBeUndefined();
   });
 
-  test("an equal spec makes no revision, but lets a paused update go on", async () => {
+  test("an equal spec creates no revision, but resumes a paused update", async () => {
     const id = await create(image("a"));
     await update(id, image("b"));
     await c.writer.update((tx) => {
@@ -130,7 +130,7 @@ describe("update", () => {
     expect(service(id).updateStatus).toBeUndefined();
   });
 
-  test("our own bookkeeping does not outdate what a client saw, a change of the spec does", async () => {
+  test("only a change of the spec invalidates the version that a client read", async () => {
     const id = await create(image("a"));
     const seen = version(id);
     await c.writer.update((tx) => tx.put("service", { ...service(id), endpoint: undefined }));
@@ -149,7 +149,7 @@ describe("update", () => {
     expect(specOf(c.store, service(id)).task?.container?.image).toBe("b");
   });
 
-  test("credentials stay unless new ones come, and can be those of the previous spec", async () => {
+  test("credentials stay unless new ones are sent, and can come from the previous spec", async () => {
     const withAuth = (name: string, registryAuth: string) =>
       aServiceSpec({ spec: { task: { container: { image: name, registryAuth } } } });
     const auth = (): string | undefined => specOf(c.store, service(id)).task?.container?.registryAuth;
@@ -164,7 +164,7 @@ describe("update", () => {
 });
 
 describe("remove", () => {
-  test("the row goes; what tasks were made from stays for the reaper", async () => {
+  test("remove deletes the service, and leaves its revisions to the reaper", async () => {
     const id = await create(image("a"));
     await update(id, image("b"));
     await c.control.services.remove(c.request(), "web");
@@ -174,7 +174,7 @@ describe("remove", () => {
   });
 });
 
-describe("a number beyond real use", () => {
+describe("an excessive number", () => {
   const most = 200_000;
   const replicas = (count: number): ServiceSpec => aServiceSpec({ replicas: count });
   const tooMany = "Mode.Replicated.Replicas: 1000000000 exceeds the limit of 200000";
@@ -192,7 +192,7 @@ describe("a number beyond real use", () => {
     await expect(update(id, replicas(1e9))).rejects.toThrow(tooMany);
   });
 
-  test("that an earlier release took can be kept or made smaller, not larger", async () => {
+  test("that an earlier release accepted can be kept or lowered, but not raised", async () => {
     const id = await create(replicas(1));
     await c.writer.update((tx) => putRevision(tx, id, replicas(1e9)));
     await update(id, aServiceSpec({ replicas: 1e9, image: "b" }));
@@ -234,11 +234,11 @@ describe("the test of a healthcheck", () => {
     { words: ["CMD", "true"] },
     { words: ["CMD-SHELL", "a || b"] },
     { words: ["CMD-SHELL", ""] },
-  ])("$words is taken", async ({ words }) => {
+  ])("$words is accepted", async ({ words }) => {
     await expect(create(checked(...words))).resolves.toBeDefined();
   });
 
-  test("stored by an earlier release keeps no one from scaling", async () => {
+  test("that an earlier release stored does not block scaling", async () => {
     const id = await create(checked("CMD", "true"));
     await c.writer.update((tx) => {
       for (const row of tx.table("revision").by("service", id)) tx.put("revision", { ...row, spec: checked("") });

@@ -6,7 +6,7 @@ import { aStatus } from "./support.js";
 
 const now = wallTime(5_000);
 
-describe("what an agent says of a task", () => {
+describe("a task status from an agent", () => {
   const table: readonly { task: TaskOptions | undefined; said: Parameters<typeof aStatus>[0]; answer: string }[] = [
     { task: { state: "ASSIGNED" }, said: "ACCEPTED", answer: "accepted" },
     { task: { state: "ASSIGNED" }, said: "RUNNING", answer: "accepted" },
@@ -26,18 +26,18 @@ describe("what an agent says of a task", () => {
     expect(found.kind === "accepted" ? found.kind : found.why).toBe(answer);
   });
 
-  test("is stamped with the time it is stored, whatever it said itself", () => {
+  test("gets the time at which it is stored, and not the agent's time", () => {
     const said = aStatus("RUNNING", { timestamp: wallTime(1), appliedAt: wallTime(2) });
     const found = acceptStatus(aTask({ nodeId: "n", state: "ASSIGNED" }), "n", said, now);
     expect(found).toEqual({ kind: "accepted", status: { ...said, appliedAt: now } });
   });
 
-  test("is accepted in the same state when it says more", () => {
+  test("is accepted in the same state when it adds information", () => {
     const said = aStatus("RUNNING", { container: { containerId: "c1" } });
     expect(acceptStatus(aTask({ nodeId: "n", state: "RUNNING" }), "n", said, now).kind).toBe("accepted");
   });
 
-  test("is cut to what a list can show", () => {
+  test("is truncated to a length that a list can show", () => {
     const said = aStatus("FAILED", { err: "x".repeat(100_000) });
     const found = acceptStatus(aTask({ nodeId: "n", state: "RUNNING" }), "n", said, now);
     expect(found.kind === "accepted" && found.status.err.length).toBe(textLengthMax);

@@ -52,7 +52,7 @@ function only<T>(items: readonly T[]): T {
 }
 
 describe("a session", () => {
-  test("makes its node READY, tells it the cluster, then what it is to run", async () => {
+  test("makes its node READY, and sends the cluster's settings and then the assignments", async () => {
     const leader = await leaderOf("n");
     await putTask(leader, { id: "t", nodeId: "n" });
     const agent = new FakeAgent(leader, "n", {
@@ -73,7 +73,7 @@ describe("a session", () => {
     await leader.stop();
   });
 
-  test("says more than every manager can read: the rest is stored once they can, without being said again", async () => {
+  test("may describe more than old managers can read, and the rest is stored after their upgrade without being resent", async () => {
     const added: Record<string, number> = additions;
     added["node.description.engine"] = newestLevel;
     try {
@@ -100,7 +100,7 @@ describe("a session", () => {
     }
   });
 
-  test("takes the address it is seen at when the agent says none", async () => {
+  test("uses the connection's address when the agent gives none", async () => {
     const leader = await leaderOf("n");
     await join(leader, "n");
     expect(leader.store.table("node").get("n")?.status?.addr).toBe("10.0.0.1");
@@ -124,7 +124,7 @@ describe("a session", () => {
     await leader.stop();
   });
 
-  test("is told of changes at once, and of statuses never", async () => {
+  test("gets changed assignments at once, and no task statuses", async () => {
     const leader = await leaderOf("n", "m");
     const [agent] = await join(leader, "n", "m");
     await putTask(leader, { id: "t", nodeId: "n" });
@@ -148,7 +148,7 @@ describe("a session", () => {
     await leader.stop();
   });
 
-  test("hears its heartbeats and acknowledgements before a large set", async () => {
+  test("gets its heartbeat answers and acknowledgements ahead of a large assignment set", async () => {
     const leader = await leaderOf("n");
     const spec = { annotations: { name: "big", labels: { text: "x".repeat(50_000) } } };
     await leader.writer.update((tx) => putService(tx, aService({ id: "big", spec })));
@@ -166,7 +166,7 @@ describe("a session", () => {
     await leader.stop();
   });
 
-  test("is told the cluster again when that changed, and only then", async () => {
+  test("gets the cluster's settings again only when they change", async () => {
     const leader = await leaderOf("n");
     const agent = only(await join(leader, "n"));
     await leader.clock.advance(5_000);
@@ -186,7 +186,7 @@ describe("a session", () => {
     await leader.stop();
   });
 
-  test("ends when a newer one of the same node comes", async () => {
+  test("ends when the same node opens a newer session", async () => {
     const leader = await leaderOf("n");
     const first = only(await join(leader, "n"));
     const second = only(await join(leader, "n"));
@@ -241,7 +241,7 @@ describe("a session", () => {
     await leader.stop();
   });
 
-  test("ends for all when this manager does not lead any more", async () => {
+  test("ends when this manager loses leadership", async () => {
     const leader = await leaderOf("n");
     const agent = only(await join(leader, "n"));
     await leader.stop();
@@ -249,7 +249,7 @@ describe("a session", () => {
     expect(only(await join(leader, "n")).lastRefusal).toBe("NOT_LEADER: this manager does not lead the swarm any more");
   });
 
-  test("that does not begin with an open, or not in time, fails", async () => {
+  test("fails if its first message is not an open, or comes too late", async () => {
     const leader = await leaderOf("n");
     const { dispatcher, clock } = leader;
     const peer = { nodeId: "n", role: 0 as const, address: "10.0.0.1" };
@@ -289,7 +289,7 @@ describe("statuses", () => {
     await leader.stop();
   });
 
-  test("of more tasks than one transaction holds are all stored", async () => {
+  test("are all stored even if they need several transactions", async () => {
     const leader = await leaderOf("n", "m");
     const ids = Array.from({ length: 3_000 }, (_, index) => `t${index}`);
     for (const [index, id] of ids.entries()) void putTask(leader, { id, nodeId: index < 1_500 ? "n" : "m" });
@@ -303,7 +303,7 @@ describe("statuses", () => {
     await leader.stop();
   });
 
-  test("whose entry was lost are stored by the next, and acknowledged then", async () => {
+  test("whose log entry was lost are stored by the next entry, and then acknowledged", async () => {
     const on = aSlowStore();
     const leader = await leaderOn(on, "n");
     await putTask(leader, { id: "t", nodeId: "n" });
@@ -319,7 +319,7 @@ describe("statuses", () => {
     await leader.stop();
   });
 
-  test("beyond any honest agent's end the session", async () => {
+  test("end the session when there are more than an honest agent can have", async () => {
     const leader = await leaderOf("n");
     const agent = only(await join(leader, "n"));
     for (let number = 1; number <= 17; number += 1) agent.report({ number, tasks: [] });
@@ -348,7 +348,7 @@ describe("a node that falls silent", () => {
     await leader.stop();
   });
 
-  test("and comes back while that is being written is READY in the end", async () => {
+  test("and returns while its DOWN state is being written ends up READY", async () => {
     const on = aSlowStore();
     const leader = await leaderOn(on, "n");
     only(await join(leader, "n")).fallSilent();
@@ -364,7 +364,7 @@ describe("a node that falls silent", () => {
     await leader.stop();
   });
 
-  test("whose DOWN was lost on the way to the store is DOWN all the same", async () => {
+  test("becomes DOWN although the first write of that state was lost", async () => {
     const on = aSlowStore();
     const leader = await leaderOn(on, "n");
     only(await join(leader, "n")).fallSilent();
@@ -376,7 +376,7 @@ describe("a node that falls silent", () => {
     await leader.stop();
   });
 
-  test("keeps its state when only its stream broke, if it is back in time", async () => {
+  test("keeps its state when only its stream broke and it reconnects in time", async () => {
     const leader = await leaderOf("n");
     const first = only(await join(leader, "n"));
     const { version: revision } = leader.store;
@@ -390,7 +390,7 @@ describe("a node that falls silent", () => {
     await leader.stop();
   });
 
-  test("with most others at once is not believed lost for 15 s", async () => {
+  test("together with most other nodes is not marked DOWN for 15 s", async () => {
     const leader = await leaderOf("a", "b", "c", "d");
     const agents = await join(leader, "a", "b", "c", "d");
     await leader.clock.advance(500);
@@ -408,7 +408,7 @@ describe("a node that falls silent", () => {
     await leader.stop();
   });
 
-  test("has three of the periods a user set", async () => {
+  test("gets three of the heartbeat periods that the user set", async () => {
     const leader = await leaderOf("n");
     await setPeriod(leader, 5_000);
     const agent = only(await join(leader, "n"));
@@ -420,7 +420,7 @@ describe("a node that falls silent", () => {
     await leader.stop();
   });
 
-  test("is not taken for lost because a shorter period is on its way to it", async () => {
+  test("is not marked DOWN while a shorter period has not reached it yet", async () => {
     const leader = await leaderOf("n");
     await setPeriod(leader, 5_000);
     const agent = new FakeAgent(leader, "n");
@@ -440,7 +440,7 @@ describe("a node that falls silent", () => {
     await leader.stop();
   });
 
-  test("for a day loses its tasks, whoever leads meanwhile", async () => {
+  test("for a day loses its tasks, even across changes of leader", async () => {
     const leader = await leaderOf("n");
     await putTask(leader, { id: "running", nodeId: "n", state: "RUNNING", desired: "SHUTDOWN" });
     await putTask(leader, { id: "over", nodeId: "n", state: "FAILED", desired: "SHUTDOWN" });
@@ -462,7 +462,7 @@ describe("a node that falls silent", () => {
 });
 
 describe("a stall of the leader", () => {
-  test("costs no node its state", async () => {
+  test("marks no node DOWN", async () => {
     const on = aStore();
     await on.writer.update((tx) => tx.put("node", aNode({ id: "n", state: "UNKNOWN" })));
     let heldMs = 0;
@@ -490,7 +490,7 @@ describe("a stall of the leader", () => {
 });
 
 describe("a new leader", () => {
-  test("changes no node, and gives each 5 s to come", async () => {
+  test("changes no node, and gives each 5 s to connect", async () => {
     const on = aStore();
     await on.writer.update((tx) => {
       for (const id of ["a", "b"]) tx.put("node", aNode({ id, state: "READY" }));
@@ -531,7 +531,7 @@ describe("a goodbye", () => {
     await leader.stop();
   });
 
-  test("of a daemon that does not come back counts for 30 s", async () => {
+  test("of a daemon that does not return protects its node for 30 s", async () => {
     const leader = await leaderOf("n");
     const agent = only(await join(leader, "n"));
     agent.say({ $case: "goodbye", value: { reason: GoodbyeReason.RESTART } });
@@ -552,7 +552,7 @@ describe("a goodbye", () => {
 });
 
 describe("an engine that does not answer", () => {
-  test("suspends its node, is lost after 15 s, and is back when it answers", async () => {
+  test("suspends its node, makes it DOWN after 15 s, and makes it READY when it answers", async () => {
     const leader = await leaderOf("n");
     const agent = only(await join(leader, "n"));
     const silent = { silentFor: wallTime(1_000), error: "connection refused" };
@@ -575,7 +575,7 @@ describe("an engine that does not answer", () => {
 });
 
 describe("losing leadership", () => {
-  test("ends the dispatcher, and the sessions hear why", async () => {
+  test("stops the dispatcher, and the sessions get the reason", async () => {
     const leader = await leaderOf("n");
     await putTask(leader, { id: "t", nodeId: "n" });
     const agent = only(await join(leader, "n"));

@@ -33,7 +33,7 @@ function every(stepMs: number, fromMs: number, toMs: number): number[] {
 }
 
 describe("a silent node", () => {
-  test("is lost three periods after its last beat, not before", () => {
+  test("is lost exactly three periods after its last heartbeat", () => {
     const liveness = liveNodes("a");
     beatAll(liveness, 700, "a");
     expect(liveness.judge(3_699)).toEqual({ changed: [], nextMs: 3_700 });
@@ -45,7 +45,7 @@ describe("a silent node", () => {
     });
   });
 
-  test("that is lost is not brought back by a late beat, but by a session", () => {
+  test("that is lost needs a new session, because a late heartbeat does not revive it", () => {
     const liveness = liveNodes("a");
     liveness.judge(3_000);
     expect(liveness.beat("a", 3_001, periodMs)).toBeUndefined();
@@ -54,7 +54,7 @@ describe("a silent node", () => {
     expect(liveness.verdict("a", 3_002)).toEqual({ state: NodeState.READY, message: "", suspended: false });
   });
 
-  test("is lost three periods after whatever it said last", () => {
+  test("is lost three periods after its last message of any kind", () => {
     const liveness = liveNodes("a");
     beatAll(liveness, 700, "a");
     liveness.heard("a", 1_200);
@@ -64,7 +64,7 @@ describe("a silent node", () => {
     expect(liveness.isLost("a")).toBe(true);
   });
 
-  test("is judged by the period of its beats", () => {
+  test("is judged by its own heartbeat period", () => {
     const liveness = new Liveness();
     liveness.open("a", 0, 5_000, undefined);
     expect(lostAt(liveness, every(250, 0, 20_000))).toEqual({ a: 15_000 });
@@ -72,7 +72,7 @@ describe("a silent node", () => {
 });
 
 describe("a stall of the leader", () => {
-  test("moves every deadline", () => {
+  test("postpones every deadline", () => {
     const liveness = liveNodes("a");
     liveness.engine("a", 0, { silentFor: wallTime(0), error: "no answer" });
     liveness.shift(20_000);
@@ -93,7 +93,7 @@ describe("a stall of the leader", () => {
   });
 });
 
-describe("mass death", () => {
+describe("many nodes fail at once", () => {
   const table: readonly {
     name: string;
     /** The time of each node's last heartbeat. */
@@ -129,11 +129,11 @@ describe("mass death", () => {
     expect(found).toEqual(lost);
   });
 
-  test("of three nodes is believed", () => {
+  test("the loss of three nodes is accepted at once", () => {
     expect(lostAt(liveNodes("a", "b", "c"), every(250, 0, 4_000))).toEqual({ a: 3_000, b: 3_000, c: 3_000 });
   });
 
-  test("is over for a node that beats again: its next silence counts as any", () => {
+  test("a node that sends heartbeats again has the normal timeout afterwards", () => {
     const liveness = liveNodes("a", "b", "c", "d");
     lostAt(liveness, every(250, 0, 5_000));
     for (const at of every(1_000, 5_000, 20_000)) {
@@ -144,7 +144,7 @@ describe("mass death", () => {
     }
   });
 
-  test("is no matter of nodes that said they go", () => {
+  test("nodes that said goodbye do not count", () => {
     const liveness = liveNodes("a", "b", "c", "d");
     liveness.leave("b", 100);
     liveness.leave("c", 100);
@@ -156,7 +156,7 @@ describe("mass death", () => {
 describe("a new leader", () => {
   const now = { ms: 1_000, wallMs: 100_000 };
 
-  test("gives nodes it found READY the grace and two seconds, and says nothing of them before", () => {
+  test("gives READY nodes the grace period plus two seconds, and changes nothing before", () => {
     const liveness = new Liveness();
     liveness.expect(aNode({ id: "a" }), now, periodMs);
     expect(liveness.verdict("a", 1_000)).toBeUndefined();
@@ -173,7 +173,7 @@ describe("a new leader", () => {
     },
     { title: "one that comes when they are lost does not help them", foundMs: [6_250], lostMs: 6_000 },
   ];
-  test.each(table)("waits for those that may be waiting for their turn: $title", ({ foundMs, lostMs }) => {
+  test.each(table)("waits for nodes that may be queued for a handshake: $title", ({ foundMs, lostMs }) => {
     const liveness = new Liveness();
     const comers = foundMs.map((_, at) => `n${at}`);
     // With these sessions, most nodes are always connected.
@@ -189,7 +189,7 @@ describe("a new leader", () => {
     expect(lost["a"]).toBe(lostMs);
   });
 
-  test.each(["UNKNOWN", "DOWN"] as const)("has nothing to wait for from a node that is %s", (state) => {
+  test.each(["UNKNOWN", "DOWN"] as const)("does not wait for a node that is %s", (state) => {
     const liveness = new Liveness();
     liveness.expect(aNode({ id: "a", state }), now, periodMs);
     expect(lostAt(liveness, every(250, 1_000, 60_000))).toEqual({});
@@ -208,7 +208,7 @@ describe("a new leader", () => {
     expect(lostAt(liveness, every(250, 1_000, 60_000))).toEqual({ a: lostMs });
   });
 
-  test("leaves nodes alone that have come already", () => {
+  test("leaves nodes alone that have already connected", () => {
     const liveness = liveNodes("a");
     liveness.expect(aNode({ id: "a", state: "READY" }), now, periodMs);
     expect(liveness.verdict("a", 1_000)?.state).toBe(NodeState.READY);
@@ -216,7 +216,7 @@ describe("a new leader", () => {
 });
 
 describe("an engine that does not answer", () => {
-  test("suspends its node, and after 15 s of silence counts as lost with it, while it beats", () => {
+  test("suspends its node, which is lost after 15 s despite its heartbeats", () => {
     const liveness = liveNodes("a");
     liveness.engine("a", 1_000, { silentFor: wallTime(4_000), error: "connection refused" });
     beatAll(liveness, 11_999, "a");
@@ -249,7 +249,7 @@ describe("a goodbye", () => {
     expect(liveness.verdict("a", 31_000)?.message).toBe("daemon did not come back within 30 s of its restart");
   });
 
-  test("of a node that leaves loses it at once", () => {
+  test("of a node that leaves marks it as lost at once", () => {
     const liveness = liveNodes("a");
     liveness.leave("a", 1_000);
     expect(liveness.verdict("a", 1_000)).toEqual({

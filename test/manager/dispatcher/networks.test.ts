@@ -140,7 +140,7 @@ function rowText({ row }: NetworkRow): string {
 const kinds = (agent: FakeAgent): string[] => agent.kinds().filter((kind) => kind !== "heartbeat" && kind !== "state");
 
 describe("R-1110 a node", () => {
-  test("is told of a network before the first task that needs it, with that one's address", async () => {
+  test("receives a network, with the task's address, before the first task that needs it", async () => {
     const leader = await aSwarm("n1", "n2");
     const agents = ["n1", "n2"].map((id) => new FakeAgent(leader, id).keepBeating());
     const held = agents.map((agent) => new Held(agent));
@@ -177,7 +177,7 @@ describe("R-1110 a node", () => {
     expect(held.map((each) => each.read().text())).toEqual([both, both]);
   });
 
-  test("hears by which names services and containers are found", async () => {
+  test("receives the DNS names of services and containers", async () => {
     const leader = await aSwarm("n1");
     const agent = new FakeAgent(leader, "n1").keepBeating();
     await write(leader, (tx) => {
@@ -206,7 +206,7 @@ describe("R-1110 a node", () => {
     expect(held.read().all()).not.toContain("service db (db-web)");
   });
 
-  test("that is lost loses its endpoints at the others; one that ended is told for 30 s, then the network goes", async () => {
+  test("that is lost disappears from the other nodes' endpoints, and an ended task's network stays for 30 s", async () => {
     const leader = await aSwarm("n1", "n2");
     const agents = ["n1", "n2"].map((id) => new FakeAgent(leader, id).keepBeating());
     const held = new Held(agents[1] as FakeAgent);
@@ -227,7 +227,7 @@ describe("R-1110 a node", () => {
     expect(held.read().networks.size).toBe(0);
   });
 
-  test("that comes again with what it holds is told nothing; with something else, all of it", async () => {
+  test("that reconnects with matching rows receives nothing, and otherwise receives all rows", async () => {
     const leader = await aSwarm("n1");
     const agent = new FakeAgent(leader, "n1").keepBeating();
     await write(leader, (tx) => {
@@ -252,7 +252,7 @@ describe("R-1110 a node", () => {
     ]);
   });
 
-  test("with thousands of endpoints hears them in messages of a bounded size", async () => {
+  test("receives thousands of endpoints in messages of a bounded size", async () => {
     const leader = await aSwarm("n1");
     await write(leader, (tx) => {
       const row: DeepPartial<Network> = { id: "web", name: "web", spec: { ipam: [{ subnet: "10.5.0.0/16" }] } };
@@ -315,61 +315,64 @@ function expected(leader: Leader, nodeId: string): Record<string, string[]> {
   return told;
 }
 
-test.each([1, 2, 3, 4])("whatever happens, every agent ends up with what the store says (seed %i)", async (seed) => {
-  const random = new SeededRandom(seed);
-  const pick = <T>(items: readonly T[]): T => items[Math.floor(random.next() * items.length)] as T;
-  const nodeIds = ["n1", "n2", "n3", "n4"];
-  const leader = await aSwarm(...nodeIds);
-  await write(leader, (tx) => {
-    for (const id of ["a", "b"]) putNetwork(tx, id);
-    putJoining(tx, "s", ["a", "b"]);
-  });
-  const connect = (nodeId: string, before?: Held): Held => {
-    const agent = new FakeAgent(leader, nodeId, { networks: before?.digests() ?? [] }).keepBeating();
-    agents.set(nodeId, agent);
-    return new Held(agent, before);
-  };
-  const agents = new Map<string, FakeAgent>();
-  const held = new Map(nodeIds.map((id) => [id, connect(id)]));
-  let made = 0;
-  const steps: readonly (() => Promise<void>)[] = [
-    () => write(leader, (tx) => tx.put("task", aTask({ id: `t${(made += 1)}`, serviceId: "s", slot: made }))),
-    () => change(TaskState.PENDING, TaskState.ASSIGNED),
-    () => change(TaskState.PENDING, TaskState.ASSIGNED),
-    () => change(TaskState.ASSIGNED, TaskState.RUNNING),
-    () => change(TaskState.RUNNING, TaskState.FAILED),
-    () => write(leader, (tx) => tx.delete("task", `t${1 + Math.floor(random.next() * made)}`)),
-    () => leader.clock.advance(pick([10, 1_000, 20_000])),
-    () =>
-      write(leader, (tx) =>
-        putJoining(tx, "v", pick([["a"], ["b"], ["a", "b"], []]), { mode: EndpointMode.VIP, number: (made += 1) }),
-      ),
-    () => write(leader, (tx) => tx.delete("service", "v")),
-    async () => {
-      const nodeId = pick(nodeIds);
+test.each([1, 2, 3, 4])(
+  "every agent ends up with the store's rows after any sequence of events (seed %i)",
+  async (seed) => {
+    const random = new SeededRandom(seed);
+    const pick = <T>(items: readonly T[]): T => items[Math.floor(random.next() * items.length)] as T;
+    const nodeIds = ["n1", "n2", "n3", "n4"];
+    const leader = await aSwarm(...nodeIds);
+    await write(leader, (tx) => {
+      for (const id of ["a", "b"]) putNetwork(tx, id);
+      putJoining(tx, "s", ["a", "b"]);
+    });
+    const connect = (nodeId: string, before?: Held): Held => {
+      const agent = new FakeAgent(leader, nodeId, { networks: before?.digests() ?? [] }).keepBeating();
+      agents.set(nodeId, agent);
+      return new Held(agent, before);
+    };
+    const agents = new Map<string, FakeAgent>();
+    const held = new Map(nodeIds.map((id) => [id, connect(id)]));
+    let made = 0;
+    const steps: readonly (() => Promise<void>)[] = [
+      () => write(leader, (tx) => tx.put("task", aTask({ id: `t${(made += 1)}`, serviceId: "s", slot: made }))),
+      () => change(TaskState.PENDING, TaskState.ASSIGNED),
+      () => change(TaskState.PENDING, TaskState.ASSIGNED),
+      () => change(TaskState.ASSIGNED, TaskState.RUNNING),
+      () => change(TaskState.RUNNING, TaskState.FAILED),
+      () => write(leader, (tx) => tx.delete("task", `t${1 + Math.floor(random.next() * made)}`)),
+      () => leader.clock.advance(pick([10, 1_000, 20_000])),
+      () =>
+        write(leader, (tx) =>
+          putJoining(tx, "v", pick([["a"], ["b"], ["a", "b"], []]), { mode: EndpointMode.VIP, number: (made += 1) }),
+        ),
+      () => write(leader, (tx) => tx.delete("service", "v")),
+      async () => {
+        const nodeId = pick(nodeIds);
+        agents.get(nodeId)?.cut();
+        await leader.clock.settle();
+        held.set(nodeId, connect(nodeId, pick([held.get(nodeId)?.read(), undefined])));
+      },
+      async () => agents.get(pick(nodeIds))?.fallSilent(),
+    ];
+    const change = (from: TaskState, to: TaskState): Promise<void> =>
+      write(leader, (tx) => {
+        const task = [...tx.table("task").all()].find(({ status }) => status?.state === from);
+        if (task) move(tx, task.id, to, to === TaskState.ASSIGNED ? pick(nodeIds) : undefined);
+      });
+    for (let step = 0; step < 300; step += 1) await pick(steps)();
+    for (const nodeId of nodeIds) {
       agents.get(nodeId)?.cut();
       await leader.clock.settle();
-      held.set(nodeId, connect(nodeId, pick([held.get(nodeId)?.read(), undefined])));
-    },
-    async () => agents.get(pick(nodeIds))?.fallSilent(),
-  ];
-  const change = (from: TaskState, to: TaskState): Promise<void> =>
-    write(leader, (tx) => {
-      const task = [...tx.table("task").all()].find(({ status }) => status?.state === from);
-      if (task) move(tx, task.id, to, to === TaskState.ASSIGNED ? pick(nodeIds) : undefined);
-    });
-  for (let step = 0; step < 300; step += 1) await pick(steps)();
-  for (const nodeId of nodeIds) {
-    agents.get(nodeId)?.cut();
-    await leader.clock.settle();
-    held.set(nodeId, connect(nodeId, held.get(nodeId)?.read()));
-  }
-  await leader.clock.advance(2_000);
-  let rows = 0;
-  for (const [nodeId, each] of held) {
-    const has = Object.fromEntries([...each.read().networks.keys()].map((id) => [id, each.all(id)]));
-    expect(has).toEqual(expected(leader, nodeId));
-    rows += Object.values(has).flat().length;
-  }
-  expect(rows).toBeGreaterThan(10);
-});
+      held.set(nodeId, connect(nodeId, held.get(nodeId)?.read()));
+    }
+    await leader.clock.advance(2_000);
+    let rows = 0;
+    for (const [nodeId, each] of held) {
+      const has = Object.fromEntries([...each.read().networks.keys()].map((id) => [id, each.all(id)]));
+      expect(has).toEqual(expected(leader, nodeId));
+      rows += Object.values(has).flat().length;
+    }
+    expect(rows).toBeGreaterThan(10);
+  },
+);

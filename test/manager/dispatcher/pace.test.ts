@@ -28,13 +28,13 @@ function aPace(sessions = 0) {
   return { clock, pace, spoken, answered, speakers, ask };
 }
 
-test("few speak at once", () => {
+test("a few sessions send at once", () => {
   const { spoken, ask } = aPace();
   ask(0, 3);
   expect(spoken).toEqual([0, 1, 2]);
 });
 
-test("many speak in turns, in the order they asked, each once", async () => {
+test("many sessions send in turns, in request order, once each", async () => {
   const { clock, spoken, ask } = aPace();
   ask(0, 500);
   ask(0, 500);
@@ -47,7 +47,7 @@ test("many speak in turns, in the order they asked, each once", async () => {
   );
 });
 
-test("after many the others wait for so many a second", async () => {
+test("after a burst, sessions are limited to the rate per second", async () => {
   const { clock, spoken, ask } = aPace();
   ask(0, 5_000);
   await clock.advance(1_000);
@@ -57,14 +57,14 @@ test("after many the others wait for so many a second", async () => {
   expect(spoken.length).toBe(5_000);
 });
 
-test("with more sessions than that each still speaks every five seconds", async () => {
+test("each session still sends every five seconds when there are very many", async () => {
   const { clock, spoken, ask } = aPace(4_000);
   ask(0, 5_000);
   await clock.advance(5_010);
   expect(spoken.length).toBeGreaterThan(4_500);
 });
 
-test("who has left is not asked", async () => {
+test("a closed session gets no turn", async () => {
   const { clock, pace, spoken, speakers, ask } = aPace();
   ask(0, speakersMax + 2);
   for (const speaker of speakers.slice(speakersMax, speakersMax + 1)) pace.leave(speaker);
@@ -73,14 +73,14 @@ test("who has left is not asked", async () => {
   expect(spoken).not.toContain(speakersMax);
 });
 
-test("a few beats are answered at once, also while others speak", () => {
+test("a few heartbeats are answered at once, also while other sessions send", () => {
   const { pace, answered, speakers, ask } = aPace();
   ask(0, 500);
   for (const speaker of speakers.slice(500, 503)) pace.answer(speaker);
   expect(answered).toEqual([500, 501, 502]);
 });
 
-test("many beats at once are answered in a few turns, in the order they came", async () => {
+test("many heartbeats are answered in a few turns, in arrival order", async () => {
   const { clock, pace, answered, speakers } = aPace();
   for (const speaker of speakers) pace.answer(speaker);
   expect(answered.length).toBe(answersMax);
@@ -91,7 +91,7 @@ test("many beats at once are answered in a few turns, in the order they came", a
   expect(answered).toEqual(Array.from({ length: 5_000 }, (_, at) => at));
 });
 
-test("when turns are slow, all beats are answered long before the agents give up", async () => {
+test("when turns are slow, all heartbeats are answered long before the agents time out", async () => {
   const { clock, answered, speakers } = aPace();
   const slow = {
     now: () => clock.now(),
@@ -104,7 +104,7 @@ test("when turns are slow, all beats are answered long before the agents give up
   expect(answered).toHaveLength(speakers.length);
 });
 
-test("who has left answers nothing", async () => {
+test("a closed session gets no heartbeat answer", async () => {
   const { clock, pace, answered, speakers } = aPace();
   for (const speaker of speakers.slice(0, answersMax + 1)) pace.answer(speaker);
   for (const speaker of speakers.slice(answersMax, answersMax + 1)) pace.leave(speaker);

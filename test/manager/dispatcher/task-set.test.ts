@@ -81,7 +81,7 @@ describe("the first set", () => {
     expect(set.hasMore).toBe(false);
   });
 
-  test("comes in parts of at most 64 kB, the last one completes it", async () => {
+  test("is sent in parts of at most 64 kB, and the last part completes it", async () => {
     const tasks = Array.from({ length: 30 }, (_, index) => ({ id: `task${index}` }));
     const { store } = await storeWith(tasks, "x".repeat(10_000));
     const set = new TaskSet("n", [], store);
@@ -98,12 +98,12 @@ describe("the first set", () => {
     expect(parts.length).toBeGreaterThan(4);
   });
 
-  test("sends a task alone that is larger than a part", async () => {
+  test("sends a task that is larger than a part on its own", async () => {
     const { store } = await storeWith([{ id: "a" }, { id: "b" }], "x".repeat(100_000));
     expect(drain(new TaskSet("n", [], store), store)).toEqual(["1: +a@512", "2: +b@512 complete"]);
   });
 
-  test("is complete though tasks change all the while", async () => {
+  test("is complete although tasks keep changing", async () => {
     const { store, put } = await storeWith([{ id: "a" }], "x".repeat(59_900));
     await put((tx) => {
       putService(tx, aService({ id: "small" }));
@@ -118,7 +118,7 @@ describe("the first set", () => {
 });
 
 describe("a delta", () => {
-  test("tells a task once per version, and only if the agent must know", async () => {
+  test("sends a task once per version, and only if the agent needs it", async () => {
     const { store, put } = await storeWith([{ id: "a" }]);
     const set = new TaskSet("n", [], store);
     drain(set, store);
@@ -133,7 +133,7 @@ describe("a delta", () => {
     expect(drain(set, store)).toEqual(["3: -a"]);
   });
 
-  test("skips what came and went while the agent was busy", async () => {
+  test("skips tasks that came and went while the agent was busy", async () => {
     const { store, put } = await storeWith([]);
     const set = new TaskSet("n", [], store);
     drain(set, store);

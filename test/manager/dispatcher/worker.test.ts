@@ -160,7 +160,7 @@ describe("a task on a worker", () => {
     await leader.stop();
   });
 
-  test("runs on while the link is cut; the next session has nothing to say", async () => {
+  test("keeps running while the link is cut, and the next session has nothing to report", async () => {
     const { leader, host } = await aHostWithTask();
     const { version: revision } = leader.store;
     host.cut();
@@ -174,7 +174,7 @@ describe("a task on a worker", () => {
     await leader.stop();
   });
 
-  test("is heard of by the next leader, which is told what happened meanwhile", async () => {
+  test("is reported to the next leader, with the changes since the last report", async () => {
     const { leader, host } = await aHostWithTask();
     await leader.stop();
     host.cut();

@@ -133,7 +133,7 @@ test("input is not taken while the command does not read (X4)", async () => {
   expect(await second).toBe(1);
 });
 
-test("commands that nobody starts give their places back", async () => {
+test("commands that are never started release their slots", async () => {
   for (let count = 0; count < 100; count++) create();
   expect(create).toThrow("100 commands are already running");
   await clock.advance(20_000);

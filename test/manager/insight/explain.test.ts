@@ -58,7 +58,7 @@ function table({ Waits }: Explanation): readonly string[] {
 }
 
 describe("a task that finds no node", () => {
-  test("the case of the manual: a label, the replicas of a node, and somebody else's port", async () => {
+  test("explains the manual's example: a label, a node's replica limit, and another service's port", async () => {
     const answer = await explained(
       { replicas: 3, constraints: ["node.labels.disk==ssd"], maxReplicas: 1, hostPorts: [8080] },
       [
@@ -127,17 +127,17 @@ describe("a task that finds no node", () => {
       "'skep node update --availability active h1' and 'skep node update --label-add a=b h1'",
     ],
   ];
-  test.each(cases)("%s: what would help", async (_, service, node, help) => {
+  test.each(cases)("%s: suggests a remedy", async (_, service, node, help) => {
     const answer = await explained(service, [{ id: "h1", ...node }], [pending(1)]);
     expect(answer.WouldHelp).toEqual([help]);
   });
 
-  test("no node at all", async () => {
+  test("says that there is no node at all", async () => {
     const answer = await explained({}, [], [pending(1)]);
     expect(answer.WouldHelp).toEqual(["'skep swarm join-token worker' shows how to add a node"]);
   });
 
-  test("of many nodes a hundred are listed, those first that could most easily take it, and the rest counted", async () => {
+  test("lists a hundred nodes, the closest matches first, and counts the rest", async () => {
     const nodes = Array.from({ length: 250 }, (_, n) => ({
       id: `h${n + 1}`,
       labels: n === 249 ? { disk: "ssd" } : {},
@@ -213,7 +213,7 @@ describe("a task that replaces another on the only node with its port", () => {
     tx.put("service", Service.fromPartial({ ...service, updateStatus: status } as never));
   };
 
-  test("start-first: names the one that stays, and the order that helps", async () => {
+  test("start-first: names the task that holds the port, and suggests stop-first", async () => {
     const answer = await explained(
       { hostPorts: [80] },
       [{ id: "h1" }, { id: "h2", availability: NodeAvailability.DRAIN }],
@@ -226,7 +226,7 @@ describe("a task that replaces another on the only node with its port", () => {
     expect(answer.Update?.Next).toBe(`it is blocked: ${help}`);
   });
 
-  test("stop-first: it waits for that one to stop, and nothing has to be done", async () => {
+  test("stop-first: says that the task waits for the old task, and needs no action", async () => {
     const held = pending(1, { desired: "READY", task: { restart } });
     const answer = await explained({ hostPorts: [80] }, [{ id: "h1" }], [old("SHUTDOWN"), held], updating);
     expect(answer.Waits).toMatchObject([
@@ -237,7 +237,7 @@ describe("a task that replaces another on the only node with its port", () => {
   });
 });
 
-describe("a task that ends again and again", () => {
+describe("a task that keeps failing", () => {
   const failed = (id: string, atMs: number, more: TaskOptions = {}): TaskOptions => ({
     id,
     slot: 1,
@@ -256,7 +256,7 @@ describe("a task that ends again and again", () => {
     },
   });
 
-  test("its last error, when it is tried again, and how many tries are left", async () => {
+  test("shows its last error, the time of the next attempt, and the attempts left", async () => {
     const restart = {
       starts: [wallTime(nowMs - 1)],
       backoffMs: 10_000,
@@ -316,7 +316,7 @@ describe("a task that ends again and again", () => {
     expect(over.Failures).toMatchObject([{ GivenUp: true }]);
   });
 
-  test("given up when its policy asks for no other", async () => {
+  test("is reported as given up when its policy allows no other attempt", async () => {
     const answer = await explained({ restart: "NONE" }, [{ id: "h1" }], [failed("f1", nowMs - 2_000)]);
     expect(answer.Failures).toMatchObject([{ Task: "web.1", GivenUp: true }]);
   });
@@ -324,7 +324,7 @@ describe("a task that ends again and again", () => {
   test.each([
     ["runs well since", { state: "RUNNING", atMs: nowMs - 6 * 60_000 }, 0],
     ["runs for a moment", { state: "RUNNING", atMs: nowMs - 5_000 }, 1],
-  ] as const)("one that %s", async (_, next, failures) => {
+  ] as const)("a task that %s", async (_, next, failures) => {
     const answer = await explained(
       {},
       [{ id: "h1" }],
@@ -402,7 +402,7 @@ describe("an update, a job, a global service", () => {
     ],
     ["ROLLBACK_PAUSED", "rollback_paused", /^it stays paused/],
     ["UPDATING", "updating", /^it continues automatically, 1 task at a time, each watched for 5 s$/],
-  ] as const)("an update that is %s says what comes next", async (state, word, next) => {
+  ] as const)("an update that is %s shows its next step", async (state, word, next) => {
     const answer = await explained({}, [], [], (tx) => {
       const service = tx.table("service").get("web");
       const updateStatus = { state: UpdateState[state], message: "because", total: 3, done: 1, failed: 1 };
@@ -412,7 +412,7 @@ describe("an update, a job, a global service", () => {
     expect(answer.Update?.Next).toMatch(next);
   });
 
-  test("nodes that a global service is not to be on, by reason", async () => {
+  test("the nodes that a global service skips are grouped by reason", async () => {
     const answer = await explained(
       { constraints: ["node.labels.disk==ssd"], spec: { mode: { $case: "global", value: {} } } },
       [
@@ -429,19 +429,19 @@ describe("an update, a job, a global service", () => {
     ]);
   });
 
-  test("a service that is as asked has nothing to tell", async () => {
+  test("a converged service has no findings", async () => {
     const answer = await explained({}, [{ id: "h1" }], [{ id: "t", nodeId: "h1", state: "RUNNING" }]);
     expect(answer).toMatchObject({ Running: 1, Desired: 1, Waits: [], Failures: [], Lacking: [], WouldHelp: [] });
     expect(answer).not.toHaveProperty("Update");
   });
 });
 
-test("a service that is not there is not found", async () => {
+test("an unknown service is not found", async () => {
   const { store } = memoryStore();
   expect(() => explain(store, "nope", nowMs)).toThrow("service nope not found");
 });
 
-test("more replicas than a service may have, which an earlier release took, are named", async () => {
+test("a replica count above the limit, stored by an earlier release, is reported", async () => {
   const { WouldHelp } = await explained({ replicas: 1e9 }, [{ id: "h1" }], []);
   expect(WouldHelp).toEqual([
     "'skep service scale web=200000' or less: 1000000000 replicas are too many, so none are added",

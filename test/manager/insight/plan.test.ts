@@ -72,7 +72,7 @@ async function planned(c: Controlled, wish: Wish): Promise<Plan> {
   return { ...answer, Changes: [] };
 }
 
-test("what others do between its turns disturbs no plan", async () => {
+test("concurrent writes do not disturb a plan", async () => {
   const c = await running({ replicas: 12 });
   const takeAway = async (): Promise<void> => {
     await c.writer.update((tx) => {
@@ -87,7 +87,7 @@ test("what others do between its turns disturbs no plan", async () => {
   expect([...c.store.table("task").all()].length).toBeLessThan(12);
 });
 
-describe("how many tasks", () => {
+describe("the number of tasks", () => {
   const counts = { Running: 3, Before: 3, After: 3, Added: 0, Removed: 0, Replaced: 0, Kept: 3 };
   test.each([
     ["nothing changes", {}, counts],
@@ -113,7 +113,7 @@ describe("how many tasks", () => {
   });
 });
 
-describe("how they are replaced", () => {
+describe("the replacement of tasks", () => {
   const startFirst = { order: UpdateOrder.START_FIRST };
   test.each([
     ["one at a time", {}, { Order: "stop-first", Parallelism: 1, Delay: 0, KeepsRunning: 2, Slots: 3 }],
@@ -128,7 +128,7 @@ describe("how they are replaced", () => {
     expect((await planned(await running({}), { image: "nginx:2", update })).Rollout).toMatchObject(expected);
   });
 
-  test("start-first names the nodes that have room beside what runs", async () => {
+  test("start-first names the nodes that have room beside the running tasks", async () => {
     const c = await running({ memoryBytes: 3 * gib }, [{}, { memoryBytes: 4 * gib }, {}]);
     const { Rollout } = await planned(c, { memoryBytes: 3 * gib, image: "nginx:2", update: startFirst });
     expect(Rollout?.Room?.map(({ Hostname, Says }) => `${Hostname}: ${Says}`)).toEqual([
@@ -137,7 +137,7 @@ describe("how they are replaced", () => {
     ]);
   });
 
-  test("start-first without room is told", async () => {
+  test("start-first without room gives a warning", async () => {
     const c = await running({ memoryBytes: 6 * gib });
     const answer = await planned(c, { memoryBytes: 6 * gib, image: "nginx:2", update: startFirst });
     expect(answer).toMatchObject({ Unplaced: 0, Rollout: { Room: [] } });
@@ -147,8 +147,8 @@ describe("how they are replaced", () => {
   });
 });
 
-describe("where they go", () => {
-  test("spread over the nodes, as they will be", async () => {
+describe("the placement of tasks", () => {
+  test("matches the later spread over the nodes", async () => {
     const c = await running({});
     expect((await planned(c, { replicas: 9 })).Placed.map(({ Hostname, Tasks }) => `${Hostname} ${Tasks}`)).toEqual([
       "h1 2",
@@ -157,12 +157,12 @@ describe("where they go", () => {
     ]);
   });
 
-  test("stop-first counts with the room the old ones leave", async () => {
+  test("under stop-first uses the room that the old tasks free", async () => {
     const answer = await planned(await running({ memoryBytes: 6 * gib }), { memoryBytes: 7 * gib });
     expect(answer).toMatchObject({ Unplaced: 0, Warnings: [] });
   });
 
-  test("what fits nowhere says why, and what would help", async () => {
+  test("gives a reason and a remedy for a task that fits nowhere", async () => {
     const c = await running({}, [{ labels: { disk: "ssd" } }, {}, {}]);
     const answer = await planned(c, { constraints: ["node.labels.disk==ssd"], maxReplicas: 1, image: "nginx:2" });
     expect(answer.Unplaced).toBe(2);
@@ -174,7 +174,7 @@ describe("where they go", () => {
   });
 });
 
-describe("what is refused", () => {
+describe("invalid changes", () => {
   test.each([
     [
       "create",
@@ -194,7 +194,7 @@ describe("what is refused", () => {
       { service: "web", spec: specOf({}), options: { ...plain, rollback: true } },
       /does not have a previous spec/,
     ],
-  ])("%s: in the words of the call itself", async (_, wish, message) => {
+  ])("%s: fails with the same error as the real request", async (_, wish, message) => {
     const c = await running({});
     const asked = plan(c.control, { version: undefined, options: plain, ...wish }, c.clock.now(), turn);
     await expect(asked).rejects.toThrow(message);
@@ -202,7 +202,7 @@ describe("what is refused", () => {
 });
 
 describe("a new service", () => {
-  test("is planned from nothing, and nothing comes to be", async () => {
+  test("is planned without creating anything", async () => {
     const c = await running({});
     const wish = { service: undefined, version: undefined, spec: specOf({ name: "new", replicas: 2 }), options: plain };
     const { plan: answer, before } = await plan(c.control, wish, c.clock.now(), turn);
@@ -218,7 +218,7 @@ describe("a new service", () => {
   });
 });
 
-test("a rollback is planned with the rollback's settings, to the spec before", async () => {
+test("a rollback is planned to the previous spec, with the rollback's settings", async () => {
   const c = await running({});
   const update = { service: "web", version: undefined, spec: specOf({ image: "nginx:2" }), options: plain };
   const { id, meta } = [...c.store.table("service").all()][0] ?? {};
@@ -234,7 +234,7 @@ test("a rollback is planned with the rollback's settings, to the spec before", a
   expect(c.store.table("service").get(id ?? "")?.updateStatus?.state).not.toBe(UpdateState.ROLLBACK_STARTED);
 });
 
-test("the plan and what then happens are the same", async () => {
+test("the plan matches the later outcome", async () => {
   const c = await running({});
   const answer = await planned(c, { image: "nginx:2", replicas: 4 });
   const { meta } = [...c.store.table("service").all()][0] ?? {};

@@ -9,7 +9,7 @@ import { aTask } from "../../support/memory.js";
 const nowMs = 1_000_000_000_000;
 const ago = (seconds: number): string => new Date(nowMs - seconds * 1_000).toISOString();
 
-test("counts what runs, what waits by stage with the oldest, and what fails; what is over or told to stop is not counted", () => {
+test("counts running, waiting and failing tasks with the oldest wait of each stage, and skips finished and stopping tasks", () => {
   const since = wallTime(nowMs - 41_000);
   const wait = { stage: WaitStage.SCHEDULER, reason: "no suitable node", since };
   const restart = { backoffMs: 10_000, notBefore: wallTime(nowMs + 1_000) };
@@ -39,6 +39,6 @@ test("counts what runs, what waits by stage with the oldest, and what fails; wha
   });
 });
 
-test("an idle swarm", () => {
+test("an idle swarm has nothing to count", () => {
   expect(summarizeTasks([])).toEqual({ Running: 0, Pending: 0, Failing: 0, Waiting: [] });
 });

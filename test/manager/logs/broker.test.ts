@@ -7,7 +7,7 @@ const missing = (why: string) =>
   `warning: incomplete log stream. some logs could not be retrieved for the following reasons: ${why}`;
 
 describe("a request that does not follow", () => {
-  test("has the lines of all nodes in the order of time, and ends with the last", async () => {
+  test("returns the lines of all nodes in time order, and then ends", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a", "b"]);
     const reader = swarm.subscribe({ tail: 10 });
@@ -31,7 +31,7 @@ describe("a request that does not follow", () => {
     expect(reader.said).toEqual(["a 1", missing("node b is not available")]);
   });
 
-  test("ends 5 s after it was asked when a node does not answer", async () => {
+  test("ends after 5 s when a node does not answer", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a", "b"]);
     const reader = swarm.subscribe();
@@ -44,7 +44,7 @@ describe("a request that does not follow", () => {
     expect(reader.said).toEqual(["a 1", missing("node b is not available")]);
   });
 
-  test("gives up a node that falls silent in the middle, or breaks off, but not one that gives signs of life", async () => {
+  test("gives up on a node that falls silent or disconnects, but not on a node that sends keep-alives", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a", "b", "c"]);
     const reader = swarm.subscribe();
@@ -64,7 +64,7 @@ describe("a request that does not follow", () => {
     expect(reader.said[3]).toBe(missing("node b disconnected unexpectedly, node a disconnected unexpectedly"));
   });
 
-  test("leaves out tasks that never ran, and says of a single task that it has no node", async () => {
+  test("skips tasks that never ran, and reports a single requested task that has no node", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"], "PREPARING");
     await swarm.m.writer.update((tx) =>
@@ -78,7 +78,7 @@ describe("a request that does not follow", () => {
     expect(ofTask.said).toEqual([missing("task t-new has not been scheduled")]);
   });
 
-  test("says once what the engine could not read", async () => {
+  test("reports once that the engine could not read a log", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const reader = swarm.subscribe();
@@ -90,7 +90,7 @@ describe("a request that does not follow", () => {
 });
 
 describe("a request that follows", () => {
-  test("is joined by nodes that get a task and left by those that lose theirs", async () => {
+  test("includes nodes that get a task, and drops nodes that lose their tasks", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const reader = swarm.subscribe({ follow: true });
@@ -113,7 +113,7 @@ describe("a request that follows", () => {
     expect(reader.isOver).toBe(false);
   });
 
-  test("says among the lines that a node is gone, once, and goes on where it had come when it is back", async () => {
+  test("reports a lost node once, and resumes at the last line when the node returns", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a", "b"]);
     const reader = swarm.subscribe({ follow: true, tail: 5 });
@@ -133,7 +133,7 @@ describe("a request that follows", () => {
     expect(reader.said.slice(3)).toEqual(["b 3"]);
   });
 
-  test("ends when what it follows is gone for good", async () => {
+  test("ends when the service or task is removed", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const reader = swarm.subscribe({ follow: true });
@@ -148,7 +148,7 @@ describe("a request that follows", () => {
     expect(reader.said).toEqual(["a 1"]);
   });
 
-  test("ends with a word when this manager leads no more", async () => {
+  test("ends with an error when this manager loses leadership", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const reader = swarm.subscribe({ follow: true });
@@ -164,7 +164,7 @@ describe("a request that follows", () => {
 });
 
 describe("bounds", () => {
-  test("who asks and goes away leaves nothing behind", async () => {
+  test("a client that disconnects leaves no subscription behind", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const changed: string[] = [];
@@ -179,7 +179,7 @@ describe("bounds", () => {
     expect(changed.at(-1)).toBe("a");
   });
 
-  test(`no more than ${subscriptionsMax} requests at once`, async () => {
+  test(`at most ${subscriptionsMax} requests run at once`, async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const readers = Array.from({ length: subscriptionsMax }, () => swarm.subscribe({ follow: true }));
@@ -189,7 +189,7 @@ describe("bounds", () => {
     expect(swarm.subscribe().isOver).toBe(false);
   });
 
-  test("a node gives lines of its own tasks only, of what it was asked for", async () => {
+  test("a node may publish only the requested logs of its own tasks", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a", "b"]);
     await swarm.m.writer.update((tx) => tx.put("node", aNode({ id: "c" })));
@@ -205,7 +205,7 @@ describe("bounds", () => {
     unasked.end();
   });
 
-  test("who does not read holds the nodes back", async () => {
+  test("a client that does not read slows the nodes down", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const gone = new AbortController();

@@ -45,7 +45,7 @@ const modes: readonly { readonly title: string; readonly mode: ServiceSpec["mode
 ];
 
 describe("a service that asks for a billion tasks", () => {
-  test.each(modes)("$title: nothing more is made, and it can be removed", async ({ mode }) => {
+  test.each(modes)("$title: gets no further tasks, and can be removed", async ({ mode }) => {
     await m.writer.update((tx) => {
       putService(tx, aService({ id: "web", spec: { mode } as never }));
       tx.put("task", aTask({ id: "t1", serviceId: "web", slot: 1, state: "PENDING" }));
@@ -57,7 +57,7 @@ describe("a service that asks for a billion tasks", () => {
     expect(size()).toBe(0);
   });
 
-  test("keeps its task running, and is scaled to what it can be", async () => {
+  test("keeps its task running, and can be scaled to a valid count", async () => {
     await m.writer.update((tx) => {
       putService(tx, aService({ id: "web", replicas: billion }));
       tx.put("task", aTask({ id: "t1", serviceId: "web", slot: 1, nodeId: "n1", state: "RUNNING" }));

@@ -60,8 +60,8 @@ function shown(cache: SlotCache): unknown {
   return { size: cache.size, live: ids(live), dead: ids(dead).sort(([a], [b]) => Number(a) - Number(b)), seen };
 }
 
-describe("after anything", () => {
-  test.each(seeds)("a slot cache says what is true: seed %i", async (seed) => {
+describe("after any change", () => {
+  test.each(seeds)("a slot cache matches the store: seed %i", async (seed) => {
     const random = new SeededRandom(seed);
     const { m, caches } = await aStore({ keptMin: 0 });
     for (let step = 0; step < 60; step++) {
@@ -84,7 +84,7 @@ describe("after anything", () => {
   });
 });
 
-test("of a large service only what changed is read again", async () => {
+test("only the changed slots of a large service are read again", async () => {
   const { m, caches } = await aStore({});
   await m.writer.update((tx) => {
     for (let slot = 1; slot <= 1_000; slot++)
@@ -138,7 +138,7 @@ function setState(tx: Transaction, id: string, state: TaskState): void {
   if (task?.status) tx.setStatus(id, { ...task.status, state });
 }
 
-test("a node that drains changes what is said of its slots", async () => {
+test("draining a node updates the cached state of its slots", async () => {
   const { m, caches } = await aStore({ keptMin: 0 });
   await m.writer.update((tx) => {
     for (const [id, nodeId] of [

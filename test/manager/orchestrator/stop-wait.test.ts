@@ -29,11 +29,11 @@ async function leftAfter(change?: RowChange): Promise<number> {
 }
 
 describe("R-308 the wait for a task to stop", () => {
-  test("counts from the first question", async () => {
+  test("starts at the first check", async () => {
     expect(await leftAfter()).toBe(20_000);
   });
 
-  test.each([3_600_000, -3_600_000])("knows nothing of wall clocks: one jumps by %i ms", async (byMs) => {
+  test.each([3_600_000, -3_600_000])("ignores a jump of the wall clock by %i ms", async (byMs) => {
     const clock = new VirtualClock();
     const waits = new StopWaits(clock);
     waits.leftMs(stopping, most);
@@ -49,11 +49,11 @@ describe("R-308 the wait for a task to stop", () => {
     { title: "its host was given up", change: nodeChange("DOWN"), leftMs: most },
     { title: "its host was removed", change: nodeChange(undefined), leftMs: most },
     { title: "its host says something", change: nodeChange("READY"), leftMs: 20_000 },
-  ])("is forgotten or goes on: $title", async ({ change, leftMs }) => {
+  ])("is dropped or continues: $title", async ({ change, leftMs }) => {
     expect(await leftAfter(change)).toBe(leftMs);
   });
 
-  test("outlives a resync for what still stops", async () => {
+  test("survives a resync for tasks that are still stopping", async () => {
     const m = memoryStore();
     await m.writer.update((tx) => tx.put("task", stopping));
     const waits = new StopWaits(m.clock);

@@ -30,7 +30,7 @@ function subsets(of: readonly number[]): number[][] {
 const isMajority = (voters: readonly number[], group: readonly number[]): boolean =>
   voters.length > 0 && voters.filter((voter) => group.includes(voter)).length * 2 > voters.length;
 
-test("the commit index: the highest for which some majority has at least that, 50,000 cases", () => {
+test("the commit index is the highest index that a majority has reached, in 50,000 cases", () => {
   for (let at = 0; at < 50_000; at++) {
     const voters = someIds(7, 0.7);
     const match = new Map(ids(9).map((id) => [id, random.int(6)]));
@@ -47,7 +47,7 @@ test("the commit index: the highest for which some majority has at least that, 5
   }
 });
 
-test("elections: won when a majority said yes, lost when no majority can any more, 50,000 cases", () => {
+test("an election is won when a majority grants it, and lost when no majority is possible, in 50,000 cases", () => {
   const seen = { won: 0, lost: 0, open: 0 };
   for (let at = 0; at < 50_000; at++) {
     const voters = someIds(7, 0.7);
@@ -81,7 +81,7 @@ test("any two majorities of one membership share a member, and so do those befor
   }
 });
 
-test("memberships: histories of changes against two sets, 50,000 changes", () => {
+test("memberships agree with a model of two sets over 50,000 changes", () => {
   const kinds = Object.values(ConfChangeKind);
   let membership: Membership = { voters: [1], learners: [] };
   let sets = { voters: new Set([1]), learners: new Set<number>() };
@@ -109,7 +109,7 @@ test("memberships: histories of changes against two sets, 50,000 changes", () =>
   expect(refused).toBeGreaterThan(1000);
 });
 
-test("the log: merging a leader's entries against plain arrays, 50,000 appends", () => {
+test("merging a leader's entries agrees with plain arrays over 50,000 appends", () => {
   let terms = [1];
   let log = new MemoryLog({ index: 0, term: 0 }, entries(terms), 0, 0);
   let committed = 0;
@@ -140,7 +140,7 @@ test("the log: merging a leader's entries against plain arrays, 50,000 appends",
   }
 });
 
-test("hints: the last place that may agree, against trying each, 50,000 cases", () => {
+test("a conflict hint agrees with a linear search in 50,000 cases", () => {
   for (let at = 0; at < 50_000; at++) {
     const terms: number[] = [];
     for (let term = 1, length = random.int(10); terms.length < length; term += random.int(3)) terms.push(term);
@@ -154,7 +154,7 @@ test("hints: the last place that may agree, against trying each, 50,000 cases", 
   }
 });
 
-test("in flight: against a list that forgets nothing, 50,000 steps (check-list 22)", () => {
+test("the in-flight window agrees with a plain list over 50,000 steps (check-list 22)", () => {
   const limits = { inFlightMessagesMax: 4, inFlightBytesMax: 100 };
   const inFlight = new Inflights(limits);
   const all: { last: number; bytes: number }[] = [];

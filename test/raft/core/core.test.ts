@@ -63,8 +63,8 @@ function settle(core: RaftCore): Ready[] {
   return all;
 }
 
-describe("alone", () => {
-  test("it leads once term and vote are durable, and commits the term's no-op once that is", () => {
+describe("a single member", () => {
+  test("leads once its term and vote are durable, and commits the term's no-op once that is durable", () => {
     const core = aCore();
     core.campaign();
     expect(core.ready()?.persist).toEqual({ hardState: { term: 1, vote: 1, commit: 0 }, entries: [] });
@@ -80,7 +80,7 @@ describe("alone", () => {
     expect(applied(core.ready())).toEqual(["1@1"]);
   });
 
-  test("what is proposed while a batch is being written goes into the next one", () => {
+  test("proposals made while a batch is being written go into the next batch", () => {
     const core = aCore();
     core.campaign();
     settle(core);
@@ -110,13 +110,13 @@ describe("alone", () => {
     expect(applied(core.ready())).toEqual(["1@2", "2@3", "3@4"]);
   });
 
-  test("what is known to be committed is applied without a leader, each entry once", () => {
+  test("entries known to be committed are applied once each, without a leader", () => {
     const core = aCore({ hardState: { term: 3, vote: 1, commit: 1 }, entries: [entry(1, 2), entry(2, 3)] });
     expect(applied(core.ready())).toEqual(["1@2"]);
     expect(core.ready()).toBeUndefined();
   });
 
-  test("applying and writing come in slices", () => {
+  test("entries are applied and written in slices", () => {
     const core = aCore();
     core.campaign();
     settle(core);
@@ -127,7 +127,7 @@ describe("alone", () => {
     expect(all.flatMap(applied)).toEqual(Array.from({ length: 20 }, (_, at) => `${at + 2}@1`));
   });
 
-  test("one entry larger than the bound still goes", () => {
+  test("an entry larger than the slice limit still passes", () => {
     const core = aCore();
     core.campaign();
     settle(core);
@@ -135,7 +135,7 @@ describe("alone", () => {
     expect(settle(core).flatMap(applied)).toEqual(["2@1"]);
   });
 
-  test("a member that is no voter never stands, and one with an unapplied change not yet", () => {
+  test("a non-voter never campaigns, and a member with an unapplied change waits", () => {
     const nobody = aCore({ membership: { voters: [], learners: [1] } });
     nobody.campaign();
     expect(nobody.status).toMatchObject({ role: "follower", term: 0 });
@@ -147,7 +147,7 @@ describe("alone", () => {
     expect(behind.status.role).toBe("candidate");
   });
 
-  test("a member elects itself after 10 to 20 ticks, and stays", () => {
+  test("a member elects itself after 10 to 20 ticks, and stays the leader", () => {
     const core = aCore();
     for (let tick = 1; tick < 10; tick++) core.tick();
     expect(core.status.role).toBe("follower");

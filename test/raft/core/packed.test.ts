@@ -27,7 +27,7 @@ for (const [what, length] of [
   ["small", 300],
   ["middling", 5_000],
 ] as const) {
-  test(`the log keeps ${what} entries, not what they were cut from`, () => {
+  test(`the log keeps ${what} entries, and not the buffers that they were cut from`, () => {
     const texts = Array.from({ length: entriesCount }, (_, at) => String(at).padEnd(length, "."));
     const loaded = texts.slice(0, 10).map((text, at) => entryOf(at + 1, text));
     const log = new MemoryLog({ index: 0, term: 0 }, loaded, 0, 0);
@@ -38,13 +38,13 @@ for (const [what, length] of [
   });
 }
 
-test("a buffer that is mostly the entry's is kept as it is", () => {
+test("a buffer that an entry mostly fills is kept without a copy", () => {
   const entry = entryOf(1, ".".repeat(9_000));
   const log = new MemoryLog({ index: 0, term: 0 }, [entry], 0, 0);
   expect(log.entriesFrom(1, 0)[0]?.data).toBe(entry.data);
 });
 
-test("what was compacted away is held no more", () => {
+test("compacted entries are released", () => {
   const log = new MemoryLog({ index: 0, term: 0 }, [], 0, 0);
   for (let index = 1; index <= entriesCount; index += 1) log.append(entryOf(index, ".".repeat(300)));
   const before = bytesHeld(log);

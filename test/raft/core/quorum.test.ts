@@ -24,7 +24,7 @@ function dumbQuorumIndex(matches: readonly number[]): number {
   return best;
 }
 
-test("the quorum's index is the highest that more than half have", () => {
+test("the quorum index is the highest index that more than half of the voters have", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(20), { maxLength: 7 }), (matches) => {
       const voters = matches.map((_, at) => at);

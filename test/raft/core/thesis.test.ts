@@ -32,7 +32,7 @@ const logOf = (core: ReturnType<typeof aCore>): number[] => core.entriesFrom(1).
 
 describe("§5.1 terms", () => {
   test.each(["follower", "candidate", "leader"] as const)(
-    "a %s that sees a later term follows into it, without a vote",
+    "a %s that sees a later term becomes a follower in it, without a vote",
     (role) => {
       const core = aCore({ term: 1 });
       if (role === "candidate") {
@@ -48,7 +48,7 @@ describe("§5.1 terms", () => {
     },
   );
 
-  test("a request of an earlier term is refused, and hears of the later one", () => {
+  test("a request of an earlier term is refused, and the answer carries the later term", () => {
     const core = aCore({ term: 5, log: [1, 5] });
     core.step(append(2, 4, [2, 5], [4]));
     core.step(vote(3, 4, [9, 9]));
@@ -61,7 +61,7 @@ describe("§5.1 terms", () => {
     expect(logOf(core)).toEqual([1, 5]);
   });
 
-  test("an answer of an earlier term counts for nothing", () => {
+  test("an answer of an earlier term is ignored", () => {
     const core = aCore({ term: 4 });
     core.campaign();
     core.step(preVoteAnswer(2, 5));
@@ -70,7 +70,7 @@ describe("§5.1 terms", () => {
     expect(core.status).toMatchObject({ role: "candidate", term: 5 });
   });
 
-  test("who hears of a later term says nothing in it before it is durable (S8)", () => {
+  test("a member sends nothing in a later term before that term is durable (S8)", () => {
     const core = aCore({ log: [1], term: 1 });
     core.step(append(2, 3, [1, 1]));
     const ready = core.ready();
@@ -82,7 +82,7 @@ describe("§5.1 terms", () => {
 });
 
 describe("§5.2 elections", () => {
-  test("a member begins as a follower, and stands when it hears of no leader for an election timeout", () => {
+  test("a member starts as a follower, and campaigns after an election timeout without a leader", () => {
     const core = aCore();
     for (let tick = 1; tick < 10; tick++) core.tick();
     expect([core.role, settle(core)]).toEqual(["follower", []]);
@@ -90,7 +90,7 @@ describe("§5.2 elections", () => {
     expect(kinds(settle(core))).toEqual(["preVote to 2", "preVote to 3"]);
   });
 
-  test("a heartbeat, even with nothing to say, keeps a follower from standing", () => {
+  test("an empty heartbeat keeps a follower from campaigning", () => {
     const core = aCore();
     for (let tick = 0; tick < 100; tick++) {
       core.tick();
@@ -140,7 +140,7 @@ describe("§5.2 elections", () => {
     expect(core.role).toBe(role);
   });
 
-  test("(a) the votes of strangers and learners do not count (check-list 10)", () => {
+  test("(a) the votes of non-members and learners do not count (check-list 10)", () => {
     const core = aCore({ learners: [4] });
     core.campaign();
     core.step(preVoteAnswer(2, 1));
@@ -149,7 +149,7 @@ describe("§5.2 elections", () => {
     expect(core.role).toBe("candidate");
   });
 
-  test("(a) one vote a term, first come – and the same candidate gets it again (check-list 5)", () => {
+  test("(a) a member votes once per term for the first candidate, and repeats that vote on request (check-list 5)", () => {
     const core = aCore();
     core.step(vote(2, 1, [0, 0]));
     core.step(vote(3, 1, [0, 0]));
@@ -163,7 +163,7 @@ describe("§5.2 elections", () => {
     expect(lines(settle(core))).toEqual(["1→3 voteAnswer t7 no"]);
   });
 
-  test("(a) a vote leaves only with the persist that makes it durable", () => {
+  test("(a) a vote is sent only after it is durable", () => {
     const core = aCore();
     core.step(vote(2, 1, [0, 0]));
     const ready = core.ready();
@@ -181,7 +181,7 @@ describe("§5.2 elections", () => {
     expect(core.status).toMatchObject({ role: "follower", term: 1, leader: 3 });
   });
 
-  test("(b) but not one of an earlier term (check-list 7)", () => {
+  test("(b) a candidate ignores a leader of an earlier term (check-list 7)", () => {
     const core = aCore({ term: 3 });
     core.campaign();
     core.step(preVoteAnswer(2, 4));
@@ -200,7 +200,7 @@ describe("§5.2 elections", () => {
     expect(core.role).toBe("follower");
   });
 
-  test("(c) election timeouts are spread over [10, 20) ticks, anew each time, so that split votes are rare", () => {
+  test("(c) each election timeout is drawn from [10, 20) ticks, so split votes are rare", () => {
     const waits = new Set<number>();
     for (let id = 1; id <= 3; id++) {
       const core = aCore({ id, voters: [1, 2, 3] });
@@ -222,7 +222,7 @@ describe("§5.2 elections", () => {
 });
 
 describe("§5.3 replication", () => {
-  test("a leader appends and sends at once, before its own sync; it commits with a majority, which the next append tells the others", () => {
+  test("a leader sends entries before its own sync, commits with a majority, and announces the commit in the next append", () => {
     const core = aCore();
     elect(core);
     core.step(appendAnswer(2, 1, 1));
@@ -239,7 +239,7 @@ describe("§5.3 replication", () => {
     expect(lines([...(core.ready()?.send ?? [])])).toEqual(["1→2 append t1 after 2@1: 3@1, commit 2"]);
   });
 
-  test("a majority of followers commits while the leader's own disk is still at work; it applies when that is done", () => {
+  test("a majority of followers commits during the leader's own sync, and the leader applies after that sync", () => {
     const core = aCore();
     elect(core);
     for (const from of [2, 3]) core.step(appendAnswer(from, 1, 1));
@@ -252,7 +252,7 @@ describe("§5.3 replication", () => {
     expect(core.ready()?.committed.map(({ index }) => index)).toEqual([2]);
   });
 
-  test("a follower acknowledges only what is durable here, once a sync", () => {
+  test("a follower acknowledges only durable entries, once per sync", () => {
     const core = aCore();
     core.step(append(2, 1, [0, 0], [1, 1]));
     const first = core.ready();
@@ -273,7 +273,7 @@ describe("§5.3 replication", () => {
     expect(lines(settle(core))).toEqual(["1→2 appendAnswer t1 has 2", "1→2 appendAnswer t1 has 4"]);
   });
 
-  test("a follower refuses entries that do not follow what it has, and says where to look", () => {
+  test("a follower refuses entries that do not match its log, and returns a hint", () => {
     const core = aCore({ log: [1, 1, 4, 4] });
     core.step(append(2, 5, [9, 5], [5]));
     core.step(append(2, 5, [3, 2], [5]));
@@ -314,14 +314,14 @@ describe("§5.3 replication", () => {
     expect(sent).toBeLessThan(20);
   });
 
-  test("many conflicting entries cost a probe a term, not one each (check-list 20)", () => {
+  test("many conflicting entries cost one probe per term, and not one per entry (check-list 20)", () => {
     const core = aCore({ log: [...Array(50).fill(1), ...Array(50).fill(3)] });
     elect(core);
     core.step(rejection(2, 4, 100, [90, 2]));
     expect(lines(settle(core))[0]).toMatch(/^1→2 append t4 after 50@1/);
   });
 
-  test("an old message shortens nothing: entries that are there stay, and so do those after them (check-list 15)", () => {
+  test("an old append truncates nothing: existing entries and their successors stay (check-list 15)", () => {
     const core = aCore({ log: [1], term: 2 });
     core.step(append(2, 2, [1, 1], [2, 2, 2]));
     settle(core);
@@ -331,14 +331,14 @@ describe("§5.3 replication", () => {
     expect(logOf(core)).toEqual([1, 2, 2, 2]);
   });
 
-  test("a conflicting entry goes with all that follow it", () => {
+  test("a conflicting entry is deleted with all later entries", () => {
     const core = aCore({ log: [1, 1, 2, 2, 2] });
     core.step(append(2, 3, [2, 1], [3]));
     settle(core);
     expect(logOf(core)).toEqual([1, 1, 3]);
   });
 
-  test("a conflict within what is just being written is replaced by the next write", () => {
+  test("a conflict within the batch being written is replaced by the next write", () => {
     const core = aCore({ log: [1] });
     core.step(append(2, 1, [1, 1], [1, 1]));
     core.ready();
@@ -357,7 +357,7 @@ describe("§5.3 replication", () => {
     expect(() => core.step(message(2, 1, { $case: "append", value }))).toThrow("consecutive");
   });
 
-  test("an append before the committed part is answered with what is committed; a stale one panics nobody (check-list 21)", () => {
+  test("an append below the commit index is answered with the commit index, and a stale append causes no crash (check-list 21)", () => {
     const core = aCore({
       snapshot: { position: { index: 10, term: 2 }, membership: { voters: [1, 2, 3], learners: [] } },
       log: [2, 2],
@@ -367,7 +367,7 @@ describe("§5.3 replication", () => {
     expect(lines(settle(core))).toEqual(["1→2 appendAnswer t2 has 10"]);
   });
 
-  test("a leader repeats what was lost, for as long as it takes", () => {
+  test("a leader resends lost entries for as long as it takes", () => {
     const cores = new Cores(3);
     cores.get(1).campaign();
     cores.settle();
@@ -414,7 +414,7 @@ describe("§5.4 safety", () => {
     expect(lines(settle(wondered))).toEqual([`1→2 preVoteAnswer t${isGranted ? 4 : 3} ${yes}`]);
   });
 
-  test("§5.4.2: entries of earlier terms do not commit by counting, only under one of the own term (figure 8)", () => {
+  test("§5.4.2: entries of earlier terms commit only together with an entry of the leader's term (figure 8)", () => {
     const core = aCore({ log: [1, 2] });
     elect(core);
     core.step(appendAnswer(2, 3, 2));
@@ -423,7 +423,7 @@ describe("§5.4 safety", () => {
     expect(core.status.commit).toBe(3);
   });
 
-  test("§5.4.3: what is committed is never replaced: a leader that would is a bug that stops the member", () => {
+  test("§5.4.3: a member stops with an internal error instead of replacing a committed entry", () => {
     const core = aCore({ log: [1, 1], commit: 2 });
     core.step(append(2, 2, [2, 1], [2], 3));
     expect(() => core.step(append(2, 2, [3, 2], [2]))).not.toThrow();
@@ -432,7 +432,7 @@ describe("§5.4 safety", () => {
     expect(() => broken.step(append(2, 3, [1, 1], [2]))).toThrow("invariant");
   });
 
-  test("§5.2: two leaders in one term are a bug that stops the member (check-list 4)", () => {
+  test("§5.2: a member stops with an internal error when it sees two leaders in one term (check-list 4)", () => {
     const core = aCore();
     core.step(heartbeat(2, 1));
     expect(() => core.step(heartbeat(3, 1))).toThrow("one leader in a term");
@@ -448,7 +448,7 @@ describe("§6 and thesis §4 membership", () => {
     return core;
   }
 
-  test("a change takes effect when it is applied, and the new member is spoken to", () => {
+  test("a change takes effect when it is applied, and the leader then contacts the new member", () => {
     const core = aLeader();
     expect(core.proposeConfChange(change("ADD_LEARNER", 4))).toBe(2);
     settle(core);
@@ -458,7 +458,7 @@ describe("§6 and thesis §4 membership", () => {
     expect(core.status.membership).toEqual({ voters: [1, 2, 3], learners: [4] });
   });
 
-  test("§4.1: one at a time: the next is refused until the first is applied (check-list 34)", () => {
+  test("§4.1: a second change is refused until the first is applied (check-list 34)", () => {
     const core = aLeader();
     core.proposeConfChange(change("ADD_LEARNER", 4));
     settle(core);
@@ -468,7 +468,7 @@ describe("§6 and thesis §4 membership", () => {
     expect(core.proposeConfChange(change("ADD_LEARNER", 5))).toBe(3);
   });
 
-  test("§4.1 as corrected in 2015: none before an entry of the own term is applied (check-list 34)", () => {
+  test("§4.1 as corrected in 2015: a change is refused until an entry of the leader's term is applied (check-list 34)", () => {
     const core = aCore({ log: [1, 1] });
     elect(core);
     expect(core.proposeConfChange(change("ADD_LEARNER", 4))).toBe("no entry of this term is applied yet");
@@ -491,7 +491,7 @@ describe("§6 and thesis §4 membership", () => {
     expect(aLeader().proposeConfChange(change(kind, member))).toBe(refusal);
   });
 
-  test("§4.2.1: nobody votes before it has an entry of this term, and so all before it", () => {
+  test("§4.2.1: a learner is not promoted before it has an entry of the current term", () => {
     const core = aLeader({ learners: [4] });
     expect(core.proposeConfChange(change("ADD_VOTER", 5))).toBe("it has not caught up");
     expect(core.proposeConfChange(change("ADD_VOTER", 4))).toBe("it has not caught up");
@@ -507,7 +507,7 @@ describe("§6 and thesis §4 membership", () => {
     expect(core.proposeConfChange(change("ADD_LEARNER", 1))).toBe("no voter would be left");
   });
 
-  test("§4.2.1: a learner is brought up to date and counts for nothing, not as a voter and not as a copy (check-list 10, 17)", () => {
+  test("§4.2.1: a learner is brought up to date, and counts neither as a voter nor as a replica (check-list 10, 17)", () => {
     const core = aLeader({ learners: [4] });
     core.propose(Buffer.from("x"));
     settle(core);
@@ -520,7 +520,7 @@ describe("§6 and thesis §4 membership", () => {
     expect([learner.role, settle(learner)]).toEqual(["follower", []]);
   });
 
-  test("who may not stand forgets a leader it hears no more of: nobody is to ask it for ever (cluster simulator, seed 273)", () => {
+  test("a member that may not campaign forgets a silent leader, and stops redirecting to it (cluster simulator, seed 273)", () => {
     const learner = aCore({ id: 4, learners: [4] });
     learner.step({ ...append(1, 1, [0, 0]), to: 4 });
     expect(learner.status.leader).toBe(1);
@@ -528,7 +528,7 @@ describe("§6 and thesis §4 membership", () => {
     expect([learner.role, learner.status.leader]).toEqual(["follower", 0]);
   });
 
-  test("§4.2.2: a leader that is removed leads on until that is applied, tells the others, and goes", () => {
+  test("§4.2.2: a removed leader leads until the removal is applied, notifies the others, and steps down", () => {
     const core = aLeader();
     core.proposeConfChange(change("REMOVE", 1));
     settle(core);
@@ -544,7 +544,7 @@ describe("§6 and thesis §4 membership", () => {
     expect(settle(core)).toEqual([]);
   });
 
-  test("a leader that goes takes nothing more, so that of two the other can have its vote (simulator, seed 183)", () => {
+  test("a leader that is being removed takes no proposals, so the other of two members can get its vote (simulator, seed 183)", () => {
     const cores = new Cores(2);
     cores.get(1).campaign();
     cores.settle();
@@ -559,7 +559,7 @@ describe("§6 and thesis §4 membership", () => {
     expect([cores.leader, cores.membership(2).voters]).toEqual([2, [2]]);
   });
 
-  test("who was removed says so to who asks for its vote, though it has more of the log (simulator, seed 258774)", () => {
+  test("a removed member reports its removal to a candidate, although its own log is longer (simulator, seed 258774)", () => {
     const cores = new Cores(2);
     const [one, two] = [cores.get(1), cores.get(2)];
     one.campaign();
@@ -582,7 +582,7 @@ describe("§6 and thesis §4 membership", () => {
     expect([cores.leader, again.membership.voters, again.term]).toEqual([1, [1], 2]);
   });
 
-  test("who was made a voter learns it from who asks for its vote, though it has more of the log (simulator, seed 271795)", () => {
+  test("a member learns from a candidate that it became a voter, although its own log is longer (simulator, seed 271795)", () => {
     const cores = new Cores(1);
     const one = cores.get(1);
     const two = cores.add({ id: 2, voters: [1] });
@@ -615,7 +615,7 @@ describe("§6 and thesis §4 membership", () => {
     expect([cores.leader, two.membership.voters, again.membership.voters]).toEqual([2, [1, 2], [1, 2]]);
   });
 
-  test("what a member says to be committed counts only where the same entry is, and for no leader", () => {
+  test("another member's commit index counts only for a matching entry, and never at a leader", () => {
     const learned = (core: RaftCore, index: number, term: number, from = 2): number => {
       const body = { $case: "preVoteAnswer", value: { isGranted: false, commit: { index, term } } } as const;
       core.step(message(from, 1, body));
@@ -652,7 +652,7 @@ describe("§6 and thesis §4 membership", () => {
     expect([core.role, core.commit, core.term]).toEqual(["follower", 2, 1]);
   });
 
-  test("an applied change is made durable at once: who restarts must not wait for one that was removed (simulator, seed 202)", () => {
+  test("an applied change is made durable at once, so a restarted member does not wait for a removed member (simulator, seed 202)", () => {
     const core = aLeader();
     core.proposeConfChange(change("REMOVE", 3));
     settle(core);
@@ -665,7 +665,7 @@ describe("§6 and thesis §4 membership", () => {
     expect(core.isMembershipDurable).toBe(true);
   });
 
-  test("a removed follower hears no more, and a smaller majority commits at once", () => {
+  test("a removed follower gets no more messages, and the smaller majority commits at once", () => {
     const cores = new Cores(4);
     cores.get(1).campaign();
     cores.settle();
@@ -693,7 +693,7 @@ describe("§6 and thesis §4 membership", () => {
     expect([cores.leader, cores.get(1).term]).toEqual([1, term]);
   });
 
-  test("§4.2.3: even a vote of a later term is not looked at while a leader is heard of", () => {
+  test("§4.2.3: a member that hears from a leader ignores vote requests, even of a later term", () => {
     const core = aCore({ term: 1 });
     core.step(heartbeat(2, 1));
     settle(core);
@@ -732,7 +732,7 @@ describe("§7 snapshots", () => {
   const snapshot = (from: number, term: number): ReturnType<typeof message> =>
     message(from, term, { $case: "snapshot", value: { meta } });
 
-  test("a follower that needs what is compacted away is sent the snapshot, and then the rest", () => {
+  test("a follower that needs compacted entries gets the snapshot, and then the later entries", () => {
     const core = aCore({ snapshot: meta, log: [2, 2] });
     elect(core);
     core.step(rejection(2, 3, 12, [4, 1]));
@@ -746,7 +746,7 @@ describe("§7 snapshots", () => {
     ]);
   });
 
-  test("one that was lost on the way is sent again, once its receiver is heard of", () => {
+  test("a lost snapshot is sent again once its receiver answers", () => {
     const core = aCore({ snapshot: meta, log: [2, 2] });
     elect(core);
     core.step(rejection(2, 3, 12, [4, 1]));
@@ -757,7 +757,7 @@ describe("§7 snapshots", () => {
     expect(lines(settle(core))).toEqual(["1→2 snapshot t3 at 10@2"]);
   });
 
-  test("rules 6 and 7: it becomes the state, and the log goes unless it has the snapshot's last entry (check-list 26)", () => {
+  test("rules 6 and 7: a snapshot replaces the state, and the log is dropped unless it has the snapshot's last entry (check-list 26)", () => {
     const behind = aCore({ log: [1, 1, 1] });
     behind.step(snapshot(2, 2));
     const conflicting = aCore({ log: Array(12).fill(1) });
@@ -772,7 +772,7 @@ describe("§7 snapshots", () => {
     expect(ahead.status).toMatchObject({ commit: 10, firstIndex: 1, lastIndex: 12 });
   });
 
-  test("it is begun only when term and log are at rest, and until it is in, nothing else is taken (check-list 27, 28)", () => {
+  test("an installation starts only when term and log are durable, and blocks other messages until it ends (check-list 27, 28)", () => {
     const core = aCore({ log: [1] });
     core.step(snapshot(2, 2));
     const first = core.ready();
@@ -794,21 +794,21 @@ describe("§7 snapshots", () => {
     return [...(ready?.send ?? []), ...(ready?.sendAfterPersist ?? [])];
   }
 
-  test("an old one changes nothing", () => {
+  test("an old snapshot changes nothing", () => {
     const core = aCore({ snapshot: { ...meta, position: { index: 20, term: 2 } } });
     core.step(snapshot(2, 2));
     expect(lines(settle(core))).toEqual(["1→2 appendAnswer t2 has 20"]);
     expect(core.status.commit).toBe(20);
   });
 
-  test("the membership travels with it (check-list 30)", () => {
+  test("a snapshot carries the membership (check-list 30)", () => {
     const core = aCore({ id: 1, voters: [] });
     core.step(snapshot(2, 2));
     settle(core);
     expect(core.status.membership).toEqual(meta.membership);
   });
 
-  test("a member that is not heard of is not sent one", () => {
+  test("a silent member gets no snapshot", () => {
     const core = aCore({ snapshot: meta });
     elect(core, [3]);
     core.step(rejection(3, 3, 10, [0, 0]));
@@ -822,13 +822,13 @@ describe("§7 snapshots", () => {
 });
 
 describe("§8 and thesis §6.4 clients", () => {
-  test("a new leader opens its term with an entry of its own, so that it learns what is committed (check-list 19)", () => {
+  test("a new leader appends an entry of its own term, so that it learns the commit index (check-list 19)", () => {
     const core = aCore({ log: [1, 1] });
     const sent = elect(core);
     expect(lines(sent)).toContain("1→2 append t2 after 2@1: 3@2, commit 0");
   });
 
-  test("a read waits until the leader knows what is committed, and until a majority still follows it", () => {
+  test("a read waits until the leader knows the commit index, and until a majority confirms its leadership", () => {
     const core = aCore({ log: [1, 1] });
     elect(core);
     core.readIndex(77);
@@ -844,7 +844,7 @@ describe("§8 and thesis §6.4 clients", () => {
     expect(core.ready()?.reads).toEqual([{ context: 77, index: 3 }]);
   });
 
-  test("a round begun before a read does not answer it (check-list 40)", () => {
+  test("a heartbeat round that began before a read does not confirm that read (check-list 40)", () => {
     const cores = new Cores(3);
     cores.get(1).campaign();
     cores.settle();
@@ -859,7 +859,7 @@ describe("§8 and thesis §6.4 clients", () => {
     expect(core.ready()?.reads).toMatchObject([{ context: 2 }]);
   });
 
-  test("a leader that is cut off answers no read, however long it believes to lead", () => {
+  test("a leader that is cut off answers no read, although it still believes that it leads", () => {
     const cores = new Cores(3);
     cores.get(1).campaign();
     cores.settle();
@@ -869,7 +869,7 @@ describe("§8 and thesis §6.4 clients", () => {
     expect(cores.reads).toEqual([]);
   });
 
-  test("a follower asks its leader", () => {
+  test("a follower asks its leader for the read index", () => {
     const cores = new Cores(3);
     cores.get(1).campaign();
     cores.settle();
@@ -881,7 +881,7 @@ describe("§8 and thesis §6.4 clients", () => {
     expect(aCore().readIndex(1)).toBe(false);
   });
 
-  test("alone, a read needs nobody", () => {
+  test("a single member answers a read alone", () => {
     const core = aCore({ voters: [1] });
     core.campaign();
     settle(core);
@@ -891,7 +891,7 @@ describe("§8 and thesis §6.4 clients", () => {
 });
 
 describe("thesis §3.10 leadership transfer", () => {
-  test("the leader brings its successor up to date, takes no proposals meanwhile, and asks it to stand", () => {
+  test("the leader brings its successor up to date, takes no proposals meanwhile, and asks it to campaign", () => {
     const cores = new Cores(3);
     cores.get(1).campaign();
     cores.settle();
@@ -907,7 +907,7 @@ describe("thesis §3.10 leadership transfer", () => {
     expect(cores.applied.get(3)).toEqual(["x"]);
   });
 
-  test("it ends after an election timeout, and the leader leads on (check-list 39)", () => {
+  test("a transfer is abandoned after an election timeout, and the leader continues (check-list 39)", () => {
     const cores = new Cores(3);
     cores.get(1).campaign();
     cores.settle();
@@ -918,7 +918,7 @@ describe("thesis §3.10 leadership transfer", () => {
     expect(cores.get(1).propose(Buffer.from("x"))).toBeDefined();
   });
 
-  test("it ends with leading (check-list 39)", () => {
+  test("a transfer ends when the leader steps down (check-list 39)", () => {
     const core = aCore();
     elect(core);
     core.transferLeader(2);
@@ -931,20 +931,20 @@ describe("thesis §3.10 leadership transfer", () => {
     expect(core.status).toMatchObject({ role: "leader", transferee: 0 });
   });
 
-  test.each([1, 4, 9])("not to member %d: itself, a learner, a stranger", (to) => {
+  test.each([1, 4, 9])("a transfer to member %d is refused: the leader itself, a learner, a non-member", (to) => {
     const core = aCore({ learners: [4] });
     elect(core);
     expect(core.transferLeader(to)).toBe(false);
   });
 
-  test("a candidate or follower hands over nothing (check-list 39)", () => {
+  test("a candidate or follower cannot start a transfer (check-list 39)", () => {
     const core = aCore();
     expect(core.transferLeader(2)).toBe(false);
     core.campaign();
     expect(core.transferLeader(2)).toBe(false);
   });
 
-  test("voters do not cling to the leader that asked for it", () => {
+  test("voters grant their votes although they hear from the leader that asked for the transfer", () => {
     const core = aCore({ term: 1 });
     core.step(heartbeat(2, 1));
     settle(core);
@@ -963,7 +963,7 @@ describe("thesis §6.2 check-quorum", () => {
     expect(cores.get(1).role).not.toBe("leader");
   });
 
-  test("one that a majority answers stays, though the others are gone", () => {
+  test("a leader that a majority answers stays, although the other members are gone", () => {
     const cores = new Cores(5);
     cores.get(1).campaign();
     cores.settle();
@@ -973,7 +973,7 @@ describe("thesis §6.2 check-quorum", () => {
     expect(cores.get(1).role).toBe("leader");
   });
 
-  test("a leader whose disk hangs steps down, and does not stand while it hangs", () => {
+  test("a leader whose disk hangs steps down, and does not campaign while it hangs", () => {
     const cores = new Cores(3);
     cores.get(1).campaign();
     cores.settle();
@@ -984,7 +984,7 @@ describe("thesis §6.2 check-quorum", () => {
     expect(cores.leader).not.toBe(0);
   });
 
-  test("alone, a hanging disk is no reason", () => {
+  test("a single member stays the leader although its disk hangs", () => {
     const core = aCore({ voters: [1] });
     core.campaign();
     settle(core);
@@ -996,7 +996,7 @@ describe("thesis §6.2 check-quorum", () => {
 });
 
 describe("thesis §9.6 pre-vote", () => {
-  test("asking changes no term and no vote, at either side", () => {
+  test("a pre-vote changes no term and no vote on either side", () => {
     const core = aCore({ term: 3, vote: 2, log: [3] });
     core.campaign();
     expect(lines(settle(core))).toEqual(["1→2 preVote t4 last 1@3", "1→3 preVote t4 last 1@3"]);
@@ -1009,7 +1009,7 @@ describe("thesis §9.6 pre-vote", () => {
     expect(asked.ready()?.persist).toBeUndefined();
   });
 
-  test("who hears of a leader refuses – but not the leader that stepped down itself (check-list 8)", () => {
+  test("a member that hears from a leader refuses a pre-vote, unless that leader itself is asking (check-list 8)", () => {
     const core = aCore({ term: 1 });
     core.step(heartbeat(2, 1));
     settle(core);
@@ -1018,7 +1018,7 @@ describe("thesis §9.6 pre-vote", () => {
     expect(lines(settle(core))).toEqual(["1→3 preVoteAnswer t1 no", "1→2 preVoteAnswer t2 yes"]);
   });
 
-  test("a member that was cut off and is of a later term gets a leader again (check-list 9)", () => {
+  test("a member that was cut off and has a later term finds a leader again (check-list 9)", () => {
     const cores = new Cores(0);
     const voters = [1, 2, 3];
     cores.add({ voters, id: 1, log: [1], term: 1 });
@@ -1029,7 +1029,7 @@ describe("thesis §9.6 pre-vote", () => {
     expect(new Set([...cores.cores.values()].map(({ term }) => term)).size).toBe(1);
   });
 
-  test("of two that ask one another the better log goes on, then the lower id; the other yields (no split vote)", () => {
+  test("of two pre-candidates, the one with the better log or else the lower id continues, so the vote does not split", () => {
     const cores = new Cores(0);
     for (const id of [2, 3]) cores.add({ voters: [1, 2, 3], id });
     cores.get(3).campaign();
@@ -1056,14 +1056,14 @@ describe("the leader's process is gone (docs/internals/raft.md)", () => {
     return cores;
   }
 
-  test("one follower notices, the other probes before it answers, and a leader is there without a tick", () => {
+  test("one follower notices, the other probes before it answers, and a leader is elected without a tick", () => {
     const cores = aDeadLeader("gone");
     cores.get(3).suspect(1);
     cores.settle();
     expect(cores.leader).toBe(3);
   });
 
-  test("both notice at once: still one election", () => {
+  test("both followers notice at once, and there is still one election", () => {
     const cores = aDeadLeader("gone");
     cores.get(3).suspect(1);
     cores.get(2).suspect(1);
@@ -1082,7 +1082,7 @@ describe("the leader's process is gone (docs/internals/raft.md)", () => {
     expect([cores.leader, cores.get(1).term]).toEqual([1, 1]);
   });
 
-  test("a voter that finds the leader alive refuses who says it is gone", () => {
+  test("a voter that finds the leader alive refuses a candidate that reports it gone", () => {
     const core = aCore({ term: 1 });
     core.step(heartbeat(2, 1));
     settle(core);
@@ -1093,7 +1093,7 @@ describe("the leader's process is gone (docs/internals/raft.md)", () => {
     expect(lines(settle(core))).toEqual(["1→3 preVoteAnswer t1 no"]);
   });
 
-  test("what it had sent before comes too late for who stands, and for no other: the election goes on", () => {
+  test("a late message from the dead leader does not stop a candidate, and the election continues", () => {
     const core = aCore({ term: 1 });
     core.step(heartbeat(2, 1));
     settle(core);
@@ -1109,7 +1109,7 @@ describe("the leader's process is gone (docs/internals/raft.md)", () => {
     expect(core.role).toBe("candidate");
   });
 
-  test("a leader that answers all the same is followed again", () => {
+  test("a leader that still answers is followed again", () => {
     const core = aCore({ term: 1 });
     core.step(heartbeat(2, 1));
     settle(core);
@@ -1122,7 +1122,7 @@ describe("the leader's process is gone (docs/internals/raft.md)", () => {
     expect(core.status).toMatchObject({ role: "follower", leader: 2 });
   });
 
-  test("a member that never led there is nothing to suspect", () => {
+  test("a suspicion about a member that never led is ignored", () => {
     const core = aCore({ term: 1 });
     core.step(heartbeat(2, 1));
     settle(core);
@@ -1131,20 +1131,20 @@ describe("the leader's process is gone (docs/internals/raft.md)", () => {
   });
 });
 
-describe("who is not what it was (check-list 23, 38)", () => {
-  test("a member that knows of no members gives no vote: it lost its log, or was never asked to vote", () => {
+describe("a member that lost its state (check-list 23, 38)", () => {
+  test("a member without a membership gives no vote, because it lost its log or never was a voter", () => {
     const core = aCore({ voters: [] });
     core.step(preVote(2, 5, [9, 4]));
     core.step(vote(3, 5, [9, 4]));
     expect(lines(settle(core))).toEqual(["1→2 preVoteAnswer t0 no", "1→3 voteAnswer t5 no"]);
   });
 
-  test("a member that is said to have acknowledged what it does not have ends, and says so", () => {
+  test("a member stops with an error when the leader says that it acknowledged entries that it lacks", () => {
     const core = aCore({ log: [1], term: 1 });
     expect(() => core.step(heartbeat(2, 1, 7))).toThrow("ends at entry 1, and it had acknowledged entry 7");
   });
 
-  test("a follower that lost its log is no reason to end, and counts for nothing new", () => {
+  test("a follower that lost its log does not stop the leader, and counts for no new entry", () => {
     const core = aCore();
     elect(core);
     for (const from of [2, 3]) core.step(appendAnswer(from, 1, 1));
@@ -1168,7 +1168,7 @@ describe("who is not what it was (check-list 23, 38)", () => {
     expect([core.commit, core.role]).toEqual([2, "leader"]);
   });
 
-  test("the only voter hears nobody but its learners, whatever their term: nobody else can lead", () => {
+  test("the only voter ignores everybody but its learners, whatever their term, because nobody else can lead", () => {
     const core = aCore({ voters: [1], learners: [4], log: [1], term: 1 });
     core.campaign();
     settle(core);
@@ -1183,7 +1183,7 @@ describe("who is not what it was (check-list 23, 38)", () => {
 });
 
 describe("resigning because the disk hangs", () => {
-  test("the voter that is there and has most is told to stand, and the leader follows at once", () => {
+  test("the reachable voter with the longest log is asked to campaign, and the leader steps down at once", () => {
     const core = aCore({ voters: [1, 2, 3, 4], learners: [5] });
     elect(core, [2, 3]);
     core.step(appendAnswer(2, 1, 0));
@@ -1202,7 +1202,7 @@ describe("resigning because the disk hangs", () => {
 });
 
 describe("forgetting the leader", () => {
-  test("lets a member vote at once, and is undone by the leader's next word", () => {
+  test("lets a member vote at once, and is undone by the leader's next message", () => {
     const core = aCore({ term: 1 });
     core.step(heartbeat(2, 1));
     settle(core);
@@ -1225,7 +1225,7 @@ describe("flow control (thesis §10.2)", () => {
   }
   const toTwo = (sent: ReturnType<typeof settle>): string[] => lines(sent.filter(({ to }) => to === 2));
 
-  test("a probe is one message, until its answer or a heartbeat's", () => {
+  test("a probe sends one message, and waits for its answer or for a heartbeat's answer", () => {
     const core = aCore();
     expect(kinds(elect(core))).toEqual(["append to 2", "append to 3"]);
     core.propose(Buffer.from("x"));
@@ -1234,7 +1234,7 @@ describe("flow control (thesis §10.2)", () => {
     expect(toTwo(settle(core))).toEqual(["1→2 append t1 after 0@0: 1@1 2@1, commit 0"]);
   });
 
-  test("appends follow one another up to the number of messages, and go on with each acknowledgement", () => {
+  test("appends are pipelined up to the message limit, and continue with each acknowledgement", () => {
     const core = aLeader();
     const sent: string[] = [];
     for (let at = 0; at < 5; at++) {
@@ -1246,7 +1246,7 @@ describe("flow control (thesis §10.2)", () => {
     expect(toTwo(settle(core)).at(0)).toBe("1→2 append t1 after 4@1: 5@1 6@1, commit 2");
   });
 
-  test("and up to the bytes; nothing leaks (check-list 22)", () => {
+  test("appends are pipelined up to the byte limit, and the window does not leak (check-list 22)", () => {
     const core = aLeader();
     for (let round = 0; round < 50; round++) {
       for (let at = 0; at < 8; at++) core.propose(Buffer.alloc(40));
@@ -1260,7 +1260,7 @@ describe("flow control (thesis §10.2)", () => {
     expect(core.progress[0]).toMatchObject({ state: "replicate", match: core.status.lastIndex });
   });
 
-  test("a lost append is noticed by the next heartbeat, however full the flight (check-list 22)", () => {
+  test("a lost append is noticed by the next heartbeat, even with a full window (check-list 22)", () => {
     const cores = new Cores(2);
     cores.get(1).campaign();
     cores.settle();
@@ -1274,7 +1274,7 @@ describe("flow control (thesis §10.2)", () => {
     expect(cores.applied.get(2)).toHaveLength(10);
   });
 
-  test("lost appends that were compacted away meanwhile: the follower gets the snapshot (simulator, seed 298)", () => {
+  test("a follower gets the snapshot when its lost appends were compacted meanwhile (simulator, seed 298)", () => {
     const cores = new Cores(3);
     cores.get(1).campaign();
     cores.settle();
@@ -1301,13 +1301,13 @@ describe("flow control (thesis §10.2)", () => {
     expect(toTwo(settle(core))).toEqual(["1→2 append t1 after 1@1: 2@1 3@1, commit 1"]);
   });
 
-  test("an old rejection of what was acknowledged since changes nothing (check-list 20)", () => {
+  test("an old rejection of entries that were acknowledged since changes nothing (check-list 20)", () => {
     const core = aLeader();
     core.step(rejection(2, 1, 1, [0, 0]));
     expect(core.progress[0]).toMatchObject({ state: "replicate", match: 1 });
   });
 
-  test("an acknowledgement of more than the log holds is somebody else's, and counts for nothing (check-list 23)", () => {
+  test("an acknowledgement beyond the end of the log is ignored (check-list 23)", () => {
     const core = aLeader();
     core.step(appendAnswer(2, 1, 99));
     expect([core.progress[0]?.match, core.status.commit]).toEqual([1, 1]);

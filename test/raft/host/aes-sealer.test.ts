@@ -4,13 +4,13 @@ import { aesSealer } from "../../../src/raft/host/index.js";
 const key = new Uint8Array(32).fill(1);
 const plain = new TextEncoder().encode("what nobody else may read");
 
-test("what was sealed is opened by any life with the same key, and looks like nothing", () => {
+test("sealed data looks random, and any later process with the same key opens it", () => {
   const sealed = aesSealer(key).seal(plain);
   expect(Buffer.from(aesSealer(key).open(sealed))).toEqual(Buffer.from(plain));
   expect(Buffer.from(sealed).includes(Buffer.from("nobody"))).toBe(false);
 });
 
-test("sealing the same twice never gives the same", () => {
+test("sealing the same data twice gives different results", () => {
   const sealer = aesSealer(key);
   const all = [sealer.seal(plain), sealer.seal(plain), aesSealer(key).seal(plain)];
   expect(new Set(all.map((sealed) => Buffer.from(sealed).toString("hex"))).size).toBe(3);
@@ -21,7 +21,7 @@ test("another key opens nothing", () => {
   expect(() => aesSealer(new Uint8Array(32).fill(2)).open(sealed)).toThrow();
 });
 
-test("any bit changed, and any byte missing, is noticed", () => {
+test("any changed bit and any missing byte is detected", () => {
   const sealer = aesSealer(key);
   const sealed = sealer.seal(plain);
   for (let bit = 0; bit < sealed.length * 8; bit++) {
@@ -37,7 +37,7 @@ test("a key of another length is refused", () => {
   expect(() => aesSealer(new Uint8Array(16))).toThrow(/32 bytes/);
 });
 
-test("a new data key seals from then on, and what the old one sealed is still opened, by later lives too", () => {
+test("a new data key seals new data, and old data stays readable, also after a restart", () => {
   const [older, newer] = [key, new Uint8Array(32).fill(2)];
   const sealer = aesSealer(older);
   const before = sealer.seal(plain);

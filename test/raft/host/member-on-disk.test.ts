@@ -38,7 +38,7 @@ function everythingOnDisk(): Buffer {
   return Buffer.concat(names.filter((name) => fs.statSync(name).isFile()).map((name) => fs.readFileSync(name)));
 }
 
-test("on the machine's own disk, encrypted: snapshot, log and restart", async () => {
+test("a member writes an encrypted snapshot and log to a real disk, and restarts from them", async () => {
   const a = await leading();
   const expected: string[] = [];
   for (let round = 0; round < 20; round++) {

@@ -30,14 +30,14 @@ function aLoop() {
   };
 }
 
-test("what takes no time is done in one turn, in the order it was asked for", () => {
+test("quick jobs run in one turn, in request order", () => {
   const loop = aLoop();
   for (const name of ["a", "b", "c"]) loop.work(name, 1);
   loop.turn();
   expect(loop.done.join("")).toBe("abc|");
 });
 
-test("once a turn has its fill the rest waits, and goes before what is asked for later", () => {
+test("jobs beyond a turn's budget wait, and run before later jobs", () => {
   const loop = aLoop();
   loop.work("a", turnMs, () => loop.work("later", 1));
   for (const name of ["b", "c", "d"]) loop.work(name, turnMs - 1);
@@ -45,7 +45,7 @@ test("once a turn has its fill the rest waits, and goes before what is asked for
   expect(loop.done.join(" ")).toBe("a | b c | d later | |");
 });
 
-test("each turn begins anew, and the loop comes to rest", () => {
+test("each turn gets a new budget, and the loop becomes idle", () => {
   const loop = aLoop();
   loop.work("a", 10 * turnMs);
   loop.turn();

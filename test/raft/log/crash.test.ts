@@ -4,7 +4,7 @@ import { runLogWorkload, withoutFolderSync, withoutSync } from "../../support/ra
 const seeds = 150;
 const lives = 12;
 
-test("whatever crashes when, a restart finds what was acknowledged, and at most the batch under way beside it", async () => {
+test("after any crash, a restart finds all acknowledged entries and at most the batch in progress", async () => {
   const total = { acknowledged: 0, crashes: 0, overwritten: 0, dropped: 0 };
   for (let seed = 1; seed <= seeds; seed++) {
     const result = await runLogWorkload({ seed, lives });

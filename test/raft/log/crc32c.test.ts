@@ -11,11 +11,11 @@ test.each([
   ["32 ones", new Uint8Array(32).fill(0xff), 0x62a8ab43],
   ["ascending", ascending, 0x46dd794e],
   ["descending", ascending.slice().reverse(), 0x113fdb5c],
-])("the checksum of %s is the published one", (_, bytes, checksum) => {
+])("the checksum of %s matches the published value", (_, bytes, checksum) => {
   expect(crc32c(bytes)).toBe(checksum);
 });
 
-test("a checksum continues over parts, wherever they are cut", () => {
+test("a checksum can be continued across any split of the data", () => {
   const whole = Uint8Array.from({ length: 100 }, (_, at) => (at * 37) & 0xff);
   for (let cut = 0; cut <= whole.length; cut++) {
     expect(crc32c(whole.subarray(cut), crc32c(whole.subarray(0, cut)))).toBe(crc32c(whole));

@@ -34,14 +34,14 @@ function damage(disk: SimDisk, path: string, change: (content: Uint8Array) => Ui
   return disk.replaceFile(path, change(disk.content(path)));
 }
 
-test("a log that was never written is new; one that was is not", async () => {
+test("a log is new only if it was never written", async () => {
   const { disk } = await aWrittenDisk(0);
   expect(await reopened(disk)).toMatchObject({ isNew: true, entries: [] });
   const { disk: written } = await aWrittenDisk(1);
   expect(await reopened(written)).toMatchObject({ isNew: false, hardState: { term: 1, vote: 1, commit: 0 } });
 });
 
-test("segments are files of the size they were prepared with, and follow one another", async () => {
+test("segments are consecutive files of their preallocated size", async () => {
   const { disk } = await aWrittenDisk(30);
   const files = disk.files();
   expect(files.length).toBeGreaterThan(2);
@@ -49,7 +49,7 @@ test("segments are files of the size they were prepared with, and follow one ano
   expect(indexes(await reopened(disk))).toEqual(upTo(30));
 });
 
-test("a batch larger than a segment gets one that grows", async () => {
+test("a batch larger than a segment makes the segment grow", async () => {
   const { disk, log } = await aWrittenDisk(3);
   await log.append({ entries: [entry(4, 5000), entry(5)] });
   await log.append({ entries: [entry(6)] });
@@ -57,7 +57,7 @@ test("a batch larger than a segment gets one that grows", async () => {
   expect((await reopened(disk)).entries[3]?.data.length).toBe(5000);
 });
 
-test("one bit flipped anywhere: refused with file and offset, or the last batch is cut; never a wrong entry", async () => {
+test("any flipped bit is refused with file and offset or truncates the last batch, and never gives a wrong entry", async () => {
   const seen = { refused: 0, cut: 0, unharmed: 0 };
   for (let round = 0; round < 600; round++) {
     const { disk } = await aWrittenDisk(30);
@@ -78,7 +78,7 @@ test("one bit flipped anywhere: refused with file and offset, or the last batch 
   expect(Math.min(seen.refused, seen.cut, seen.unharmed)).toBeGreaterThan(0);
 });
 
-test("after a clean close even the last batch cannot be taken for a tear", async () => {
+test("after a clean close, damage in the last batch is not mistaken for a torn write", async () => {
   const { disk, log } = await aWrittenDisk(3);
   const path = disk.files()[0] ?? "";
   const lastBatchAt = Buffer.from(disk.content(path)).indexOf(Buffer.alloc(40, 3));
@@ -92,7 +92,7 @@ test("after a clean close even the last batch cannot be taken for a tear", async
   await expect(reopened(disk)).rejects.toThrow(LogDamagedError);
 });
 
-test("what is left of a torn batch is gone from the disk before anything is written there", async () => {
+test("the rest of a torn batch is erased before anything is written in its place", async () => {
   const { disk, log } = await aWrittenDisk(2);
   const file = await disk.open(disk.files()[0] ?? "");
   const end = disk.content(disk.files()[0] ?? "").findLastIndex((byte) => byte !== 0) + 1;
@@ -109,7 +109,7 @@ test("what is left of a torn batch is gone from the disk before anything is writ
   expect(fresh.content(path).includes(0xee)).toBe(false);
 });
 
-describe("refused, saying what is wrong and where", () => {
+describe("opening fails with the cause and the place", () => {
   test.each([
     ["a missing segment", (disk: SimDisk) => disk.remove("log/segment-0000000002"), /segment-0000000002.*missing/],
     [
@@ -145,7 +145,7 @@ describe("refused, saying what is wrong and where", () => {
     expect(String(error)).toMatch(why);
   });
 
-  test("a newer format, naming the version that is needed", async () => {
+  test("for a newer format, and names the required version", async () => {
     const { disk } = await aWrittenDisk(1);
     await damage(disk, "log/segment-0000000001", (content) => {
       content.set(encodeHeader("segment", 1, 2, "3.4.5"), 0);
@@ -156,14 +156,14 @@ describe("refused, saying what is wrong and where", () => {
     expect(String(error)).toMatch(/has format 2 and this version reads up to 1: version 3\.4\.5 or newer is needed/);
   });
 
-  test("another data key", async () => {
+  test("for another data key", async () => {
     const { disk } = await aWrittenDisk(3, aesSealer(new Uint8Array(32).fill(1)));
     expect(indexes(await reopened(disk, aesSealer(new Uint8Array(32).fill(1))))).toEqual([1, 2, 3]);
     await expect(reopened(disk, aesSealer(new Uint8Array(32).fill(2)))).rejects.toThrow(WrongKeyError);
   });
 });
 
-describe("dropping what a snapshot covers", () => {
+describe("compacting the log after a snapshot", () => {
   test("removes whole segments from the oldest on, and the log opens with the rest", async () => {
     const { disk, log } = await aWrittenDisk(40);
     const before = disk.files().length;
@@ -187,7 +187,7 @@ describe("dropping what a snapshot covers", () => {
 });
 
 describe("a disk that fails", () => {
-  test("when full, nothing is appended any more, and what was acknowledged is there", async () => {
+  test("stops appends when it is full, and keeps all acknowledged entries", async () => {
     const { disk, log } = await aWrittenDisk(3);
     disk.capacityBytes = 2000;
     let acknowledged = 3;
@@ -201,7 +201,7 @@ describe("a disk that fails", () => {
     expect(indexes(await reopened(disk))).toEqual(upTo(acknowledged));
   });
 
-  test("a failed sync is never tried again: the system may have thrown away what it could not write", async () => {
+  test("is not synced again after a failed sync, because the system may have dropped the data", async () => {
     const disk = new SimDisk();
     const inner = disk.mount();
     let isBroken = false;
@@ -227,7 +227,7 @@ describe("a disk that fails", () => {
   });
 });
 
-describe("after a failed sync the system shows what it never wrote", () => {
+describe("after a failed sync, the page cache shows unwritten data", () => {
   async function aDiskWithAFailedSync(): Promise<SimDisk> {
     const { disk, log } = await aWrittenDisk(2);
     disk.failNext = "sync";
@@ -236,14 +236,14 @@ describe("after a failed sync the system shows what it never wrote", () => {
     return disk;
   }
 
-  test("a start that reads it makes it durable before anybody builds on it", async () => {
+  test("a start that reads such data makes it durable before using it", async () => {
     const disk = await aDiskWithAFailedSync();
     expect(indexes(await reopened(disk))).toEqual([1, 2, 3]);
     disk.crash("nothing", random);
     expect(indexes(await reopened(disk))).toEqual([1, 2, 3]);
   });
 
-  test("what follows it is no damage once the power is gone", async () => {
+  test("the data after it does not count as damage after a power loss", async () => {
     const disk = await aDiskWithAFailedSync();
     const log = aLog(disk);
     await log.open(none);
@@ -252,7 +252,7 @@ describe("after a failed sync the system shows what it never wrote", () => {
     expect(indexes(await reopened(disk))).toEqual(upTo(4));
   });
 
-  test("a start whose sync fails as well leaves it to the next one", async () => {
+  test("a start whose sync also fails leaves the repair to the next start", async () => {
     const disk = await aDiskWithAFailedSync();
     disk.failNext = "sync";
     await expect(reopened(disk)).rejects.toThrow("EIO");
@@ -262,7 +262,7 @@ describe("after a failed sync the system shows what it never wrote", () => {
   });
 });
 
-test("a segment that cannot be removed is tried again, and those after it wait: no hole among them", async () => {
+test("a segment that cannot be removed is retried, and later segments wait, so no gap appears", async () => {
   const { disk } = await aWrittenDisk(40);
   const inner = disk.mount();
   let isBroken = true;
@@ -284,7 +284,7 @@ test("a segment that cannot be removed is tried again, and those after it wait: 
   expect((await aLog(disk).open({ index: 35, term: 1 })).entries.at(-1)?.index).toBe(40);
 });
 
-test("a disk that takes nothing more does not keep a log from being closed", async () => {
+test("a log can be closed although the disk accepts no writes", async () => {
   const { disk, log } = await aWrittenDisk(3);
   disk.failNext = "sync";
   await log.close();
@@ -292,7 +292,7 @@ test("a disk that takes nothing more does not keep a log from being closed", asy
   expect(indexes(await reopened(disk))).toEqual([1, 2, 3]);
 });
 
-test("only one append at a time", async () => {
+test("only one append runs at a time", async () => {
   const { log } = await aWrittenDisk(1);
   const first = log.append({ entries: [entry(2)] });
   await expect(log.append({ entries: [entry(3)] })).rejects.toThrow(/one append at a time/);

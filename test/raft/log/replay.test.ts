@@ -90,7 +90,7 @@ test.each([
   expect(replayed(batches, snapshot)).toMatchObject(expected);
 });
 
-describe("what no member can have written is refused", () => {
+describe("records that no member can have written are refused", () => {
   test.each([
     ["a gap", [entries(1, 1), entries(1, 3)], none, /entry 3 follows entry 1/],
     [

@@ -29,7 +29,7 @@ test("frames are read in order, and zeros after them are a clean end", () => {
   expect(scan.end).toEqual({ kind: "clean", at: from + one.length + two.length + three.length });
 });
 
-test("any bit flipped in the last frame is a tear, in any other it is damage, and never a wrong payload", () => {
+test("a flipped bit is a torn write in the last frame and corruption in any other, and never gives a wrong payload", () => {
   const good = segment(one, two, three);
   const lastAt = from + one.length + two.length;
   // The checksum does not cover the padding after a payload, because the padding is never read.
@@ -54,13 +54,13 @@ test("any bit flipped in the last frame is a tear, in any other it is damage, an
 test.each([
   ["the first sector is lost and the rest is there", (bytes: Uint8Array) => bytes.fill(0, from, 512)],
   ["the end is lost", (bytes: Uint8Array) => bytes.fill(0, 512, 1024)],
-])("a torn last frame is a tear when %s", (_, tear) => {
+])("the last frame counts as a torn write when %s", (_, tear) => {
   const bytes = segment(encodeFrame(5, payload(800)));
   tear(bytes);
   expect(scanFrames(bytes, from, 5)).toMatchObject({ frames: [], end: { kind: "torn", at: from } });
 });
 
-test("a frame that is whole but of another place in the log is damage", () => {
+test("an intact frame from another position in the log is corruption", () => {
   expect(scanFrames(segment(one, three), from, 5).end).toEqual({
     kind: "damaged",
     at: from + one.length,
@@ -68,7 +68,7 @@ test("a frame that is whole but of another place in the log is damage", () => {
   });
 });
 
-test("a lost frame in the middle is damage, told with where it should be", () => {
+test("a lost frame in the middle is corruption, reported with its expected position", () => {
   const bytes = segment(one, two, three);
   bytes.fill(0, from + one.length, from + one.length + two.length);
   expect(scanFrames(bytes, from, 5).end).toEqual({
@@ -78,7 +78,7 @@ test("a lost frame in the middle is damage, told with where it should be", () =>
   });
 });
 
-test("what the first frame's number must be may be unknown", () => {
+test("a scan accepts any number for the first frame when the expected number is unknown", () => {
   expect(scanFrames(segment(two, three), from, undefined).frames.map((frame) => frame.sequence)).toEqual([6, 7]);
 });
 

@@ -35,7 +35,7 @@ async function read(disk: SimDisk, sealer?: Sealer): Promise<[number, number] | 
   return [index, read.length];
 }
 
-test("there is none at first; then the newest", async () => {
+test("no snapshot exists at first, and later the newest is returned", async () => {
   const disk = await aDisk();
   expect(await read(disk)).toBeUndefined();
   await on(disk).write(meta(5), chunks(3, 5), never);
@@ -44,7 +44,7 @@ test("there is none at first; then the newest", async () => {
   expect(await read(disk)).toEqual([9, 0]);
 });
 
-test("its file is closed whether it was read to the end, a little or not at all", async () => {
+test("a snapshot's file is closed whether it was read fully, partly or not at all", async () => {
   const disk = await aDisk();
   await on(disk).write(meta(5), chunks(3, 5), never);
   let open = 0;
@@ -77,7 +77,7 @@ async function* arriving(all: readonly Uint8Array[]): AsyncGenerator<Uint8Array>
   yield* all;
 }
 
-test("one that took its place only in the system's cache stays there, once a start has built on it", async () => {
+test("a snapshot that was renamed only in the page cache is made durable before a start uses it", async () => {
   const disk = await aDisk();
   await on(disk).write(meta(5), chunks(3, 5), never);
   await on(disk).receive(meta(9), arriving(chunks(2, 9)), never);
@@ -97,7 +97,7 @@ test("many chunks, larger together than one write, come back in order", async ()
   expect(await read(disk)).toEqual([5, 1500]);
 });
 
-test("chunks are asked for one by one while writing goes on, never ahead of it", async () => {
+test("chunks are requested one by one, never ahead of the writing", async () => {
   const disk = await aDisk();
   let asked = 0;
   let askedAtFirstWrite = 0;
@@ -111,7 +111,7 @@ test("chunks are asked for one by one while writing goes on, never ahead of it",
   expect(askedAtFirstWrite).toBeLessThan(5);
 });
 
-test("a crash at any operation leaves the old or the new one, whole", async () => {
+test("a crash at any operation leaves the complete old or new snapshot", async () => {
   const random = new SeededRandom(4);
   const seen = { old: 0, new: 0 };
   for (let operation = 1; operation <= 8; operation++) {
@@ -136,7 +136,7 @@ test("a crash at any operation leaves the old or the new one, whole", async () =
   expect(Math.min(seen.old, seen.new)).toBeGreaterThan(0);
 });
 
-test("writing that is called off leaves the old one", async () => {
+test("a cancelled write leaves the old snapshot", async () => {
   const disk = await aDisk();
   await on(disk).write(meta(5), chunks(3, 5), never);
   const abort = new AbortController();
@@ -149,8 +149,8 @@ test("writing that is called off leaves the old one", async () => {
   expect(await read(disk)).toEqual([5, 3]);
 });
 
-describe("refused", () => {
-  test("one bit flipped anywhere, with file and offset", async () => {
+describe("a snapshot is refused", () => {
+  test("when any bit is flipped, with file and offset", async () => {
     const disk = await aDisk();
     await on(disk).write(meta(5), chunks(4, 5), never);
     const bits = disk.content("raft/snapshot").length * 8;
@@ -167,7 +167,7 @@ describe("refused", () => {
     expect(unharmed).toBeLessThan(6 * 7 * 8);
   });
 
-  test("cut short anywhere", async () => {
+  test("when it is truncated anywhere", async () => {
     const disk = await aDisk();
     await on(disk).write(meta(5), chunks(4, 5), never);
     const whole = disk.content("raft/snapshot");
@@ -177,7 +177,7 @@ describe("refused", () => {
     }
   });
 
-  test("a newer format", async () => {
+  test("when it has a newer format", async () => {
     const disk = await aDisk();
     await disk.replaceFile("raft/snapshot", encodeHeader("snapshot", 0, 2, "9.0.0"));
     await expect(read(disk)).rejects.toThrow(NewerFormatError);

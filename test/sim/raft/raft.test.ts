@@ -24,7 +24,7 @@ test("the same seed gives the same run", async () => {
   for (const seed of [11, 12]) expect(await runRaftSeed(seed)).toEqual(await runRaftSeed(seed));
 });
 
-test(`all is well, from ${first} on`, async () => {
+test(`all checks pass for the seeds from ${first} on`, async () => {
   const totals = new Totals();
   for (const seed of all) {
     const run = await runRaftSeed(seed);
@@ -44,7 +44,7 @@ test(`all is well, from ${first} on`, async () => {
 
 // The start fails in the moment in which everything is repaired. After that, only the member's supervisor looks again.
 test.each([233_878, 237_513])(
-  "a member that ends by its disk is begun anew, however late it says so (seed %s)",
+  "a member that fails on a disk error is restarted, however late it reports the error (seed %s)",
   async (seed) => {
     const { failure, faults } = await runRaftSeed(seed);
     expect(faults["failed sync"]).toBeGreaterThan(0);
@@ -179,7 +179,7 @@ describe("a planted bug is found", () => {
     expect(messages).toContainEqual(expect.stringMatching(found));
   });
 
-  test("and its plan shrinks to little more than what it takes", async () => {
+  test("and its plan shrinks to nearly the minimum", async () => {
     const plants = applying(isTenth, 2);
     const shrunk = await shrink(drawPlan(5), (plan) => runPlan(plan, plants));
     expect(shrunk?.failure.message).toMatch(/applied once, in order/);
@@ -187,7 +187,7 @@ describe("a planted bug is found", () => {
   });
 });
 
-describe("each check fails on what it is for", () => {
+describe("each check detects its own fault", () => {
   interface Shown {
     readonly role?: string;
     readonly term?: number;

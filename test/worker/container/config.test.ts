@@ -319,7 +319,7 @@ describe("a task's container", () => {
     expect(containerConfig(task, theNode)).toEqual({ ...plain, ...expected });
   });
 
-  test("everything together: no part hides another", () => {
+  test("has all settings together, and no setting hides another", () => {
     const spec = Object.assign({}, ...[...fields.slice(1), ...host].map(([, task]) => given(task.spec?.container)));
     const config = containerConfig(
       anAssignment({
@@ -406,7 +406,7 @@ describe("a task's container", () => {
     expect(taskName(anAssignment({ slot: 0 }), "node1")).toBe("web.node1.t1");
   });
 
-  test("stops within its grace, else the engine's", () => {
+  test("stops within its own grace period, or else the engine's", () => {
     expect(graceSecondsOf(anAssignment())).toBeUndefined();
     expect(graceSecondsOf(withContainer({ stopGracePeriod: { seconds: 0, nanos: 0 } }))).toBe(0);
   });

@@ -16,7 +16,7 @@ beforeEach(async () => {
 
 afterEach(() => rm(folder, { recursive: true }));
 
-test("gives back after a restart what was written, and nothing of what was forgotten", async () => {
+test("returns the written state after a restart, without the deleted entries", async () => {
   const state = await LevelState.open(folder);
   expect(await state.load()).toEqual({ bootId: undefined, tasks: [], networks: [] });
   const status = TaskStatus.fromPartial({ state: TaskState.RUNNING, message: "started" });
@@ -114,7 +114,7 @@ test.each([false, true])(
   },
 );
 
-test("refuses what a newer version wrote", async () => {
+test("refuses data that a newer version wrote", async () => {
   const db = new Level(folder);
   await db.put("format", "99");
   await db.close();

@@ -94,7 +94,7 @@ class Node {
   }
 }
 
-describe("a network that a leader tells of", () => {
+describe("a network that the leader assigns", () => {
   test("gets a bridge, a port and its endpoints, and a task its place", async () => {
     const node = await Node.start();
     expect(node.networks.ability).toMatchObject({ missing: "", dataPathAddr: own });
@@ -172,8 +172,8 @@ describe("a network that a leader tells of", () => {
   });
 });
 
-describe("a daemon that begins again without a leader", () => {
-  test("goes on with what it remembers, and touches nothing that is right", async () => {
+describe("a daemon that restarts without a leader", () => {
+  test("continues from its stored state, and leaves correct entries alone", async () => {
     const node = await Node.start();
     await node.tell(aWhole("n1", aHead(), rows));
     node.kernel.done.length = 0;
@@ -182,7 +182,7 @@ describe("a daemon that begins again without a leader", () => {
     expect(await node.networks.joining(place, signal)).toMatchObject({ places: [{}] });
   });
 
-  test("makes the tables of a machine that restarted", async () => {
+  test("rebuilds the tables after a reboot", async () => {
     const node = await Node.start();
     await node.tell(aWhole("n1", aHead(), rows));
     node.kernel.networks.clear();
@@ -191,7 +191,7 @@ describe("a daemon that begins again without a leader", () => {
     expect(node.remote).toEqual({ "10.0.1.12": "10.30.0.2" });
   });
 
-  test("removes what nobody remembers only after a leader has told everything", async () => {
+  test("removes unknown entries only after a leader has sent the full set", async () => {
     const node = await Node.start();
     await node.tell(aWhole("n1", aHead(), rows));
     await node.state.write([
@@ -205,8 +205,8 @@ describe("a daemon that begins again without a leader", () => {
   });
 });
 
-describe("what somebody alters", () => {
-  test("in the kernel is put right within half a minute", async () => {
+describe("a change by another program", () => {
+  test("in the kernel is repaired within half a minute", async () => {
     const node = await Node.start();
     await node.tell(aWhole("n1", aHead(), rows));
     node.kernel.networks.clear();
@@ -216,7 +216,7 @@ describe("what somebody alters", () => {
     expect(node.kernel.firewall).toMatchObject({ isIntact: true });
   });
 
-  test("is told; what was left undone is no alteration", async () => {
+  test("is logged, but Skep's own unfinished work is not", async () => {
     const altered = "repairing overlay networks that another program changed";
     const node = await Node.start();
     node.engine.freeze();
@@ -312,7 +312,7 @@ describe("a bridge of an earlier release", () => {
   });
 });
 
-describe("what fails", () => {
+describe("failures", () => {
   test("an engine that is silent: tables are kept up, a task waits", async () => {
     const node = await Node.start();
     await node.tell(aWhole("n1", aHead(), rows));
@@ -411,7 +411,7 @@ describe("what fails", () => {
   });
 });
 
-test("a node that leaves takes everything along", async () => {
+test("a node that leaves removes all of its networks", async () => {
   const node = await Node.start();
   await node.tell(aWhole("n1", aHead(), rows));
   await node.networks.removeAll(signal);

@@ -41,7 +41,7 @@ test("endpoints of other hosts are in the tables, and their hosts are peers", ()
   expect(wantedTables([], own)).toEqual(nothing);
 });
 
-test("what nobody remembers stays until a leader has told everything", () => {
+test("unknown entries stay until a leader has sent the full set", () => {
   const have = tables({ "10.0.1.12": "10.30.0.2" });
   expect(withUnknown(nothing, have)).toEqual(have);
   const known = { ...tables({ "10.0.1.13": "10.30.0.3" }) };
@@ -184,10 +184,10 @@ describe("command lines", () => {
     expect(programs(planOf([endpoint, { kind: "balance", from, to }]))).toBe("(bridge | ip) nft");
   });
 
-  test("nothing to do is no command", () => expect(planOf([])).toEqual([]));
+  test("no change gives no command", () => expect(planOf([])).toEqual([]));
 });
 
-describe("what the kernel lists", () => {
+describe("the kernel's listing", () => {
   const listings = {
     links: JSON.stringify([
       {},
