@@ -158,7 +158,7 @@ export class Api {
     }
     // The client gave up: nothing is wrong, and nobody reads the answer.
     if (error === request.closed().reason) {
-      this.#modules.log.debug("request given up", { method: request.method, path: request.path });
+      this.#modules.log.debug("request aborted", { method: request.method, path: request.path });
       return errorResponse(500, messageOf(error));
     }
     this.#modules.log.error("request failed", {

@@ -34,6 +34,5 @@ export * from "./registry-credentials.js";
 export * from "./split-command.js";
 export * from "./text.js";
 export * from "./throttled-log.js";
-export { ProblemLog as LastingTrouble, ThrottledLog as ToldOnce } from "./throttled-log.js";
 export * from "./time-merge.js";
 export * from "./wake.js";

@@ -221,11 +221,11 @@ export class Member {
     } catch (error) {
       this.#isLeaving = force;
       if (!force) throw error;
-      this.#modules.log.warn("the managers were not told that this one goes", { error: messageOf(error) });
+      this.#modules.log.warn("could not notify the managers that this manager is leaving", { error: messageOf(error) });
     }
     await this.#goodbye("leaving");
     await this.#worker.removeAll(AbortSignal.timeout(removeMs)).catch((error: unknown) => {
-      this.#modules.log.warn("not all containers could be removed", { error: messageOf(error) });
+      this.#modules.log.warn("some containers could not be removed", { error: messageOf(error) });
     });
     await this.stop();
   }
@@ -282,7 +282,7 @@ export class Member {
       held: () => identity.role,
       wanted: () => (this.#isLeaving ? undefined : this.#state?.node?.role),
       ask: (role) => {
-        log.info("this node has another role", { role: isManager(role) ? "manager" : "worker" });
+        log.info("node role changed", { role: isManager(role) ? "manager" : "worker" });
         identity.renewSoon();
       },
     });

@@ -214,7 +214,10 @@ export class LocalNode implements SwarmNode {
     try {
       const member = await this.#comeUp((signal) => starter.forceNewCluster(known, options, signal));
       this.#becomeActive(member);
-      log.info("swarm goes on with this manager alone", { nodeId: known.nodeId, clusterId: known.clusterId });
+      log.info("new cluster forced with this manager as its only member", {
+        nodeId: known.nodeId,
+        clusterId: known.clusterId,
+      });
       return known.nodeId;
     } catch (error) {
       await state.setMembership(known);
@@ -302,8 +305,8 @@ export class LocalNode implements SwarmNode {
     this.#become({ kind: "pending", nodeAddr });
     const texts = {
       level: "error",
-      began: "cannot come up as a member of the swarm",
-      over: "this node is a member of its swarm again",
+      began: "starting as a swarm member failed",
+      over: "swarm member started",
     } as const;
     const trouble = new ProblemLog(texts, log);
     for (let failures = 1; !signal.aborted; failures++) {
@@ -371,7 +374,7 @@ export class LocalNode implements SwarmNode {
     if (this.member !== member) return;
     const { nodeId, advertiseAddr } = member.membership;
     const stopped = member.stop().catch((failure: unknown) => {
-      this.#modules.log.error("cannot stop in good order", { error: messageOf(failure) });
+      this.#modules.log.error("graceful shutdown failed", { error: messageOf(failure) });
     });
     this.#become({ kind: "error", nodeId, nodeAddr: advertiseAddr, error: error.message, stopped });
   }
@@ -379,7 +382,7 @@ export class LocalNode implements SwarmNode {
   /** pending → locked: the node waits for its key. Its containers keep running. */
   #becomeLocked(nodeAddr: string): void {
     this.#become({ kind: "locked", nodeAddr });
-    this.#modules.log.warn("this node is locked: it waits for 'docker swarm unlock'");
+    this.#modules.log.warn("swarm is locked: waiting for 'docker swarm unlock'");
   }
 
   /**

@@ -67,7 +67,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
     process.exit(code);
   } catch (error) {
     if (stopping.signal.aborted && error === stopping.signal.reason) return exitCodes.stopped;
-    log.error("the daemon did not start", { error: messageOf(error) });
+    log.error("daemon failed to start", { error: messageOf(error) });
     return exitCodes.refused;
   }
 }
@@ -85,7 +85,7 @@ async function engineAt(address: EngineAddress): Promise<DockerEngine | Embedded
  */
 function endWithBug(log: Log, error: Error): never {
   const at = error.stack?.split("\n")[1]?.trim() ?? "";
-  log.error("the daemon has a bug and ends", { error: error.message, at });
+  log.error("internal error, daemon exiting", { error: error.message, at });
   process.exit(exitCodes.fatal);
 }
 
@@ -198,10 +198,10 @@ class Daemon {
     const ended = await Promise.race([signalled, this.#fatal]);
     stopping.abort(new Error("the daemon is stopping"));
     await ready;
-    if (ended instanceof Error) this.#log.error("the daemon cannot go on", { error: ended.message });
+    if (ended instanceof Error) this.#log.error("fatal error, daemon exiting", { error: ended.message });
     else this.#log.info("daemon stopping", { signal: ended });
     const late = setTimeout(() => {
-      this.#log.error("the daemon did not stop in time", { boundMs: stopMs });
+      this.#log.error("daemon shutdown timed out", { boundMs: stopMs });
       process.exit(exitCodes.fatal);
     }, stopMs);
     await this.#end(ended === hostGoesDown || (await machineIsStopping()));

@@ -260,7 +260,7 @@ export class MemberStarter {
         record
           .change((membership) => ({ ...membership, managers }))
           .catch((error: unknown) => {
-            log.warn("cannot remember the managers", { error: messageOf(error) });
+            log.warn("saving the list of managers to disk failed", { error: messageOf(error) });
           });
       },
     });

@@ -366,7 +366,10 @@ export class Manager {
     this.#end(`component ${component} failed`);
     this.#beginLater(writer);
     if (isOfTerm(error)) return;
-    this.#modules.log.error("leading work failed, starting it anew", { component, error: messageOf(error) });
+    this.#modules.log.error("control loop failed, restarting the leader's loops", {
+      component,
+      error: messageOf(error),
+    });
     void this.#handOverAfterFailure();
   }
 
@@ -395,7 +398,7 @@ export class Manager {
   }
 
   async #handOverAfterFailure(): Promise<void> {
-    if (await this.handOver()) this.#modules.log.info("leadership handed over after a failure");
+    if (await this.handOver()) this.#modules.log.info("leadership transferred after a failure");
   }
 }
 

@@ -94,7 +94,7 @@ async function force(
   const batch = forcedBatch(id, begun, membership, applied);
   if (!batch) return begun;
   await storage.raftLog.append(batch);
-  storage.log.warn("raft cluster forced to this member alone", { id, removed: batch.entries.length });
+  storage.log.warn("raft cluster reset to this member only", { id, removed: batch.entries.length });
   return { base: begun.base, hardState: batch.hardState, entries: [...begun.entries, ...batch.entries] };
 }
 
@@ -106,7 +106,7 @@ async function begin(options: LoadOptions, storage: Storage): Promise<Beginning>
   if (options.join) {
     const nothing = { hardState: { term: 0, vote: 0, commit: 0 }, entries: [] };
     await storage.raftLog.append(nothing);
-    storage.log.info("raft log begun, to be filled by a leader", { id: options.id });
+    storage.log.info("empty raft log created, waiting for the leader", { id: options.id });
     return { ...nothing, base: { index: 0, term: 0 } };
   }
   if (!options.bootstrap) throw new SwarmError("FailedPrecondition", `there is no log in ${storage.folder}`);
@@ -114,7 +114,7 @@ async function begin(options: LoadOptions, storage: Storage): Promise<Beginning>
   const entry: Entry = { term: 1, index: 1, kind: EntryKind.CONF_CHANGE, data: Buffer.from(change) };
   const batch = { hardState: { term: 1, vote: 0, commit: 1 }, entries: [entry] };
   await storage.raftLog.append(batch);
-  storage.log.info("raft log begun", { id: options.id });
+  storage.log.info("raft log created", { id: options.id });
   return { ...batch, base: { index: 0, term: 0 } };
 }
 

@@ -86,8 +86,8 @@ export class Agent {
     this.#modules = modules;
     const texts = {
       level: "info",
-      began: "session with the manager is over",
-      over: "session with a manager again",
+      began: "session with the manager lost",
+      over: "session with a manager restored",
     } as const;
     this.#apart = new ProblemLog(texts, modules.log);
   }
@@ -187,7 +187,7 @@ export class Agent {
         this.#modules.attachments.refused({ refusals: {} });
         this.tellAttachments();
         this.#apart.over({ sessionId });
-        log.debug("session with the manager is open", { sessionId });
+        log.debug("session with the manager opened", { sessionId });
         reporter.attach((report) => session.say({ $case: "statuses", value: report }));
       },
       networksChanged: (change) =>

@@ -49,7 +49,7 @@ export class ContainerWatch {
 
   async #follow(signal: AbortSignal): Promise<void> {
     const { engine, clock, random, log, onSilence, isSilent } = this.#modules;
-    const texts = { began: "events of the engine broke off", over: "events of the engine come again" };
+    const texts = { began: "engine event stream interrupted", over: "engine event stream restored" };
     const trouble = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
       const openedMs = clock.monotonic();

@@ -43,7 +43,7 @@ export class ExecRun {
     try {
       for await (const { order } of attach(this.#reports)) if (order) await this.#obey(order);
     } catch (error) {
-      this.#modules.log.info("exec broke off", { exec: this.#id, reason: messageOf(error) });
+      this.#modules.log.info("exec interrupted", { exec: this.#id, reason: messageOf(error) });
     } finally {
       stop();
     }
@@ -71,7 +71,7 @@ export class ExecRun {
   async #start(command: ExecCommand): Promise<void> {
     const { engine, log } = this.#modules;
     if (engine.exec === undefined) throw new SwarmError("Unimplemented", "the embedded engine cannot run commands");
-    log.info("exec in a container of this node", { exec: this.#id, container: command.containerId });
+    log.info("exec started in a container of this node", { exec: this.#id, container: command.containerId });
     this.#process = await engine.exec(command, this.#over.signal);
     // Engines before API 1.42 start every terminal without a size.
     if (command.terminal?.rows) await this.#resize(command.terminal);

@@ -161,7 +161,7 @@ export class Images {
       const nowMs = this.#clock.monotonic();
       for (const [each, untilMs] of this.#silentUntilMs) if (untilMs <= nowMs) this.#silentUntilMs.delete(each);
       this.#silentUntilMs.set(registry, nowMs + silenceMs);
-      this.#log.warn("registry does not answer; the image that is here is used", { registry });
+      this.#log.warn("registry not responding: using the local image", { registry });
       return undefined;
     }
     return orAborted(pull.ended, signal);
@@ -236,7 +236,7 @@ export class Images {
       .then(
         () => settle(undefined),
         (error: unknown) => {
-          if (pull.stop.signal.aborted) this.#log.info("pull ended", { image, why: messageOf(error) });
+          if (pull.stop.signal.aborted) this.#log.info("pull aborted", { image, why: messageOf(error) });
           else this.#log.warn("pull failed", { image, error: messageOf(error) });
           // No task reuses this pull, because a silent engine may not have asked the registry.
           if (isKind(error, "Unavailable")) pull.stop.abort(error);

@@ -35,8 +35,8 @@ export class Journal {
     this.#modules = modules;
     const texts = {
       level: "error",
-      began: "the node's memory cannot be written: changes of its tasks are told once it can",
-      over: "the node's memory is written again",
+      began: "writing task state to disk failed: status reports are delayed",
+      over: "writing task state to disk recovered",
     } as const;
     this.#trouble = new ProblemLog(texts, modules.log);
   }

@@ -139,7 +139,7 @@ export class OtherContainers {
       if (life.hasEnded) return;
       this.#stays.add(id);
       const fields = { container: name, error: messageOf(error) };
-      log[isFirst ? "warn" : "debug"]("container of no task stays for now", fields);
+      log[isFirst ? "warn" : "debug"]("removing a leftover container failed", fields);
     } finally {
       this.#going.delete(id);
     }

@@ -303,7 +303,7 @@ export class TaskRun {
       const cause = await this.#outages.causeOf(observed.id, this.sinceStartMs, this.#modules.engine, signal);
       this.#setInterrupted(cause !== "itself");
       if (cause === "killedEngine") return this.#report(failure(this.#status, engineDiedTwice));
-      if (cause === "engine") this.#modules.log.info("task ended with its engine", { task: this.#name });
+      if (cause === "engine") this.#modules.log.info("task ended because the engine stopped", { task: this.#name });
     }
     this.#outages.settle();
   }
@@ -349,7 +349,7 @@ export class TaskRun {
     } finally {
       this.#isRestartDue = false;
     }
-    log.warn("task starts again without a manager", { task: this.#name, end: report.err ?? report.message });
+    log.warn("restarting task without a manager", { task: this.#name, end: report.err ?? report.message });
     this.#assignment = { ...this.#assignment, restart: restart.record };
     this.#modules.restarted(this.#assignment);
     this.#wasUnhealthy = false;
@@ -363,7 +363,7 @@ export class TaskRun {
   #report(report: Report, status = this.#statusOf(report)): void {
     this.#status = status;
     const fields = { task: this.#name, state: stateText(report.state) };
-    if (report.err === undefined) this.#modules.log.debug("task moved on", fields);
+    if (report.err === undefined) this.#modules.log.debug("task state changed", fields);
     else this.#modules.log.warn("task failed", { ...fields, error: report.err });
     if (!this.#isRemoved) this.#modules.report(this.id, this.#status);
   }
@@ -394,7 +394,11 @@ export class TaskRun {
     const { gate, clock, log } = this.#modules;
     const hold = gate.holdOf(this);
     if (!deepEqual(hold, this.#hold)) {
-      if (hold) log.info("task waits for another writer", { task: this.#name, reason: hold.err || hold.message });
+      if (hold)
+        log.info("task is waiting for another writer of its volume to stop", {
+          task: this.#name,
+          reason: hold.err || hold.message,
+        });
       if (!this.#isRemoved) this.#modules.report(this.id, { ...this.#status, ...hold });
     }
     this.#hold = hold;
@@ -443,7 +447,7 @@ export class TaskRun {
   }
 
   async #interrupt(signal: AbortSignal): Promise<void> {
-    this.#modules.log.info("task starts again with the new API socket", { task: this.#name });
+    this.#modules.log.info("restarting task with the new API socket", { task: this.#name });
     this.#setInterrupted(true);
     await this.#container.stop(graceSecondsOf(this.#assignment), signal);
     await this.#container.look(signal);
@@ -465,7 +469,7 @@ export class TaskRun {
       if (!this.#isRemoved) this.#modules.report(this.id, { ...this.#status, message });
     };
     const open = await drain(this.#assignment, { clock, count: () => connections(pid), report }, signal);
-    if (open > 0) log.info("task stops with open connections", { task: this.#name, connections: open });
+    if (open > 0) log.info("stopping task with open connections", { task: this.#name, connections: open });
   }
 
   /** Handles a failed step. True when nothing is left to try: the task got a status, or it must stop anyway. */
@@ -481,7 +485,8 @@ export class TaskRun {
       return true;
     }
     if (isSilent) this.#modules.engineSilent();
-    else this.#modules.log.warn("engine refused", { task: this.#name, step: step.kind, error: messageOf(error) });
+    else
+      this.#modules.log.warn("engine request failed", { task: this.#name, step: step.kind, error: messageOf(error) });
     this.#container.doubt();
     return false;
   }

@@ -298,7 +298,7 @@ export class Worker {
   /** member → removed: this node's work must stop. */
   #removed(message: string): void {
     const { log, removed } = this.#modules;
-    log.error("this node was removed from the cluster: its containers are stopped", { reason: message });
+    log.error("node removed from the cluster: stopping its containers", { reason: message });
     const signal = this.#life;
     if (!signal) return;
     this.#removal = this.removeAll(signal).then(

@@ -26,7 +26,7 @@ onRealHosts("one host", () => {
   });
   afterAll(() => hosts?.end());
 
-  test("a second daemon on the same data folder says who holds it, and touches nothing", async () => {
+  test("a second daemon on the same data folder names the process that holds it, and changes nothing", async () => {
     const second = new OneMoreDaemon(host, { name: "second", dataDir: host.daemon.dataFolder });
     const pidfile = join(host.folder, "skep.pid");
     await host.exec(["sh", "-c", `echo untouched > ${pidfile}`]);
@@ -43,7 +43,7 @@ onRealHosts("one host", () => {
     expect((await host.daemon.http.get("/_ping")).status).toBe(200);
   });
 
-  test("a daemon does not take another one's socket; one that a dead daemon left is replaced", async () => {
+  test("a daemon does not take the socket of a live daemon, but replaces that of a dead daemon", async () => {
     const thief = new OneMoreDaemon(host, { name: "thief" });
     const flags = ["--host", `unix://${host.daemon.socketPath}`];
     const { code, stdout, stderr } = await host.exec(thief.command(flags), { mayFail: true, timeoutMs: 10_000 });
@@ -55,7 +55,7 @@ onRealHosts("one host", () => {
     await host.startDaemon();
   });
 
-  test("a port that is taken: init says so and leaves nothing behind", async () => {
+  test("init reports a port that is in use, and leaves nothing behind", async () => {
     await other.start();
     const { code, stderr } = await other.skep(["swarm", "init", "--advertise-addr", host.address], { mayFail: true });
     console.log(stderr.trim());
@@ -111,7 +111,7 @@ onRealHosts("one host", () => {
     expect(await idsOf("mine")).toEqual(before.mine);
   });
 
-  test("garbage, half requests and silence on both its ports do not keep it from working", async () => {
+  test("garbage, partial requests and silent clients on both ports do not disturb the daemon", async () => {
     const { stdout } = await host.exec(["sh", "-c", `setsid "$@" > /run/noise.log 2>&1 & echo $!`, "sh", ...noise()]);
     await eventually(async () => /noise/.test((await host.exec(["cat", "/run/noise.log"])).stdout), {
       what: "there is noise",
@@ -128,7 +128,7 @@ onRealHosts("one host", () => {
     await host.skep(["service", "rm", "mine", "calm"]);
   });
 
-  test("a worker whose disk is full keeps its place, and tells what happened once there is room", async () => {
+  test("a worker with a full disk stays in the swarm, and reports its task changes once there is space", async () => {
     await host.exec(["sh", "-c", "mkdir /run/narrow && mount -t tmpfs -o size=4m tmpfs /run/narrow"]);
     const narrow = new OneMoreDaemon(host, { name: "narrow", dataDir: "/run/narrow/data" });
     await narrow.start();
@@ -145,23 +145,23 @@ onRealHosts("one host", () => {
     // This is larger than the free rest of the last page.
     await host.skep(["service", "update", "--detach", "--env-add", `BALLAST=${"x".repeat(20_000)}`, "there"]);
     const told = (text: string) => narrow.log().split(text).length - 1;
-    await eventually(() => told("the node's memory cannot be written") === 1, { what: "it says so", withinMs: 10_000 });
+    await eventually(() => told("writing task state to disk failed") === 1, { what: "it says so", withinMs: 10_000 });
     await new Promise((resolve) => setTimeout(resolve, 2_500));
     await host.exec(["rm", "/run/narrow/filler"]);
     const isReplaced = async () => {
       const { stdout } = await host.skep(["service", "ls", "--filter", "name=there", "--format", "{{.Replicas}}"]);
       return stdout === "1/1\n" && !(await idsOf("there")).includes(before);
     };
-    const isOver = () => told("the node's memory is written again") > 0;
+    const isOver = () => told("writing task state to disk recovered") > 0;
     await eventually(isOver, { what: "it says that there is room again", withinMs: 10_000 });
     await eventually(isReplaced, { what: "its container is replaced", withinMs: 15_000 });
-    expect([told("the node's memory cannot be written"), told("the node's memory is written again")]).toEqual([1, 1]);
+    expect([told("writing task state to disk failed"), told("writing task state to disk recovered")]).toEqual([1, 1]);
     await host.skep(["service", "rm", "there"]);
     await narrow.skep(["swarm", "leave"]);
     await narrow.kill();
   });
 
-  test("a full disk: nothing is acknowledged that is not kept, it says why, containers run on, and it recovers", async () => {
+  test("on a full disk a manager acknowledges no lost write, reports the cause, keeps its containers and recovers", async () => {
     await host.exec(["sh", "-c", "mkdir /run/small && mount -t tmpfs -o size=16m tmpfs /run/small"]);
     const small = new OneMoreDaemon(host, { name: "small", dataDir: "/run/small/data" });
     await small.start();
@@ -173,14 +173,17 @@ onRealHosts("one host", () => {
     await host.exec(["sh", "-c", "head -c 100M /dev/zero > /run/small/filler; true"], { mayFail: true });
     const { acknowledged, refusal } = await writeUntilRefused(small);
     console.log(`on a full disk: ${acknowledged.length} writes acknowledged, then: ${refusal}`);
-    await eventually(() => small.log().includes("the manager broke"), { what: "its log says why", withinMs: 5_000 });
+    await eventually(() => small.log().includes("manager failed, worker keeps running"), {
+      what: "its log says why",
+      withinMs: 5_000,
+    });
     expect(await small.isAlive()).toBe(true);
     expect(await idsOf("runs")).toEqual(before);
     // A daemon that starts on a full disk waits. It continues by itself once there is room.
     await host.exec(["sh", "-c", "head -c 100M /dev/zero >> /run/small/filler; true"], { mayFail: true });
     await small.kill();
     const started = small.start();
-    const isWaiting = () => small.log().includes("the disk is full: the daemon waits for room");
+    const isWaiting = () => small.log().includes("disk full: waiting for free space");
     await eventually(isWaiting, { what: "it waits for room", withinMs: 10_000 });
     await new Promise((resolve) => setTimeout(resolve, 2_500));
     await host.exec(["rm", "/run/small/filler"]);
@@ -190,9 +193,9 @@ onRealHosts("one host", () => {
         .log()
         .split("\n")
         .filter((line) => line.includes(text)).length;
-    expect(told("the disk is full: the daemon waits for room")).toBe(1);
-    expect(told("the disk has room")).toBe(1);
-    expect(told("the manager broke")).toBe(1);
+    expect(told("disk full: waiting for free space")).toBe(1);
+    expect(told("disk has free space again")).toBe(1);
+    expect(told("manager failed, worker keeps running")).toBe(1);
     await eventually(async () => (await small.http.get("/services")).status === 200, {
       what: "it manages again",
       withinMs: 15_000,

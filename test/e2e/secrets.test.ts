@@ -123,7 +123,7 @@ onRealHosts("secrets and configs", () => {
     await h2.exec(["sh", "-c", "rm -r /run/skep-secrets-*/*"]);
     await h2.startEngine();
     await h2.startDaemon();
-    await eventually(() => h2.daemon.log(20).includes("waits for a manager to send"), {
+    await eventually(() => h2.daemon.log(20).includes("waiting for its secrets and configs"), {
       what: "the task waits",
       withinMs,
     });

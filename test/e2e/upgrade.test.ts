@@ -88,21 +88,24 @@ describe.skipIf(!hasRelease(firstRelease))(`managers of ${firstRelease} and of t
     for (const { name, skep } of all?.all ?? []) console.log(`--- ${name}\n${skep.log(60)}`);
   });
 
-  test("a worker is upgraded first: the old managers take it, and an update reaches both workers", async () => {
+  test("a worker is upgraded first: the old managers accept it, and an update reaches both workers", async () => {
     await upgrade(host(4));
     await rollOut("web:2");
   });
 
-  test.each([1, 2])("h%i is upgraded; the new lead, then the old, and all of them write", async (number) => {
-    await upgrade(host(number));
-    for (const isLedByOld of [false, true]) {
-      const leader = await ledBy(isLedByOld);
-      await rollOut(`web:${number}-${isLedByOld}`);
-      expect(isOld(leader)).toBe(isLedByOld);
-      for (const { http } of managers()) await http.ok("GET", "/services/web");
-    }
-    expect(levelAtLeader()).toBe(1);
-  });
+  test.each([1, 2])(
+    "h%i is upgraded: a new and then an old manager leads, and all managers accept writes",
+    async (number) => {
+      await upgrade(host(number));
+      for (const isLedByOld of [false, true]) {
+        const leader = await ledBy(isLedByOld);
+        await rollOut(`web:${number}-${isLedByOld}`);
+        expect(isOld(leader)).toBe(isLedByOld);
+        for (const { http } of managers()) await http.ok("GET", "/services/web");
+      }
+      expect(levelAtLeader()).toBe(1);
+    },
+  );
 
   test("the last manager is upgraded: the newer format is used from then on, and nothing is lost", async () => {
     await upgrade(host(3));
@@ -117,7 +120,7 @@ describe.skipIf(!hasRelease(firstRelease))(`managers of ${firstRelease} and of t
     for (const each of managers()) expect(await specOf(each)).toEqual(asked);
   });
 
-  test("each manager's store is the same to the last field", async () => {
+  test("the stores of all managers are equal in every field", async () => {
     const look = async () => {
       const stores = await Promise.all(managers().map((each) => storeOf(each)));
       const [first, ...others] = stores.map((store) =>
@@ -142,7 +145,7 @@ describe.skipIf(!hasRelease(firstRelease))(`managers of ${firstRelease} and of t
     expect([refused.status, refused.text]).toEqual([400, expect.stringContaining("on every node: upgrade h5 first")]);
   });
 
-  test("an older manager is refused and says why; the others go on, and it comes back whole", async () => {
+  test("an older manager is refused with the reason, the others continue, and it recovers after an upgrade", async () => {
     const nodes = (await host(1).http.ok("GET", "/nodes")).json as readonly ListedNode[];
     const worker = nodes.find(({ Description }) => Description.Hostname === "h5");
     const body = { ...worker?.Spec, Role: "manager" };
@@ -206,7 +209,7 @@ describe.skipIf(!hasRelease(firstRelease))(`managers of ${firstRelease} and of t
   /** The format level that the managers' logs report. */
   function levelAtLeader(): number {
     const raised = managers().flatMap(({ skep }) => [
-      ...skep.log(100_000).matchAll(/it is used from now on format=(\d+)/g),
+      ...skep.log(100_000).matchAll(/all managers support it format=(\d+)/g),
     ]);
     return Math.max(1, ...raised.map(([, level]) => Number(level)));
   }

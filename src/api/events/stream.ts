@@ -110,7 +110,7 @@ async function engineEvents(call: Call, filters: Filters, signal: AbortSignal): 
       }),
     );
   } catch (error) {
-    modules.log.debug("the engine's events are missing", { error: messageOf(error) });
+    modules.log.debug("engine events unavailable", { error: messageOf(error) });
     return undefined;
   }
 }

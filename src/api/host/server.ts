@@ -149,9 +149,9 @@ class Front {
     this.#serve(message, response).catch((error: unknown) => {
       const fields = { url: message.url?.slice(0, 200), error: messageOf(error) };
       // A client that left is not an error. Nor is a leader that went away during a long answer.
-      if (response.destroyed) this.#log.debug("the client left before the answer's end", fields);
-      else if (error instanceof SwarmError) this.#log.info("an answer broke off", fields);
-      else this.#log.error("answering a request failed", fields);
+      if (response.destroyed) this.#log.debug("client disconnected before the response ended", fields);
+      else if (error instanceof SwarmError) this.#log.info("response interrupted", fields);
+      else this.#log.error("writing a response failed", fields);
       response.destroy();
     });
   }

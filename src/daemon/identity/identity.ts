@@ -105,8 +105,8 @@ export class NodeIdentity implements CredentialSource {
   async run(issuers: Issuers, signal: AbortSignal): Promise<void> {
     const { clock, random, log } = this.#modules;
     const texts = {
-      began: "the node's certificate was not renewed",
-      over: "the node's certificate can be renewed again",
+      began: "node certificate renewal failed",
+      over: "node certificate renewal recovered",
     };
     const trouble = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
@@ -148,10 +148,10 @@ export class NodeIdentity implements CredentialSource {
     const { log } = this.#modules;
     try {
       await this.#take(await renewedAlone(this.#held, store, this.#modules));
-      log.warn("no manager leads: this one has renewed its certificate by itself");
+      log.warn("no leader: this manager renewed its own certificate");
       return true;
     } catch (error) {
-      log.debug("this manager did not renew its certificate by itself", { reason: messageOf(error) });
+      log.debug("this manager did not renew its own certificate", { reason: messageOf(error) });
       return false;
     }
   }
@@ -160,7 +160,7 @@ export class NodeIdentity implements CredentialSource {
     const { random, log } = this.#modules;
     await this.#store(() => withRoots(held, this.#held.root));
     this.#dueMs = renewalAtMs(held, random.next());
-    log.info("the node's certificate was renewed", { validUntil: new Date(held.notAfterMs).toISOString() });
+    log.info("node certificate renewed", { validUntil: new Date(held.notAfterMs).toISOString() });
     this.#notify();
   }
 

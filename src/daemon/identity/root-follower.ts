@@ -24,7 +24,7 @@ export class RootFollower {
 
   constructor(modules: RootFollowerModules) {
     this.#modules = modules;
-    const texts = { began: "the new root certificates were not stored", over: "the new root certificates are stored" };
+    const texts = { began: "storing the new root certificates failed", over: "new root certificates stored" };
     this.#trouble = new ProblemLog(texts, modules.log);
   }
 

@@ -52,8 +52,8 @@ export class KeyKeeper {
     const { clock, random, log } = this.#modules;
     const texts = {
       level: "error",
-      began: "cannot store the node's keys as the swarm wants them",
-      over: "the node's keys are stored as the swarm wants them",
+      began: "storing the node's keys with the current autolock setting failed",
+      over: "storing the node's keys recovered",
     } as const;
     const trouble = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
@@ -76,7 +76,7 @@ export class KeyKeeper {
     for (let row = this.#newerRow(); row !== undefined; row = this.#newerRow()) {
       const change = await keys.follow(row);
       this.#isIdentityBehind = true;
-      log.info("the node's keys follow the swarm", { change, version: row.version });
+      log.info("node keys stored with the current autolock setting", { change, version: row.version });
       // A TLS key that was on disk unencrypted must be replaced, as in Docker.
       if (change === "locked") identity.renewSoon();
     }

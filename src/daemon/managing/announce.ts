@@ -50,8 +50,8 @@ export async function announce(modules: AnnounceModules, signal: AbortSignal): P
   const { clock, log, standing, join, joined, replaced } = modules;
   const texts = {
     level: "info",
-    began: "the leader did not take this manager in",
-    over: "the leader took this manager in",
+    began: "registration with the leader failed",
+    over: "registration with the leader recovered",
   } as const;
   const trouble = new ProblemLog(texts, log);
   for (let failures = 0; ; ) {
@@ -66,7 +66,7 @@ export async function announce(modules: AnnounceModules, signal: AbortSignal): P
     try {
       await joined(await join(signal));
       failures = 0;
-      log.info("this manager is known to the leader", { addr: standing().ownAddr });
+      log.info("registered with the leader", { addr: standing().ownAddr });
       await sleep(clock, answeredMs, signal);
     } catch (error) {
       signal.throwIfAborted();

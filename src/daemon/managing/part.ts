@@ -63,8 +63,8 @@ export class ManagerPart {
     this.#modules = modules;
     const texts = {
       level: "error",
-      began: "the manager broke, the worker goes on",
-      over: "the manager runs again",
+      began: "manager failed, worker keeps running",
+      over: "manager recovered",
     } as const;
     this.#trouble = new ProblemLog(texts, modules.log);
   }
@@ -103,7 +103,7 @@ export class ManagerPart {
   broke(error: unknown): void {
     const { clock, random, log } = this.#modules;
     const nowMs = clock.monotonic();
-    if (!this.#isWanted) return log.warn("the manager broke while it was ended", { error: messageOf(error) });
+    if (!this.#isWanted) return log.warn("manager failed during shutdown", { error: messageOf(error) });
     if (this.#managing && nowMs - this.#startedAtMs > retryMaxMs) this.#failures = 0;
     if (this.#managing) this.#isAlone = this.#managing.isAlone;
     this.#failures += 1;
@@ -164,7 +164,7 @@ export class ManagerPart {
       await this.#start(undefined, signal);
       // After a failure this is logged only once the part has run for a while: on a full disk it breaks at its first
       // write.
-      if (this.#failures === 0) this.#modules.log.info("this node is a manager");
+      if (this.#failures === 0) this.#modules.log.info("manager started");
     } catch (error) {
       signal.throwIfAborted();
       this.broke(error);
@@ -243,7 +243,7 @@ export class ManagerPart {
     await ring.giveUp(() => identity.storeAgain());
     await record.change(withoutManager);
     await state.removeManager();
-    log.info("this node's place in the consensus is given up");
+    log.info("this node left the raft cluster");
   }
 
   #onFatal(error: Error): void {
@@ -254,7 +254,7 @@ export class ManagerPart {
   /** The manager that said so is asked first: the others may have been removed together with this one. */
   #onReplaced(by: string | undefined): void {
     const { log, record } = this.#modules;
-    log.warn("the managers removed this one: it joins as a new one, from an empty log");
+    log.warn("this manager was removed from the raft cluster: rejoining with an empty log");
     this.#isReplaced = true;
     if (by !== undefined) {
       const managers = [by, ...record.current.managers.filter((addr) => addr !== by)];

@@ -39,7 +39,7 @@ export async function backupOf(options: BackupOptions, modules: BackupModules): 
     (error: unknown) => log.debug("no leader for a backup", { reason: messageOf(error) }),
   );
   await settledWithin(clock, readMs, read);
-  if (!isCurrent) log.warn("a backup was made without a leader: it may miss the last writes");
+  if (!isCurrent) log.warn("backup made without a leader: it may lack the latest writes");
   const { store } = manager;
   const ownersKey = options.key === undefined ? unlockKeyOf(store.cluster) : parseUnlockKey(options.key);
   const hasSecrets = store.table("secret").size + store.table("login").size > 0;

@@ -14,7 +14,7 @@ export interface RoomModules {
 }
 
 /**
- * Resolves with the result of `open` once the disk has room for it. Rejects with its other failures, and with the
+ * Resolves with the result of `open` once disk has free space again for it. Rejects with its other failures, and with the
  * signal's reason.
  */
 export async function onceThereIsRoom<T>(
@@ -24,8 +24,8 @@ export async function onceThereIsRoom<T>(
 ): Promise<T> {
   const texts = {
     level: "error",
-    began: "the disk is full: the daemon waits for room",
-    over: "the disk has room",
+    began: "disk full: waiting for free space",
+    over: "disk has free space again",
   } as const;
   const trouble = new ProblemLog(texts, log);
   for (;;) {

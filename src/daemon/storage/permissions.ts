@@ -24,14 +24,16 @@ export async function makePrivate(folder: string, log: Log): Promise<void> {
       if (await withhold(path, others)) corrected.push(path);
     }
   } catch (error) {
-    log.error("the data folder cannot be made private: others on this host may read it", { error: messageOf(error) });
+    log.error("cannot restrict the permissions of the data folder: other users may read it", {
+      error: messageOf(error),
+    });
   }
   if (corrected.length === 0) return;
   const fields = { folder, count: corrected.length, paths: corrected.slice(0, namedMax).join(" ") };
   // The modes inside matter only if others could enter the folder. The names in the folder are no secret.
   const wasOpen = (rootMode & othersEnter) !== 0 && (corrected.length > 1 || (rootMode & othersWrite) !== 0);
-  if (wasOpen) log.warn("the data folder was open to others on this host: its modes are corrected", fields);
-  else log.debug("modes in the data folder are corrected", fields);
+  if (wasOpen) log.warn("data folder was accessible to other users: permissions corrected", fields);
+  else log.debug("permissions in the data folder corrected", fields);
 }
 
 /**
@@ -45,7 +47,7 @@ export async function makeSocketFolder(folder: string, isOurs: boolean, log: Log
     await chmod(path, 0o711);
   }
   if (!isOurs || !(await withhold(folder, othersWrite))) return;
-  log.warn("others on this host could replace the socket: the mode of its folder is corrected", { folder });
+  log.warn("socket folder was writable by other users: permissions corrected", { folder });
 }
 
 /** Returns whether the mode was changed. The target of a link is left alone, and a missing path needs nothing. */

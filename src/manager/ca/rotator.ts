@@ -38,8 +38,8 @@ export class RootRotator implements ControlLoop {
     this.#isRotating.set(isRotating ? 1 : 0);
     if (!isRotating) return;
     const step = await writer.update((tx) => this.#step(tx));
-    if (step === "switch") log.info("the new root certificate signs from now on, and the join tokens are new");
-    if (step === "drop retired") log.info("the old root certificate is no longer trusted");
+    if (step === "switch") log.info("root rotation: the new root now signs, and the join tokens changed");
+    if (step === "drop retired") log.info("root rotation: the old root is no longer trusted");
     await sleep(clock, checkGapMs, signal);
   }
 

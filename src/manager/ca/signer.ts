@@ -47,7 +47,7 @@ export class Signer {
     }
     const reason = failures.join("; ");
     if (authority.key === "") throw new SwarmError("Unavailable", reason || "no external CA is configured for it");
-    if (reason !== "") log?.warn("no external CA signed, so the root's own key signs", { reason });
+    if (reason !== "") log?.warn("all external CAs failed: signing with the local root key", { reason });
     return pki.issue(authority, csr, profile);
   }
 }

@@ -244,7 +244,7 @@ export class Dispatcher {
     const { writer, clock, log } = this.#modules;
     const count = await writer.update((tx) => orphanSome(tx, nodeId, wallTime(clock.now())));
     if (count === 0) this.#gone.delete(nodeId);
-    else log.warn("tasks written off", { node: nodeId, count, reason: "its node is down for 24 h" });
+    else log.warn("tasks marked as orphaned", { node: nodeId, count, reason: "its node is down for 24 h" });
   }
 
   /** Looks at the clock from time to time: nodes and engines may have been silent for too long. */
@@ -267,7 +267,7 @@ export class Dispatcher {
   /** After a stall of this process, messages of the nodes are still unread. So the stall does not count as silence. */
   #forgive(nowMs: number, passedMs: number, waitMs: number): void {
     if (passedMs - waitMs < stallMs) return;
-    this.#modules.log.warn("dispatcher stood still", { stallMs: Math.round(passedMs - waitMs) });
+    this.#modules.log.warn("dispatcher stalled", { stallMs: Math.round(passedMs - waitMs) });
     this.#liveness.shift(passedMs);
     this.#liveness.awaitReconnects(nowMs, passedMs, heartbeatPeriodMs(this.#modules.store));
   }

@@ -148,11 +148,11 @@ export class Sessions {
     try {
       await this.#welcome(session, peer, open);
       void this.#read(session, messages);
-      log.info("session open", { node: peer.nodeId, address: peer.address, held: open.tasks.length });
+      log.info("session opened", { node: peer.nodeId, address: peer.address, held: open.tasks.length });
       yield* session.messages(signal);
-      log.info("session over", { node: peer.nodeId });
+      log.info("session closed", { node: peer.nodeId });
     } catch (error) {
-      log.info("session over", { node: peer.nodeId, reason: messageOf(error) });
+      log.info("session closed", { node: peer.nodeId, reason: messageOf(error) });
       throw error;
     } finally {
       session.finish();

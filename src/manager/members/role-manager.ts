@@ -123,12 +123,12 @@ export class RoleManager {
       case "write off":
         return writer.update((tx) => writeOff(tx, [step.raftId]));
       case "raise level":
-        log.info("every manager reads the newer stored format: it is used from now on", { format: step.level });
+        log.info("stored format upgraded: all managers support it", { format: step.level });
         return writer.update((tx) => raiseLevel(tx, newId(this.#modules.random)));
       case "change":
         return this.#change(step.change, signal);
       case "hand over":
-        log.info("handing over: this manager is to be none any more", { to: step.to });
+        log.info("transferring leadership: this manager is being demoted", { to: step.to });
         return this.#handOver(step.to, signal);
       default:
         return step satisfies never;
@@ -140,7 +140,7 @@ export class RoleManager {
     const refusal = await consensus.proposeConfChange(change, writer.term).catch(asStoreError);
     if (refusal !== undefined) return sleep(clock, pollMs, signal);
     if (change.kind === ConfChangeKind.REMOVE) heard.forget(change.member);
-    log.info("members changed", { raftId: change.member, change: changeNames[change.kind] });
+    log.info("raft members changed", { raftId: change.member, change: changeNames[change.kind] });
   }
 
   async #handOver(to: number, signal: AbortSignal): Promise<void> {
@@ -164,7 +164,7 @@ export class RoleManager {
     if (this.#waiting?.text !== text) this.#waiting = { text, sinceMs: nowMs, isTold: false };
     if (!this.#waiting.isTold && nowMs - this.#waiting.sinceMs >= waitMs) {
       this.#waiting.isTold = true;
-      log.warn("a manager's place in the consensus waits", { raftId, reason });
+      log.warn("raft membership change is waiting", { raftId, reason });
     }
     this.#poll = clock.after(pollMs, () => this.#bell.ring());
   }

@@ -72,7 +72,7 @@ export class Move {
       return result;
     }
     if (result === "failed") log.warn("volume move failed", { ...facts, error: messageOf(error?.cause) });
-    else log.info("volume move dropped", facts);
+    else log.info("volume move abandoned", facts);
     for (const volume of this.#names) await this.#modules.copier.discard(this.#order(volume), this.#signal);
     return result;
   }

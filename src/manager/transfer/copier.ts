@@ -50,7 +50,7 @@ export class Copier implements VolumeCopier {
     const { jobs, log } = this.#modules;
     const discardOn = (nodeId: string): Promise<unknown> =>
       jobs.run(nodeId, { step: TransferStep.DISCARD, volume, moveId }, signal).catch((error: unknown) => {
-        log.info("a node will remove the rest of a transfer later", { volume, reason: messageOf(error) });
+        log.info("cleanup of a volume transfer postponed", { volume, reason: messageOf(error) });
       });
     // The source has only listings, so nobody waits for a source that is away.
     if (from !== to) void discardOn(from);
@@ -75,7 +75,10 @@ export class Copier implements VolumeCopier {
     const { volume, moveId, to } = order;
     let end = await this.#pass(order, { isFresh: false, onProgress }, signal);
     if (end.kind === "incomplete") {
-      this.#modules.log.warn("the final pass starts again with an empty copy", { volume, reason: end.reason });
+      this.#modules.log.warn("volume copy differs from the original: copying it again in full", {
+        volume,
+        reason: end.reason,
+      });
       end = await this.#pass(order, { isFresh: true, onProgress }, signal);
     }
     if (end.kind === "incomplete") throw new SwarmError("Aborted", end.reason);

@@ -47,7 +47,10 @@ export class RaftLog {
   constructor(options: LogOptions, modules: LogModules) {
     this.#options = options;
     this.#modules = modules;
-    const texts = { began: "cannot prepare a log segment", over: "log segments are prepared again" };
+    const texts = {
+      began: "preallocating a raft log segment failed",
+      over: "preallocating raft log segments recovered",
+    };
     this.#noSegment = new ProblemLog(texts, modules.log);
   }
 
@@ -55,7 +58,7 @@ export class RaftLog {
   async open(snapshot: Position): Promise<LoadedLog> {
     const { disk, sealer, log } = this.#modules;
     const opened = await openSegments(disk, this.#options.folder, sealer, snapshot);
-    if (opened.cut) log.warn("cut a torn record off the log", opened.cut);
+    if (opened.cut) log.warn("incomplete record truncated from the raft log", opened.cut);
     this.#segments.push(...opened.segments);
     this.#current = opened.current;
     this.#sequence = opened.nextSequence;

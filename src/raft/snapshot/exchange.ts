@@ -49,7 +49,7 @@ export class SnapshotExchange {
       log.info("raft snapshot sent", { to: message.to, index: opened.meta.position?.index });
       return true;
     } catch (error) {
-      if (!signal.aborted) log.warn("raft snapshot not sent", { to: message.to, error: messageOf(error) });
+      if (!signal.aborted) log.warn("sending a raft snapshot failed", { to: message.to, error: messageOf(error) });
       return false;
     }
   }

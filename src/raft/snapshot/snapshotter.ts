@@ -125,7 +125,7 @@ export class Snapshotter {
     try {
       await snapshots.keepOld(this.#snapshotIndex, this.#options.snapshots()?.kept ?? 0);
     } catch (error) {
-      log.warn("an old raft snapshot was not kept", { error: messageOf(error) });
+      log.warn("keeping an old raft snapshot failed", { error: messageOf(error) });
     }
   }
 

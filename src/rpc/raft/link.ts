@@ -167,8 +167,8 @@ export class RaftLink {
         opened: () => {
           this.#mayBreak = true;
           this.#timeouts = 0;
-          log.debug("link to a manager stands", { raftId: this.#ends.to, addr });
-          if (this.#isToldGone) log.info("manager reached again", { raftId: this.#ends.to, addr });
+          log.debug("connected to manager", { raftId: this.#ends.to, addr });
+          if (this.#isToldGone) log.info("manager reachable again", { raftId: this.#ends.to, addr });
           this.#isToldGone = false;
         },
       },
@@ -208,14 +208,14 @@ export class RaftLink {
   #broke(addr: string, reason: string): void {
     const { broken } = this.#modules;
     this.#openLater();
-    this.#tellGone("link to a manager broke", addr, reason);
+    this.#tellGone("connection to a manager lost", addr, reason);
     broken();
   }
 
   #failed(addr: string, reason: string): void {
     const { broken } = this.#modules;
     this.#openLater();
-    this.#tellGone("manager not reached", addr, reason);
+    this.#tellGone("manager unreachable", addr, reason);
     // Reports a break once more, because a dying process may still have accepted the probe's connection.
     if (this.#mayBreak) broken();
     this.#mayBreak = false;

@@ -83,7 +83,7 @@ function refusalOf(
   const access = modules.accessTo(path);
   if (access === undefined) return { code: status.UNIMPLEMENTED, details: `unknown method ${path}` };
   if (peer.node === undefined && !limit.take(peer.address, nowMs)) {
-    flooded.warn("call refused: too many a second", { address: peer.address, method: path });
+    flooded.warn("call refused: rate limit exceeded", { address: peer.address, method: path });
     return { code: status.RESOURCE_EXHAUSTED, details: `too many calls from ${peer.address}: try again in a second` };
   }
   const details = refusalFor(peer, access, { ...modules.swarm(), nowMs: modules.clock.now() });

@@ -106,9 +106,8 @@ export class Front {
           this.#tls.emit("connection", socket);
         },
         refuse: ({ address, socket }, why) => {
-          if (why === "late")
-            this.#crowded.warn("connection refused: its handshake could not begin in time", { address });
-          if (why === "crowded") this.#crowded.warn("connection refused: too many in their handshake", { address });
+          if (why === "late") this.#crowded.warn("connection refused: TLS handshake queue timed out", { address });
+          if (why === "crowded") this.#crowded.warn("connection refused: too many pending TLS handshakes", { address });
           socket.destroy();
         },
       },
@@ -150,7 +149,7 @@ export class Front {
     await once(this.#tcp.listen({ host, port, backlog: backlogMax }), "listening").catch((error: Error) => {
       throw listenError(error, host, port);
     });
-    this.#tcp.on("error", (error) => this.#modules.log.error("the port failed", { error: error.message }));
+    this.#tcp.on("error", (error) => this.#modules.log.error("cluster port listener failed", { error: error.message }));
     const bound = this.#tcp.address();
     return bound !== null && typeof bound === "object" ? bound.port : port;
   }
@@ -220,7 +219,7 @@ export class Front {
 
   #admitStranger(connection: Connection, socket: tls.TLSSocket): boolean {
     if (this.#strangers.size >= strangersMax) {
-      this.#crowded.warn("connection refused: too many without a certificate", { address: connection.address });
+      this.#crowded.warn("connection refused: too many unauthenticated connections", { address: connection.address });
       socket.destroy();
       return false;
     }

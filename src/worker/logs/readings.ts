@@ -76,8 +76,8 @@ export class LogReadings {
     const { signal } = running.life;
     const texts = {
       level: "info",
-      began: "logs could not be sent to the manager",
-      over: "logs are sent again",
+      began: "sending logs to the manager failed",
+      over: "sending logs to the manager recovered",
     } as const;
     const trouble = new ProblemLog(texts, log);
     while (!signal.aborted) {

@@ -4,9 +4,9 @@
 import {
   backoffMs,
   type Counter,
-  LastingTrouble,
   type Metrics,
   messageOf,
+  ProblemLog,
   type Random,
   sleep,
   Wake,
@@ -85,7 +85,7 @@ export class Names {
   readonly #modules: NamesModules;
   readonly #shadowing: Shadowing;
   readonly #wake = new Wake();
-  readonly #trouble: LastingTrouble;
+  readonly #trouble: ProblemLog;
   readonly #queries: Counter;
   /** Each is called when the server has the next update, or cannot get it. */
   readonly #waiting = new Set<() => void>();
@@ -99,7 +99,7 @@ export class Names {
       began: "names of overlay networks are not served",
       over: "names of overlay networks are served again",
     };
-    this.#trouble = new LastingTrouble(texts, modules.log);
+    this.#trouble = new ProblemLog(texts, modules.log);
     const help = "DNS queries of containers, by what became of them.";
     this.#queries = modules.metrics.counter("skep_worker_dns_queries_total", help, ["result"]);
   }

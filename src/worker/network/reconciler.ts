@@ -3,10 +3,10 @@
 import {
   backoffMs,
   type Clock,
-  LastingTrouble,
   type Log,
   type Metrics,
   messageOf,
+  ProblemLog,
   type Random,
   sleep,
   Wake,
@@ -63,7 +63,7 @@ export class Reconciler {
   readonly #tables: KernelTables;
   readonly #changeOver: ChangeOver;
   readonly #wake = new Wake();
-  readonly #failureLog: LastingTrouble;
+  readonly #failureLog: ProblemLog;
   /** Whether a manager waits for the next round. */
   #isUrgent = false;
   /** Whether a leader has sent all networks. Only then are unknown bridges and entries removed. */
@@ -82,7 +82,7 @@ export class Reconciler {
     this.progress = new Progress(modules.clock);
     this.#tables = new KernelTables({ ...modules, faultChanged: () => this.#warn() });
     const texts = { began: "cannot update overlay networks", over: "overlay networks are up to date again" };
-    this.#failureLog = new LastingTrouble(texts, modules.log);
+    this.#failureLog = new ProblemLog(texts, modules.log);
   }
 
   /** The wanted state changed. An urgent round does not wait for more changes. */

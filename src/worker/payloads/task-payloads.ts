@@ -65,7 +65,7 @@ export class TaskPayloads {
     const { log, node } = this.#modules;
     const { id, serviceName } = this.#task;
     if (!this.#given)
-      log.warn("task waits for a manager to send its secrets and configs", { service: serviceName, id });
+      log.warn("task is waiting for its secrets and configs from a manager", { service: serviceName, id });
     while (!this.#given) await this.#arrival.wait(signal);
     return contentOf(this.#task, node(), this.#given);
   }
@@ -80,6 +80,6 @@ export class TaskPayloads {
 /** Never rejects. The next start of the daemon tries again. */
 export async function removeFiles(taskId: string, { folder, log }: PayloadModules): Promise<void> {
   await folder.remove(taskId).catch((error: unknown) => {
-    log.warn("secrets and configs of an ended task stay for now", { id: taskId, error: messageOf(error) });
+    log.warn("removing the secrets and configs of a finished task failed", { id: taskId, error: messageOf(error) });
   });
 }

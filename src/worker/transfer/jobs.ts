@@ -64,7 +64,7 @@ export class TransferJobs {
         await sleep(clock, sweepMs, signal);
         await this.#steps
           ?.sweep((moveId) => this.#recent.has(moveId) || this.#isBusy(moveId), signal)
-          .catch((error: unknown) => log.warn("old staging copies were not removed", { error: messageOf(error) }));
+          .catch((error: unknown) => log.warn("removing old staging copies failed", { error: messageOf(error) }));
         this.#recent.clear();
       }
     } finally {

@@ -131,7 +131,7 @@ export class TransferSteps {
         if (aside) await files.setAside(old, aside);
         isAside = true;
         await engine.removeVolume(name, signal);
-      } else log.warn("the volume keeps its older labels, because a stopped container names it", { name });
+      } else log.warn("volume keeps its old labels: a stopped container still uses it", { name });
     }
     const target = await this.#create(name, labels, signal);
     refuseRunning(target);

@@ -96,7 +96,7 @@ export class UsageSampler {
       return { ...task, stats: await this.#calls.lend((signal) => engine.stats(task.containerId, signal)) };
     } catch (error) {
       this.#failures.add();
-      log.debug("usage of a task was not read", { task: task.assignment.id, error: messageOf(error) });
+      log.debug("reading a task's usage failed", { task: task.assignment.id, error: messageOf(error) });
       return { ...task, stats: undefined };
     }
   }

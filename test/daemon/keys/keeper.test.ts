@@ -48,7 +48,7 @@ async function ended(): Promise<void> {
   await expect(running).rejects.toThrow("enough");
 }
 
-test("keys follow every change of the row; those that lay in the open are renewed", async () => {
+test("keys follow every change of the autolock setting, and keys that were stored unencrypted are replaced", async () => {
   keep();
   await write(1);
   await write(2);
@@ -57,7 +57,7 @@ test("keys follow every change of the row; those that lay in the open are renewe
   await ended();
 });
 
-test("what the row said while the node was away is followed at the start", async () => {
+test("a change made while the node was away is applied at the start", async () => {
   await write(1);
   keep();
   await turns();
@@ -65,7 +65,7 @@ test("what the row said while the node was away is followed at the start", async
   await ended();
 });
 
-test("a row without a lock changes nothing, and neither does one that is followed already", async () => {
+test("a setting without a lock, or a setting that is already applied, changes nothing", async () => {
   await memory.writer.update((tx) => tx.put("cluster", aCluster()));
   keep();
   await turns();
@@ -75,7 +75,7 @@ test("a row without a lock changes nothing, and neither does one that is followe
   await ended();
 });
 
-test("a disk that is full is tried again until it is not, and says so without a key", async () => {
+test("a write to a full disk is retried until it succeeds, and the log shows no key", async () => {
   keep(2);
   disk.capacityBytes = 0;
   await write(1);
@@ -86,7 +86,7 @@ test("a disk that is full is tried again until it is not, and says so without a 
     await turns();
   }
   expect(done).toEqual(["renew", "stored locked"]);
-  expect(logged.filter((line) => line.startsWith("cannot store the node's keys"))).toHaveLength(1);
+  expect(logged.filter((line) => line.startsWith("storing the node's keys with the"))).toHaveLength(1);
   expect(logged.filter((line) => line.startsWith("the node's keys are stored"))).toHaveLength(1);
   expect(logged.join("\n")).not.toContain(Buffer.alloc(32, 1).toString("base64").slice(0, 20));
   await ended();

@@ -79,7 +79,7 @@ export class LoginRefresher implements ControlLoop {
       if (tx.table("login").get(id)?.meta?.version === meta?.version) tx.put("login", refreshed);
     });
     if (refreshed.failure === failure) return;
-    if (refreshed.failure === "") log.info("registry login refreshed again", { registry: id });
-    else log.warn("registry login not refreshed", { registry: id, reason: refreshed.failure });
+    if (refreshed.failure === "") log.info("registry login refresh recovered", { registry: id });
+    else log.warn("registry login refresh failed", { registry: id, reason: refreshed.failure });
   }
 }

@@ -131,7 +131,7 @@ export class Detach {
     const { log, store } = this.#modules;
     const named = [...round.silent].slice(0, namedMax).flatMap((id) => store.table("node").get(id) ?? []);
     const fields = { tasks: round.tasks.length, silent: round.silent.size, nodes: named.map(nodeName).join(", ") };
-    log.info("tasks stop before all nodes took them out of their balancers", fields);
+    log.info("stopping tasks before all nodes removed them from their load balancers", fields);
     this.#timeouts.add();
     this.#end(number, round);
   }

@@ -1,6 +1,6 @@
 // Follows the plain containers of this engine that are attached to overlay networks, and the tasks with host ports there.
 
-import { type Clock, type Log, messageOf, type Random, sleep, ToldOnce, Wake } from "../../../base/index.js";
+import { type Clock, type Log, messageOf, type Random, sleep, ThrottledLog, Wake } from "../../../base/index.js";
 import type { AttachedContainer, Engine } from "../../../engine/index.js";
 import { type DefaultGateway, publisherOf } from "../host-ports/publishers.js";
 import type { Publisher } from "../host-ports/wanted.js";
@@ -29,13 +29,13 @@ export class AttachedContainers {
   readonly #publishers = new Map<string, Publisher>();
   readonly #hasAny = new Wake();
   readonly #isDue = new Wake();
-  readonly #warnings: ToldOnce;
+  readonly #warnings: ThrottledLog;
   #isKnown = false;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(modules: AttachedContainersModules) {
     this.#modules = modules;
-    this.#warnings = new ToldOnce(modules);
+    this.#warnings = new ThrottledLog(modules);
   }
 
   /** Undefined until the engine has listed its containers. */

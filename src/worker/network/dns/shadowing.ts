@@ -2,7 +2,7 @@
 // containers with the same name. In such a network, each container gets Skep's search domain. A new task gets a
 // mounted resolv.conf, because a program such as nginx asks as soon as it starts. Other containers get their file edited.
 
-import { type Clock, childController, type Log, messageOf, sleep, ToldOnce, Wake } from "../../../base/index.js";
+import { type Clock, childController, type Log, messageOf, sleep, ThrottledLog, Wake } from "../../../base/index.js";
 import type { Engine } from "../../../engine/index.js";
 import type { TaskAssignment } from "../../../gen/skep/v1/dispatcher.js";
 import { payloadUses, targetPath } from "../../../model/index.js";
@@ -30,12 +30,12 @@ export interface ShadowingModules {
 export class Shadowing {
   readonly #modules: ShadowingModules;
   readonly #wake = new Wake();
-  readonly #warnings: ToldOnce;
+  readonly #warnings: ThrottledLog;
   readonly #known = new WeakMap<NetworkRows, { readonly version: number; readonly isShadowed: boolean }>();
 
   constructor(modules: ShadowingModules) {
     this.#modules = modules;
-    this.#warnings = new ToldOnce(modules);
+    this.#warnings = new ThrottledLog(modules);
   }
 
   rowsChanged(): void {
