@@ -6,7 +6,6 @@ import type { Balancer, BalancerChange } from "./balancer/tables.js";
 import type { Batch } from "./batch.js";
 import type { GatewayChange, GatewayTables } from "./gateway/tables.js";
 import type { HostPorts, HostPortsChange } from "./host-ports/tables.js";
-import type { ParkingChange } from "./legacy/parking.js";
 import type { SysctlGroup } from "./sysctls.js";
 import type { Tunnel } from "./tunnel/tables.js";
 
@@ -81,7 +80,8 @@ export type Change =
   | BalancerChange
   | GatewayChange
   | HostPortsChange
-  | ParkingChange
+  /** Moves the ports of a legacy bridge to a spare bridge, or back (legacy/parking.ts). */
+  | { readonly kind: "park" | "unpark"; readonly vni: number }
   /** Adds a port that does not exist yet. */
   | { readonly kind: "add port"; readonly vni: number; readonly port: VxlanPort }
   /** Removes the port with all its entries for endpoints. */

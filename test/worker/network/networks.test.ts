@@ -1,7 +1,7 @@
 // The networks of a node with an embedded engine and a kernel in memory: changes by the leader and by other programs.
 
 import { describe, expect, test, vi } from "vitest";
-import { silentLog, silentMetrics } from "../../../src/base/index.js";
+import { SwarmError, silentLog, silentMetrics } from "../../../src/base/index.js";
 import { EmbeddedEngine } from "../../../src/engine/index.js";
 import type { NetworkPart } from "../../../src/gen/skep/v1/dispatcher.js";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
@@ -299,6 +299,19 @@ describe("a bridge of an earlier release", () => {
     expect(isLegacy(node)).toEqual([false]);
   });
 
+  test("is still made while the swarm can be downgraded, and is replaced afterwards", async () => {
+    const node = await Node.start();
+    node.networks.setLevel(undefined);
+    node.networks.confirm();
+    await node.tell(aWhole("n1", aHead(), [balancer]));
+    await node.clock.advance(60_000);
+    expect(isLegacy(node)).toEqual([true]);
+    expect(node.kernel.gateways.tables.bridges.size).toBe(0);
+    node.networks.setLevel(3);
+    await node.clock.advance(1_000);
+    expect(isLegacy(node)).toEqual([false]);
+  });
+
   test("stays while a stopped plain container names it", async () => {
     const node = await upgraded(balancer);
     let endpoints = [{ networkId: "n1" }];
@@ -399,6 +412,20 @@ describe("what fails", () => {
     node.kernel.missing = "";
     await node.clock.advance(11_000);
     expect([node.warnings, await node.tell(aWhole("n1", aHead(), rows))]).toEqual([[], true]);
+  });
+
+  test("an engine that refuses the gateway mode gets a bridge with its usual mode", async () => {
+    const node = await Node.start();
+    const create = node.engine.createNetwork.bind(node.engine);
+    node.engine.createNetwork = (config, aborted) =>
+      Object.values(config.Options).includes("nat-unprotected")
+        ? Promise.reject(new SwarmError("InvalidArgument", "unknown gateway mode nat-unprotected"))
+        : create(config, aborted);
+    await node.tell(aWhole("n1", aHead(), rows));
+    expect(node.engine.localNetworks[0]?.config.Options).toMatchObject({
+      "com.docker.network.bridge.inhibit_ipv4": "true",
+      "com.docker.network.bridge.gateway_mode_ipv4": "nat",
+    });
   });
 
   test("a node that cannot take part says why to its tasks", async () => {

@@ -9,11 +9,6 @@ import { bridgeName, type Change, portName } from "../kernel.js";
 /** The name begins like the name of a bridge, so the firewall accepts its frames. */
 const spareBridge = "sknspare";
 
-export interface ParkingChange {
-  readonly kind: "park" | "unpark";
-  readonly vni: number;
-}
-
 /** A daemon may have died in the middle of a replacement. */
 export const removeSpareBridge: Batch = optional({ command: ["ip", "link", "del", spareBridge] });
 
