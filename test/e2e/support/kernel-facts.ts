@@ -108,6 +108,7 @@ export async function storedFacts(
     ...gateways.flatMap((ip) => [`vip ${ip}`, `gateways ${ip}`]),
     `balancers ${gateways.find(isIngress)}`,
     'engine_bridges "docker0"',
+    'ingress "n4096"',
     ...balancers.map(({ all }) => `balancers ${all.find(isIngress)}`),
     ...relayed.flatMap(({ ingress: ip, own }) => [
       `taken ${ip} here`,
