@@ -14,16 +14,13 @@ export function needsLegacyBridges(level: number | undefined): boolean {
   return (level ?? 0) < gatewayLevel;
 }
 
-export function asLegacy({
-  Labels: { [gatewayLabel]: _, ...Labels },
-  Options,
-  ...config
-}: CreateNetwork): CreateNetwork {
+export function asLegacy(config: CreateNetwork): CreateNetwork {
+  const { [gatewayLabel]: _, ...Labels } = config.Labels;
   const usual = {
     "com.docker.network.bridge.inhibit_ipv4": "false",
     "com.docker.network.bridge.enable_ip_masquerade": "true",
     "com.docker.network.bridge.gateway_mode_ipv4": "nat",
     "com.docker.network.bridge.gateway_mode_ipv6": "nat",
   };
-  return { ...config, Labels, Options: { ...Options, ...usual } };
+  return { ...config, Labels, Options: { ...config.Options, ...usual } };
 }
