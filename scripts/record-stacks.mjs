@@ -24,9 +24,9 @@ async function answer(request) {
   return [200, kind === "services" ? [] : created[kind].map((Spec) => ({ ID: Spec.Name, Name: Spec.Name, Spec }))];
 }
 
-const server = createServer(async (request, response) => {
-  const [status, body] = await answer(request);
-  response.writeHead(status, { "content-type": "application/json", "api-version": "1.47" }).end(JSON.stringify(body));
+const headers = { "content-type": "application/json", "api-version": "1.47" };
+const server = createServer((request, response) => {
+  void answer(request).then(([status, body]) => response.writeHead(status, headers).end(JSON.stringify(body)));
 }).listen(socket);
 try {
   await once(server, "listening");

@@ -62,6 +62,6 @@ export async function until<T>(what: string, read: () => Promise<T>): Promise<T>
 }
 
 function stored(object: Record<string, unknown>): object {
-  const { Version, UpdatedAt, Status, ManagerStatus, Description, UpdateStatus, ...rest } = object;
-  return rest;
+  const changing = ["Version", "UpdatedAt", "Status", "ManagerStatus", "Description", "UpdateStatus"];
+  return Object.fromEntries(Object.entries(object).filter(([field]) => !changing.includes(field)));
 }
