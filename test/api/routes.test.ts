@@ -36,7 +36,7 @@ test.each(routes)("$method $path is reachable, and a viewer could not change or 
 });
 
 test.each([
-  ["POST", "/containers/x/start"],
+  ["POST", "/containers/x/stop"],
   ["GET", "/containers/x/archive"],
   ["GET", "/containers/x/json"],
   ["POST", "/build"],
