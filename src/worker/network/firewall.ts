@@ -3,7 +3,7 @@
 import { macOf, macRangeOf } from "./address.js";
 import { type Batch, nft, optional } from "./batch.js";
 import { grouped } from "./collections.js";
-import { hostGatewayChains } from "./gateway/rules.js";
+import { hostGatewayChains, untrackedRule } from "./gateway/rules.js";
 import { leaveZone } from "./host-firewall/firewalld.js";
 import { lossChains, lossCounters } from "./host-firewall/losses.js";
 import type { FirewallRules, IngressIsolation } from "./kernel.js";
@@ -23,8 +23,9 @@ export function firewallChains(udpPort: number): readonly BaseChain[] {
   return [
     {
       name: "c_guard",
-      hook: "filter hook prerouting priority -300",
+      hook: "filter hook prerouting priority -310",
       rules: [
+        untrackedRule,
         `udp dport ${udpPort} ip saddr != @peers drop`,
         // A container can send with the address of a peer, but the route to that peer does not lead to the container.
         ...["bridge", "veth"].map(

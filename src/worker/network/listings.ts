@@ -124,7 +124,8 @@ function firewallOf({ firewall, filter }: Listings): FirewallRules | undefined {
   const lines = filter.split("\n").filter((line) => /SKEP-(INPUT|FORWARD)/.test(line));
   if (listed.length === 0 && lines.length === 0) return undefined;
   const rules = rulesIn(listed);
-  const udpPort = Number(rules[0]?.expr?.find(({ match }) => typeof match?.right === "number")?.match?.right ?? 0);
+  const matches = rules.flatMap(({ expr = [] }) => expr.flatMap(({ match }) => match ?? []));
+  const udpPort = Number(matches.find(({ left }) => left?.payload?.field === "dport")?.right) || 0;
   const accepts = new Set(lines.filter((line) => line.startsWith("-A SKEP-")));
   const isIntact =
     areRulesOf(firewallChains(udpPort), rules) &&

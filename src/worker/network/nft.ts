@@ -52,7 +52,7 @@ export interface ListedRule {
   readonly chain: string;
   readonly comment?: string;
   readonly expr?: readonly {
-    readonly match?: { readonly right?: unknown };
+    readonly match?: { readonly left?: { readonly payload?: { readonly field?: string } }; readonly right?: unknown };
     readonly mangle?: { readonly value?: { readonly numgen?: { readonly mod: number; readonly offset: number } } };
     readonly dnat?: { readonly addr?: unknown; readonly port?: number };
   }[];

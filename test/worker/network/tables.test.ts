@@ -219,7 +219,9 @@ describe("what the kernel lists", () => {
         { set: { family: "ip", name: "peers", table: "skep", elem: ["10.30.0.2"] } },
         ...firewallChains(4789)
           .flatMap(({ rules }) => rules)
-          .map(() => ({ rule: { comment: ruleMark, expr: [{ match: { right: 4789 } }] } })),
+          .map(() => ({
+            rule: { comment: ruleMark, expr: [{ match: { left: { payload: { field: "dport" } }, right: 4789 } }] },
+          })),
       ],
     }),
     isolation: "",

@@ -43,11 +43,11 @@ export const clientChains: readonly BaseChain[] = [
 ];
 
 export const clientRules = {
-  /** Before the translation, while the packet has its published port. */
+  /** For the first packet before its translation, while it has its published port. */
   from: [
-    `ct state new meta mark > ${keepMark} ct mark set meta mark`,
-    `ct state new iifname "${balancerUplink}" meta l4proto . th dport @kept ct mark set ${keepMark}`,
-    `ct state new iifname "${balancerUplink}" ip daddr ${aliasSubnet} ct mark set ${keepMark}`,
+    `meta mark > ${keepMark} ct mark set meta mark`,
+    `iifname "${balancerUplink}" meta l4proto . th dport @kept ct mark set ${keepMark}`,
+    `iifname "${balancerUplink}" ip daddr ${aliasSubnet} ct mark set ${keepMark}`,
   ],
   /** A task would not send its replies to the gateway if the client is in an overlay subnet. */
   way: [

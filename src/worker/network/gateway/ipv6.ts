@@ -5,7 +5,7 @@ import { type Batch, inBalancer, lines, nft, optional, type Plan } from "../batc
 import { areRulesOf, type BaseChain, noTableText, parseListed, rulesIn, tableText } from "../nft.js";
 import { writeSysctls } from "../sysctls.js";
 import { balancerUplink, uplinkName } from "../uplink.js";
-import { bridgeChains, outboundRule } from "./rules.js";
+import { bridgeChains, outboundRule, untrackedRule } from "./rules.js";
 import { uplinkMark } from "./tables.js";
 
 export const uplinkAddress6 = "fe80::202:1";
@@ -15,7 +15,8 @@ export const hostSource6 = "fd73:6b65:7000::1";
 
 const hostTable = "ip6 skep";
 const hostChains: readonly BaseChain[] = [
-  ...bridgeChains,
+  { name: "c_untracked", hook: "filter hook prerouting priority -310", rules: [untrackedRule] },
+  ...bridgeChains(),
   { name: "c_outbound", hook: "nat hook postrouting priority 98", rules: [`ip6 saddr ${balancerAddress6} masquerade`] },
 ];
 

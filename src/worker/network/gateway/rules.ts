@@ -6,24 +6,23 @@ import { balancerAddress, balancerUplink, namePort, uplinkAddress, uplinkName } 
 import { bridgeGroup, outboundGroup, uplinkMark } from "./tables.js";
 
 /** With br_netfilter, bridged frames pass the host's hooks. They must not meet its connections or address translation. */
-export const bridgeChains: readonly BaseChain[] = [
-  { name: "c_untracked", hook: "filter hook prerouting priority -310", rules: [`iifgroup ${bridgeGroup} notrack`] },
-  { name: "c_input", hook: "filter hook input priority -10", rules: [`iifgroup ${bridgeGroup} drop`] },
-  {
-    name: "c_forward",
-    hook: "filter hook forward priority -10",
-    rules: [`iifgroup ${bridgeGroup} oifgroup != ${bridgeGroup} drop`],
-  },
-];
+export const untrackedRule = `iifgroup ${bridgeGroup} notrack accept`;
+
+/** Each chain on a hook costs every bridged frame some time, so other rules for forwarded packets share this chain. */
+export function bridgeChains(...forwardRules: readonly string[]): readonly BaseChain[] {
+  return [
+    { name: "c_input", hook: "filter hook input priority -10", rules: [`iifgroup ${bridgeGroup} drop`] },
+    {
+      name: "c_forward",
+      hook: "filter hook forward priority -10",
+      rules: [`iifgroup ${bridgeGroup} oifgroup != ${bridgeGroup} drop`, ...forwardRules],
+    },
+  ];
+}
 
 export const hostGatewayChains: readonly BaseChain[] = [
-  ...bridgeChains,
-  {
-    // Tasks reach the containers of the engine's other bridges only through published ports.
-    name: "c_engine",
-    hook: "filter hook forward priority -10",
-    rules: [`iifname "${uplinkName}" oifname @engine_bridges ct state new ct status ! dnat drop`],
-  },
+  // Tasks reach the containers of the engine's other bridges only through published ports.
+  ...bridgeChains(`iifname "${uplinkName}" oifname @engine_bridges ct state new ct status ! dnat drop`),
   {
     // A task that calls a published port of its host returns to the balancer, which must answer through the host.
     name: "c_outbound",
@@ -51,7 +50,7 @@ export const routingChains: readonly BaseChain[] = [
   {
     name: "c_from",
     hook: "filter hook prerouting priority -150",
-    rules: [`ct state new iifname "${balancerUplink}" ct mark set ${uplinkMark}`, ...clientRules.from],
+    rules: ["ct state != new accept", `iifname "${balancerUplink}" ct mark set ${uplinkMark}`, ...clientRules.from],
   },
   {
     name: "c_way",

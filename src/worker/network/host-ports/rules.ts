@@ -37,7 +37,7 @@ const key = "meta l4proto . th dport";
 const publish = [`${key} . ip daddr map @bound`, `${key} map @ports`].map(
   (lookUp) => `meta nfproto ipv4 fib daddr type local dnat ip addr . port to ${lookUp}`,
 );
-const toBalancer = `oifname "${uplinkName}" ct direction original`;
+const toBalancer = `oifname "${uplinkName}"`;
 
 const chains: readonly BaseChain[] = [
   { name: "c_guard", hook: "filter hook prerouting priority -300", rules: [`ip daddr ${aliasSubnet} drop`] },
@@ -68,13 +68,14 @@ const chains: readonly BaseChain[] = [
     name: "c_stray",
     hook: "filter hook postrouting priority 0",
     rules: [
+      "ct state established,related,untracked accept",
       // The engine's rule acts until Skep knows that the container runs. The client tries again.
-      `ct status dnat ct direction original ${key} . ip daddr @targets drop`,
+      `ct status dnat ${key} . ip daddr @targets drop`,
       // The routes to containers serve only their published ports.
       `${toBalancer} ip daddr != { ${balancerAddress}, ${aliasSubnet} } drop`,
       `${toBalancer} ct status dnat ${key} . ip6 daddr @targets6 accept`,
       `${toBalancer} fib saddr type local ${key} . ip6 daddr @targets6 accept`,
-      `${toBalancer} ct state new ip6 daddr != ${balancerAddress6} drop`,
+      `${toBalancer} ip6 daddr != ${balancerAddress6} drop`,
     ],
   },
   {
