@@ -84,7 +84,7 @@ const protocols: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp", 132: 
 /** A listed element as nft takes it, such as `tcp . 80 : 10.0.0.1`. */
 export function elementText(element: unknown): string {
   if (Array.isArray(element)) return element.map(elementText).join(" : ");
-  if (typeof element !== "object") return String(element);
+  if (typeof element === "string" || typeof element === "number") return String(element);
   const [first, ...others] = (element as { readonly concat?: readonly unknown[] }).concat ?? [];
   return [protocols[String(first)] ?? first, ...others].join(" . ");
 }

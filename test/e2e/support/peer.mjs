@@ -32,7 +32,7 @@ function ask(target, resolve) {
   if (protocol === "tcp:") {
     const socket = connect({ host, port, localAddress: from, localPort });
     setTimeout(() => socket.end(Buffer.alloc(bytes)), Number(searchParams.get("pause")));
-    return socket.toArray().then(
+    return void socket.toArray().then(
       (parts) => onAnswer(parts.join("")),
       ({ code }) => resolve(code),
     );
