@@ -52,7 +52,7 @@ export interface ListedRule {
   readonly chain: string;
   readonly comment?: string;
   readonly expr?: readonly {
-    readonly match?: { readonly right?: unknown };
+    readonly match?: { readonly left?: { readonly payload?: { readonly field?: string } }; readonly right?: unknown };
     readonly mangle?: { readonly value?: { readonly numgen?: { readonly mod: number; readonly offset: number } } };
     readonly dnat?: { readonly addr?: unknown; readonly port?: number };
   }[];
@@ -84,7 +84,7 @@ const protocols: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp", 132: 
 /** A listed element as nft takes it, such as `tcp . 80 : 10.0.0.1`. */
 export function elementText(element: unknown): string {
   if (Array.isArray(element)) return element.map(elementText).join(" : ");
-  if (typeof element !== "object") return String(element);
+  if (typeof element === "string" || typeof element === "number") return String(element);
   const [first, ...others] = (element as { readonly concat?: readonly unknown[] }).concat ?? [];
   return [protocols[String(first)] ?? first, ...others].join(" . ");
 }
