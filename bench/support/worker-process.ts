@@ -64,7 +64,7 @@ class Workers {
     for (const { worker, engine } of this.#nodes) {
       connected += Number(worker.isConnected);
       if (worker instanceof SimulatedWorker) running += worker.running;
-      for (const { phase } of engine.machines) running += Number(phase.kind === "running");
+      for (const { phase } of engine.containers) running += Number(phase.kind === "running");
     }
     return { connected, running };
   }

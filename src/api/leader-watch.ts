@@ -41,7 +41,7 @@ export class LeaderWatch {
    */
   async until<T>(check: () => T | undefined, deadlineMs: number, signal: AbortSignal): Promise<T | undefined> {
     const wake = new Wake();
-    const unsubscribe = this.subscribe(() => wake.ring());
+    const unsubscribe = this.subscribe(() => wake.notify());
     try {
       for (;;) {
         await wake.wait(signal);

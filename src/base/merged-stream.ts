@@ -20,7 +20,7 @@ export class MergedStream<Line extends Stamped> {
   readonly #options: MergedStreamOptions<Line>;
   readonly #clock: Clock;
   readonly #merge: TimeMerge<Line>;
-  readonly #bell = new Wake();
+  readonly #wake = new Wake();
   /** Sources that wait until they may be read further. */
   readonly #waiting = new Map<string, () => void>();
   readonly #readings = new Map<string, { isOver: boolean }>();
@@ -45,12 +45,12 @@ export class MergedStream<Line extends Stamped> {
     const reading = { isOver: false };
     this.#readings.set(name, reading);
     this.#merge.open(name, this.#clock.monotonic());
-    this.#bell.ring();
+    this.#wake.notify();
     try {
       for await (const lines of batches) {
         if (reading.isOver) return;
         this.#merge.push(name, lines, this.#clock.monotonic());
-        this.#bell.ring();
+        this.#wake.notify();
         await this.#untilWanted(name);
         if (reading.isOver) return;
       }
@@ -66,13 +66,13 @@ export class MergedStream<Line extends Stamped> {
     this.#readings.delete(name);
     this.#release(name);
     this.#merge.end(name);
-    this.#bell.ring();
+    this.#wake.notify();
   }
 
   /** No more sources will come: the stream ends with the last present one. */
   finish(): void {
     this.#isFinished = true;
-    this.#bell.ring();
+    this.#wake.notify();
   }
 
   /** Read it once, to its end or until the reader stops. Then every source is released. */
@@ -83,9 +83,9 @@ export class MergedStream<Line extends Stamped> {
         if (lines.length > 0) {
           for (const name of [...this.#waiting.keys()]) if (this.#isWanted(name)) this.#release(name);
           yield lines;
-        } else if (waitMs !== undefined) await this.#bell.waitAtMost(this.#clock, waitMs, signal);
+        } else if (waitMs !== undefined) await this.#wake.waitAtMost(this.#clock, waitMs, signal);
         else if (this.#isFinished && this.#merge.isOver) return;
-        else await this.#bell.wait(signal);
+        else await this.#wake.wait(signal);
       }
     } finally {
       for (const name of [...this.#readings.keys()]) this.end(name);

@@ -43,8 +43,8 @@ export const peerWarningMs = 10_000;
 export interface ProblemTexts {
   readonly level?: "info" | "error";
   /** Constant text, as in any log line. */
-  readonly began: string;
-  readonly over: string;
+  readonly failureMessage: string;
+  readonly recoveryMessage: string;
 }
 
 /** Logs a problem in two lines, at its start and at its end. The attempts in between go to the debug log. */
@@ -59,15 +59,15 @@ export class ProblemLog {
   }
 
   /** The problem started, or persists. */
-  happened(fields: LogFields): void {
+  failed(fields: LogFields): void {
     this.#times += 1;
-    const { level = "warn", began } = this.#texts;
-    this.#log[this.#times === 1 ? level : "debug"](began, fields);
+    const { level = "warn", failureMessage } = this.#texts;
+    this.#log[this.#times === 1 ? level : "debug"](failureMessage, fields);
   }
 
   /** The problem is over. Logs nothing if there was none. */
-  over(fields: LogFields = {}): void {
-    if (this.#times > 0) this.#log.info(this.#texts.over, { ...fields, times: this.#times });
+  recovered(fields: LogFields = {}): void {
+    if (this.#times > 0) this.#log.info(this.#texts.recoveryMessage, { ...fields, times: this.#times });
     this.#times = 0;
   }
 }

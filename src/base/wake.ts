@@ -1,24 +1,24 @@
 import type { Clock } from "./clock.js";
 
-/** A notification for one listener. If `ring` is called while the listener is busy, the next wait ends at once. */
+/** A notification for one listener. If `notify` is called while the listener is busy, the next wait ends at once. */
 export class Wake {
-  #isRung = false;
+  #isNotified = false;
   #listen: (() => void) | undefined;
 
-  ring(): void {
-    this.#isRung = true;
+  notify(): void {
+    this.#isNotified = true;
     this.#listen?.();
   }
 
   /**
-   * Resolves at the next ring, or at once if it rang since the last wait. It has no signal, for callers that also ring
-   * the bell at the end.
+   * Resolves at the next notification, or at once if one came since the last wait. It has no signal, for callers that
+   * also call `notify` at the end.
    */
   next(): Promise<void> {
     return this.#wait();
   }
 
-  /** Resolves at the next ring, or at once if it rang since the last wait; rejects with the signal's reason. */
+  /** Resolves at the next notification, or at once if one came since the last wait; rejects with the signal's reason. */
   wait(signal: AbortSignal): Promise<void> {
     return this.#wait(signal);
   }
@@ -31,14 +31,14 @@ export class Wake {
   #wait(signal?: AbortSignal, clock?: Clock, delayMs = 0): Promise<void> {
     return new Promise((resolve, reject) => {
       const done = (): void => {
-        this.#isRung = false;
+        this.#isNotified = false;
         this.#listen = undefined;
         timer?.cancel();
         signal?.removeEventListener("abort", done);
         if (signal?.aborted) reject(signal.reason as Error);
         else resolve();
       };
-      const isDue = signal?.aborted || this.#isRung;
+      const isDue = signal?.aborted || this.#isNotified;
       const timer = isDue ? undefined : clock?.after(delayMs, done);
       if (isDue) return done();
       this.#listen = done;

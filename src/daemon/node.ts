@@ -305,19 +305,19 @@ export class LocalNode implements SwarmNode {
     this.#become({ kind: "pending", nodeAddr });
     const texts = {
       level: "error",
-      began: "starting as a swarm member failed",
-      over: "swarm member started",
+      failureMessage: "starting as a swarm member failed",
+      recoveryMessage: "swarm member started",
     } as const;
     const trouble = new ProblemLog(texts, log);
     for (let failures = 1; !signal.aborted; failures++) {
       const waitMs = exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failures);
       try {
         this.#becomeActive(await this.#comeUp(() => starter.resume(membership, signal)));
-        return trouble.over();
+        return trouble.recovered();
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof NodeLockedError) return this.#becomeLocked(nodeAddr);
-        trouble.happened({ error: messageOf(error), retryMs: waitMs });
+        trouble.failed({ error: messageOf(error), retryMs: waitMs });
         this.#become({ kind: "error", nodeId, nodeAddr, error: messageOf(error) });
         tried();
         await sleep(clock, waitMs, signal).catch(() => undefined);

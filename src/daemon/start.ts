@@ -55,7 +55,7 @@ export class MemberStarter {
   readonly #options: MemberStarterOptions;
   readonly #modules: MemberStarterModules;
   /** Once opened, the keys stay open for the life of the daemon. */
-  #ring: KeyRing | undefined;
+  #keyRing: KeyRing | undefined;
 
   constructor(options: MemberStarterOptions, modules: MemberStarterModules) {
     this.#options = options;
@@ -77,9 +77,9 @@ export class MemberStarter {
       },
       { clock, random, pki },
     );
-    const ring = this.#newRing();
-    await ring.create(cluster.unlockKey);
-    const identity = await adopt(cluster, { ...this.#modules, keyAtRest: ring });
+    const keyRing = this.#newKeyRing();
+    await keyRing.create(cluster.unlockKey);
+    const identity = await adopt(cluster, { ...this.#modules, keyAtRest: keyRing });
     const { listenAddr, advertiseAddr, dataPathAddr } = options;
     const record = this.#recordOf({
       format: 1,
@@ -91,7 +91,7 @@ export class MemberStarter {
       managers: [advertiseAddr],
     });
     const newSwarm = { ...options, cluster, hostname: this.#options.name };
-    return this.#lead({ record, identity, ring }, { kind: "new swarm", newSwarm }, signal);
+    return this.#lead({ record, identity, keyRing }, { kind: "new swarm", newSwarm }, signal);
   }
 
   /** Continues with a manager's state as the only manager. Resolves when it leads. */
@@ -123,12 +123,12 @@ export class MemberStarter {
     const { clusterId, nodeId } = read.header;
     const cluster = await recreateCluster(read.cluster, nodeId, this.#modules);
     signal.throwIfAborted();
-    const ring = this.#newRing();
-    await ring.create(cluster.unlockKey);
-    const identity = await adopt(cluster, { ...this.#modules, keyAtRest: ring });
+    const keyRing = this.#newKeyRing();
+    await keyRing.create(cluster.unlockKey);
+    const identity = await adopt(cluster, { ...this.#modules, keyAtRest: keyRing });
     const raftId = newRaftId(random);
     const manager = { raftId, addr: advertiseAddr, certificate: cluster.nodeCertificate };
-    const seed = { disk, log, sealer: ring.managerKeys.newSealer() };
+    const seed = { disk, log, sealer: keyRing.managerKeys.newSealer() };
     await seedMember({ id: raftId, folder: folders.raft }, seed, await restoredSnapshot(read, manager));
     const record = this.#recordOf({
       format: 1,
@@ -140,15 +140,15 @@ export class MemberStarter {
       dataPathAddr,
       managers: [advertiseAddr],
     });
-    return this.#lead({ record, identity, ring }, undefined, signal);
+    return this.#lead({ record, identity, keyRing }, undefined, signal);
   }
 
   /** Gets a certificate with the token. Resolves when the node is a member, before its first session. */
   async join(options: JoinOptions, signal: AbortSignal, isInBackground: () => boolean): Promise<Member> {
     const { remoteAddrs, joinToken: token, availability, listenAddr, advertiseAddr, dataPathAddr } = options;
     const asked = { remoteAddrs, token, availability, hostname: this.#options.name, signal, isInBackground };
-    const ring = this.#newRing();
-    const { identity, managerAddr } = await joinSwarm(asked, { ...this.#modules, keyAtRest: ring });
+    const keyRing = this.#newKeyRing();
+    const { identity, managerAddr } = await joinSwarm(asked, { ...this.#modules, keyAtRest: keyRing });
     const record = this.#recordOf({
       format: 1,
       clusterId: identity.clusterId,
@@ -160,7 +160,7 @@ export class MemberStarter {
     });
     // From here on the node is a member, whatever happens: after a crash the next start continues.
     await record.write();
-    const parts = this.#partsOf({ record, identity, ring });
+    const parts = this.#partsOf({ record, identity, keyRing });
     if (isManager(identity.role)) await parts.part.begin(undefined, signal);
     return this.#startMember(parts);
   }
@@ -172,12 +172,12 @@ export class MemberStarter {
   async resume(membership: SwarmMembership, signal: AbortSignal): Promise<Member> {
     // Removes the remains of a manager after a crash: a worker has no keys that could be locked.
     if (membership.raftId === undefined) await this.#modules.state.removeManager();
-    const { identity, ring } = await this.#stored();
+    const { identity, keyRing } = await this.#stored();
     signal.throwIfAborted();
     const record = this.#recordOf(membership);
     const { advertiseAddr } = this.#options;
     if (advertiseAddr) await record.change((known) => moved(known, advertiseAddr));
-    const parts = this.#partsOf({ record, identity, ring });
+    const parts = this.#partsOf({ record, identity, keyRing });
     const { part, connector } = parts;
     if (isManager(identity.role)) {
       try {
@@ -212,26 +212,26 @@ export class MemberStarter {
    * nothing has changed.
    */
   async unlock(unlockKey: Uint8Array): Promise<void> {
-    this.#ring = await KeyRing.open(unlockKey, this.#modules);
+    this.#keyRing = await KeyRing.open(unlockKey, this.#modules);
   }
 
   /** The node is in no swarm any more. */
   forget(): void {
-    this.#ring = undefined;
+    this.#keyRing = undefined;
   }
 
   /** Loads keys and identity from the data folder. Rejects with NodeLockedError when it needs an unlock key first. */
-  async #stored(): Promise<{ readonly ring: KeyRing; readonly identity: NodeIdentity }> {
-    this.#ring ??= await KeyRing.open(undefined, this.#modules);
-    const ring = this.#ring;
-    const identity = await loadIdentity({ ...this.#modules, keyAtRest: ring });
-    if (identity) return { ring, identity };
+  async #stored(): Promise<{ readonly keyRing: KeyRing; readonly identity: NodeIdentity }> {
+    this.#keyRing ??= await KeyRing.open(undefined, this.#modules);
+    const keyRing = this.#keyRing;
+    const identity = await loadIdentity({ ...this.#modules, keyAtRest: keyRing });
+    if (identity) return { keyRing, identity };
     throw new SwarmError("FailedPrecondition", "the node's certificate is gone: leave the swarm and join again");
   }
 
-  #newRing(): KeyRing {
-    this.#ring = new KeyRing(undefined, this.#modules);
-    return this.#ring;
+  #newKeyRing(): KeyRing {
+    this.#keyRing = new KeyRing(undefined, this.#modules);
+    return this.#keyRing;
   }
 
   #recordOf(membership: SwarmMembership): MembershipRecord {
@@ -239,7 +239,7 @@ export class MemberStarter {
   }
 
   /** Makes the parts of a membership, and connects them with each other. */
-  #partsOf({ record, identity, ring }: Belongings): Parts {
+  #partsOf({ record, identity, keyRing }: Belongings): Parts {
     const { clock, random, log } = this.#modules;
     const manager = () => part.managing?.manager;
     const connector = new Connector(record.current.managers, {
@@ -268,7 +268,7 @@ export class MemberStarter {
       ...this.#modules,
       record,
       identity,
-      ring,
+      keyRing,
       onFatal: this.#options.onFatal,
       leaderNews: this.leaderNews,
       managers: () => connector.managers,
@@ -294,7 +294,7 @@ export class MemberStarter {
 interface Belongings {
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
-  readonly ring: KeyRing;
+  readonly keyRing: KeyRing;
 }
 
 interface Parts {

@@ -26,11 +26,11 @@ export class Reasons {
   #nextAtMs = 0;
   #timer: Timer | undefined;
 
-  /** `ring`: called when a refresh that had to wait is due. */
-  constructor(cluster: ClusterState, clock: Clock, ring: () => void) {
+  /** `notify`: called when a refresh that had to wait is due. */
+  constructor(cluster: ClusterState, clock: Clock, notify: () => void) {
     this.#cluster = cluster;
     this.#clock = clock;
-    this.#ring = ring;
+    this.#ring = notify;
   }
 
   /** After a try that found no node: the reason, for those tasks of the group that do not show it yet. */
@@ -53,7 +53,7 @@ export class Reasons {
     this.#known.clear();
   }
 
-  /** Whether a refresh may begin now. If it has to wait, `ring` is called when it is due. */
+  /** Whether a refresh may begin now. If it has to wait, `notify` is called when it is due. */
   isDue(): boolean {
     if (!this.#cluster.reasonsAreStale || !this.#cluster.pending.hasBlocked) return false;
     const restMs = this.#nextAtMs - this.#clock.monotonic();

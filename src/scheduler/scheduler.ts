@@ -53,10 +53,10 @@ export class Scheduler implements ControlLoop {
     this.#cluster = new ClusterState(modules.store, (taskId) => this.#locator.started(taskId));
     const onNews = (id: string): void => {
       this.#cluster.homebound.wake(id);
-      this.bell.ring();
+      this.bell.notify();
     };
     this.#locator = new Locator({ ...modules, onNews, warn: (departure) => this.#warn(departure) });
-    this.#reasons = new Reasons(this.#cluster, modules.clock, () => this.bell.ring());
+    this.#reasons = new Reasons(this.#cluster, modules.clock, () => this.bell.notify());
     this.#placed = modules.metrics.counter("skep_scheduler_placements_total", "Tasks that were given a node.");
     this.#departed = modules.metrics.counter(
       "skep_scheduler_data_warnings_total",
@@ -90,7 +90,7 @@ export class Scheduler implements ControlLoop {
       // Running tasks get their homes when the swarm's format begins to have them.
       if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#mustRebuild = true;
     }
-    this.bell.ring();
+    this.bell.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {

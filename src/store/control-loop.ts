@@ -69,12 +69,12 @@ class Rebuild {
   constructor(store: Store, loop: ControlLoop) {
     this.#store = store;
     this.#loop = loop;
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   ask(): void {
     this.#isDue = true;
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   async run(signal: AbortSignal): Promise<never> {
@@ -82,7 +82,7 @@ class Rebuild {
       await this.#bell.wait(signal);
       if (!this.#isDue) continue;
       await this.#store.turns.run(this.#steps(), signal);
-      this.#loop.bell.ring();
+      this.#loop.bell.notify();
     }
   }
 

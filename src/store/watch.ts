@@ -69,18 +69,18 @@ export class Watch implements Reader {
   resync(version: number): void {
     this.#version = version;
     this.#startOver();
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** Called by the store once the writer has its answer. */
   wake(): void {
-    if (this.#resync || this.#changes.length > 0) this.#wake.ring();
+    if (this.#resync || this.#changes.length > 0) this.#wake.notify();
   }
 
   /** Ends the stream: the reader's loop throws the reason. */
   end(reason: unknown): void {
     this.#ended ??= { reason };
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   take(): Batch | undefined {

@@ -86,8 +86,8 @@ export class Agent {
     this.#modules = modules;
     const texts = {
       level: "info",
-      began: "session with the manager lost",
-      over: "session with a manager restored",
+      failureMessage: "session with the manager lost",
+      recoveryMessage: "session with a manager restored",
     } as const;
     this.#apart = new ProblemLog(texts, modules.log);
   }
@@ -110,7 +110,7 @@ export class Agent {
       signal.throwIfAborted();
       const livedMs = this.#welcomeAtMs === undefined ? 0 : clock.monotonic() - this.#welcomeAtMs;
       const waitMs = retry.after(this.#answer(error), livedMs, random);
-      this.#apart.happened({ error: messageOf(error), retryMs: Math.round(waitMs) });
+      this.#apart.failed({ error: messageOf(error), retryMs: Math.round(waitMs) });
       await sleep(clock, waitMs, signal);
     }
     await untilAborted(signal);
@@ -172,7 +172,7 @@ export class Agent {
       this.#modules.transfers?.sessionEnded();
       this.#session = undefined;
       this.#isWelcome = false;
-      this.#sessionOver.ring();
+      this.#sessionOver.notify();
     }
   }
 
@@ -186,7 +186,7 @@ export class Agent {
         if (this.#isUntold) this.tellEngine();
         this.#modules.attachments.refused({ refusals: {} });
         this.tellAttachments();
-        this.#apart.over({ sessionId });
+        this.#apart.recovered({ sessionId });
         log.debug("session with the manager opened", { sessionId });
         reporter.attach((report) => session.say({ $case: "statuses", value: report }));
       },

@@ -40,7 +40,7 @@ export class ContainerWatch {
 
   /** Lists the containers again at once. */
   refresh(): void {
-    this.#wanted.ring();
+    this.#wanted.notify();
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -49,7 +49,10 @@ export class ContainerWatch {
 
   async #follow(signal: AbortSignal): Promise<void> {
     const { engine, clock, random, log, onSilence, isSilent } = this.#modules;
-    const texts = { began: "engine event stream interrupted", over: "engine event stream restored" };
+    const texts = {
+      failureMessage: "engine event stream interrupted",
+      recoveryMessage: "engine event stream restored",
+    };
     const trouble = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
       const openedMs = clock.monotonic();
@@ -57,13 +60,13 @@ export class ContainerWatch {
       try {
         this.refresh();
         for await (const event of engine.events(this.#labels, signal)) {
-          trouble.over();
+          trouble.recovered();
           this.#modules.onEvent(event);
         }
       } catch (error) {
         signal.throwIfAborted();
         // A stream that breaks once is only opened again. By the second failure, a stopped engine is known to be off.
-        if (failures > 0 && !isSilent()) trouble.happened({ error: messageOf(error) });
+        if (failures > 0 && !isSilent()) trouble.failed({ error: messageOf(error) });
       } finally {
         settled.cancel();
       }

@@ -60,7 +60,7 @@ export class EngineWatch {
   /** A call got no answer: checks the engine at once. */
   suspect(): void {
     this.#pingsLeft = 0;
-    this.#suspected.ring();
+    this.#suspected.notify();
   }
 
   async run(signal: AbortSignal): Promise<void> {

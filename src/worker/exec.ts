@@ -62,7 +62,7 @@ export class ExecRun {
         return void this.#resize(order.value);
       case "outputTaken":
         this.#piecesUnderWay -= 1;
-        return this.#outputTaken.ring();
+        return this.#outputTaken.notify();
       default:
         return order satisfies never;
     }

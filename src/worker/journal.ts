@@ -35,8 +35,8 @@ export class Journal {
     this.#modules = modules;
     const texts = {
       level: "error",
-      began: "writing task state to disk failed: status reports are delayed",
-      over: "writing task state to disk recovered",
+      failureMessage: "writing task state to disk failed: status reports are delayed",
+      recoveryMessage: "writing task state to disk recovered",
     } as const;
     this.#trouble = new ProblemLog(texts, modules.log);
   }
@@ -73,7 +73,7 @@ export class Journal {
         continue;
       }
       this.#isStuck = false;
-      this.#trouble.over();
+      this.#trouble.recovered();
       for (const { stored } of batch) stored?.();
     }
     this.#isWriting = false;
@@ -83,7 +83,7 @@ export class Journal {
   /** Puts the batch back and waits; false when another try would be useless. */
   async #retry(batch: readonly Pending[], error: unknown): Promise<boolean> {
     const { signal } = this.#ending;
-    this.#trouble.happened({ error: messageOf(error) });
+    this.#trouble.failed({ error: messageOf(error) });
     if (signal.aborted) return false;
     this.#pending = [...batch, ...this.#pending];
     this.#isStuck = true;

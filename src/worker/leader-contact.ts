@@ -31,7 +31,7 @@ export class LeaderContact {
     if (this.#waiters.size === 0) return;
     for (const waiter of this.#waiters) {
       waiter.isAnswered = true;
-      waiter.bell.ring();
+      waiter.bell.notify();
     }
     this.#waiters.clear();
   }
@@ -40,7 +40,7 @@ export class LeaderContact {
   lost(): void {
     if (this.#lostAtMs !== undefined) return;
     this.#lostAtMs = this.#clock.monotonic();
-    for (const { bell } of this.#waiters) bell.ring();
+    for (const { bell } of this.#waiters) bell.notify();
   }
 
   /**

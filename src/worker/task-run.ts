@@ -147,20 +147,20 @@ export class TaskRun {
     if (assignment.desiredState <= this.#assignment.desiredState) return;
     this.#assignment = assignment;
     if (assignment.desiredState >= TaskState.SHUTDOWN) this.#endWaits();
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** A leader has assigned the task since this process started. */
   confirm(): void {
     this.#isConfirmed = true;
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** The assignment is gone: `run` ends when nothing of the task is left. */
   remove(): void {
     this.#isRemoved = true;
     this.#endWaits();
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** Something happened to the container. A task that is told to stop ignores this, because a look follows its stop. */
@@ -170,7 +170,7 @@ export class TaskRun {
 
   #lookAgain(): void {
     this.#container.doubt();
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /**
@@ -181,7 +181,7 @@ export class TaskRun {
     const { state } = this.#status;
     if (state > TaskState.RUNNING) {
       this.#container.seenRunning(sighting);
-      this.#wake.ring();
+      this.#wake.notify();
     } else if (state < TaskState.STARTING || !this.#isConfirmed) {
       // A look follows each start by this process. This start may be a user's, or the last call of a killed daemon.
       this.#lookAgain();
@@ -195,7 +195,7 @@ export class TaskRun {
 
   /** The engine is back: waiting steps are tried again. */
   tryAgain(): void {
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** A list had the container in this state, or (undefined) did not have it. */

@@ -12,12 +12,12 @@ beforeEach(() => {
 });
 
 test("a lasting problem logs one line when it starts and one when it ends", () => {
-  const trouble = new ProblemLog({ began: "it is gone", over: "it is back" }, log);
-  trouble.over();
-  for (let time = 0; time < 1_000; time += 1) trouble.happened({ error: `try ${time}` });
-  trouble.over();
-  trouble.over();
-  trouble.happened({ error: "again" });
+  const trouble = new ProblemLog({ failureMessage: "it is gone", recoveryMessage: "it is back" }, log);
+  trouble.recovered();
+  for (let time = 0; time < 1_000; time += 1) trouble.failed({ error: `try ${time}` });
+  trouble.recovered();
+  trouble.recovered();
+  trouble.failed({ error: "again" });
   expect(lines).toEqual([
     'warn it is gone {"error":"try 0"}',
     'info it is back {"times":1000}',

@@ -6,8 +6,8 @@ const never = new AbortController().signal;
 
 test("a notification before the wait is delivered exactly once", async () => {
   const wake = new Wake();
-  wake.ring();
-  wake.ring();
+  wake.notify();
+  wake.notify();
   await wake.wait(never);
   let heard = false;
   void wake.wait(never).then(() => {
@@ -23,7 +23,7 @@ test("a wait with a timeout ends without a notification, and leaves no timer aft
   await clock.finish(wake.waitAtMost(clock, 100, never), 200);
   expect(clock.monotonic()).toBe(100);
   const waiting = wake.waitAtMost(clock, 100, never);
-  wake.ring();
+  wake.notify();
   await waiting;
   expect(clock.pending).toBe(0);
 });

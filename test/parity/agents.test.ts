@@ -127,10 +127,10 @@ describe("R-1001 a node that is refused", () => {
     first.welcome();
     first.assign(1, "t1");
     await clock.advance(1_000);
-    expect(engine.machines).toHaveLength(1);
+    expect(engine.containers).toHaveLength(1);
     first.refuse(kind);
     await clock.advance(60_000);
-    expect(engine.machines).toHaveLength(containers);
+    expect(engine.containers).toHaveLength(containers);
     expect([leaders.length > 1, removed.length]).toEqual([containers === 1, 1 - containers]);
   });
 });
@@ -145,7 +145,7 @@ test("R-1011 a gap in the assignments ends the session, and the next session sta
   expect(first.isClosed).toBe(true);
   expect(second.heard[0]).toMatchObject({ $case: "open", value: { tasks: [{ id: "t1", version: RUNNING }] } });
   await clock.advance(1_000);
-  expect(engine.machines).toHaveLength(1);
+  expect(engine.containers).toHaveLength(1);
 });
 
 describe("R-1013 reports", () => {
@@ -155,7 +155,7 @@ describe("R-1013 reports", () => {
     first.welcome();
     first.assign(1, "t1", "t2");
     await clock.advance(5_000);
-    engine.killProcess(engine.machines.find(({ name }) => name.endsWith("t2"))?.id ?? "");
+    engine.killProcess(engine.containers.find(({ name }) => name.endsWith("t2"))?.id ?? "");
     await clock.advance(5_000);
     expect(first.reports.at(-1)).toBe("t2 FAILED");
     first.connection.close();
@@ -174,7 +174,7 @@ describe("R-1013 reports", () => {
     await clock.advance(5_000);
     leader.assign(2, "t2");
     await clock.advance(5_000);
-    engine.killProcess(engine.machines.find(({ name }) => name.endsWith("t2"))?.id ?? "");
+    engine.killProcess(engine.containers.find(({ name }) => name.endsWith("t2"))?.id ?? "");
     await clock.advance(5_000);
     expect(leader.reports).toEqual(["t1 RUNNING"]);
     leader.acknowledge(1);
@@ -270,12 +270,12 @@ describe("R-1015 a node's stored state", () => {
     const first = await Bench.start();
     await first.assign(anAssignment(), sim("t2", "exit=7@30s"));
     await first.until(RUNNING, "t1", "t2");
-    const before = first.engine.machines.map(({ id }) => id);
+    const before = first.engine.containers.map(({ id }) => id);
     const second = await after(first, 60_000);
     await second.until(FAILED, "t2");
     await second.clock.advance(10_000);
     expect(second.statuses.get("t1")?.state).toBe(RUNNING);
-    expect(second.engine.machines.map(({ id }) => id)).toEqual(before);
+    expect(second.engine.containers.map(({ id }) => id)).toEqual(before);
     expect(second.containers("running")).toEqual(["web.1.t1"]);
   });
 
@@ -288,7 +288,7 @@ describe("R-1015 a node's stored state", () => {
     await first.clock.advance(1_000);
     const second = await after(first);
     await second.clock.advance(120_000);
-    expect(second.engine.machines).toHaveLength(created);
+    expect(second.engine.containers).toHaveLength(created);
     expect(second.containers("running")).toEqual([]);
     await second.assign(anAssignment());
     await second.until(RUNNING, "t1");
@@ -302,7 +302,7 @@ describe("R-1016 a container", () => {
     await bench.until(RUNNING, "t1");
     await bench.remove("t1");
     await bench.clock.advance(15_000);
-    expect(bench.engine.machines).toEqual([]);
+    expect(bench.engine.containers).toEqual([]);
     expect((await bench.state.load()).tasks).toEqual([]);
   });
 
@@ -318,7 +318,7 @@ describe("R-1016 a container", () => {
     await second.assign(anAssignment({ status: { state: RUNNING, message: "started" } }));
     await clock.advance(30_000);
     expect(second.containers("running")).toEqual(["web.1.t1"]);
-    expect(engine.machines).toHaveLength(1);
+    expect(engine.containers).toHaveLength(1);
   });
 
   test("of another node or cluster is left alone", async () => {
@@ -342,7 +342,7 @@ test.each([
   const first = await Bench.start();
   await first.assign(anAssignment());
   await first.until(RUNNING, "t1");
-  const [before] = first.engine.machines.map(({ id }) => id);
+  const [before] = first.engine.containers.map(({ id }) => id);
   first.engine.crash();
   first.engine.recover({ killed: true });
   const second = await after(first, 0, "boot2");
@@ -351,7 +351,7 @@ test.each([
   if (hasLeader) await second.assign(anAssignment());
   await second.clock.runUntil(() => second.containers("running").length === 1, 10_000);
   expect(second.clock.monotonic() - bootedMs).toBe(waitMs);
-  expect(second.engine.machines.map(({ id }) => id)).toEqual([before]);
+  expect(second.engine.containers.map(({ id }) => id)).toEqual([before]);
   await second.clock.advance(1_000);
   expect(second.told.filter((told) => told.includes("FAILED"))).toEqual([]);
 });
@@ -372,7 +372,7 @@ describe("R-1018 the state of an assigned task", () => {
     const bench = await Bench.start();
     await bench.assign(anAssignment({ status: { state: FAILED, message: "failed elsewhere" } }));
     await bench.clock.advance(10_000);
-    expect(bench.engine.machines).toEqual([]);
+    expect(bench.engine.containers).toEqual([]);
     expect(bench.told).toEqual([]);
   });
 

@@ -54,13 +54,13 @@ test("R-802 a manager locks its data key and its TLS key as soon as it has read 
   const memory = memoryStore();
   const { root, certificate, key } = (await testSwarm()).manager;
   const disk = new SimDisk();
-  const ring = new KeyRing(undefined, { disk, random: new SeededRandom(1) });
-  const write = (): Promise<void> => storePems(disk, { root, certificate, key }, ring);
+  const keyRing = new KeyRing(undefined, { disk, random: new SeededRandom(1) });
+  const write = (): Promise<void> => storePems(disk, { root, certificate, key }, keyRing);
   await write();
-  await ring.create(undefined);
+  await keyRing.create(undefined);
   const stop = new AbortController();
   const identity = { storeAgain: write, renewSoon: () => {} };
-  const running = new KeyKeeper({ ...memory, keys: ring.managerKeys, identity }).run(stop.signal);
+  const running = new KeyKeeper({ ...memory, keys: keyRing.managerKeys, identity }).run(stop.signal);
   const unlockKey = { key: Buffer.from(right), version: 9 };
   await memory.writer.update((tx) => tx.put("cluster", { ...aCluster(), unlockKey }));
   for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));
@@ -154,9 +154,11 @@ test.each(["nothing", "everything", "torn"] as const)(
       isDone = (await rotated?.follow({ key: Buffer.from(wrong), version: 5 }).catch(() => undefined)) === "rotated";
       disk.crash(survival, random);
       const opened = await Promise.allSettled([right, wrong].map((key) => KeyRing.open(key, { disk, random })));
-      const found = opened.flatMap((each, index) => (each.status === "fulfilled" ? [{ index, ring: each.value }] : []));
+      const found = opened.flatMap((each, index) =>
+        each.status === "fulfilled" ? [{ index, keyRing: each.value }] : [],
+      );
       expect(found).toHaveLength(1);
-      expect(found[0]?.ring.managerKeys.dataKeys).toEqual(keys.dataKeys);
+      expect(found[0]?.keyRing.managerKeys.dataKeys).toEqual(keys.dataKeys);
       needed.add(found[0]?.index ?? -1);
     }
     expect(needed).toEqual(new Set([0, 1]));

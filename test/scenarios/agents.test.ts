@@ -82,7 +82,7 @@ class Host {
   }
 
   running(): string[] {
-    return this.engine.machines.filter(({ phase }) => phase.kind === "running").map(({ name }) => name);
+    return this.engine.containers.filter(({ phase }) => phase.kind === "running").map(({ name }) => name);
   }
 
   #connect(): Promise<Connection> {
@@ -219,10 +219,10 @@ describe("a leader and its nodes", () => {
     await swarm.until("t1", "RUNNING");
     await swarm.desire("t1", TaskState.SHUTDOWN);
     await swarm.until("t1", "SHUTDOWN");
-    expect(swarm.host("n1").engine.machines).toHaveLength(1);
+    expect(swarm.host("n1").engine.containers).toHaveLength(1);
     await swarm.m.writer.update((tx) => tx.delete("task", "t1"));
     await swarm.m.clock.advance(1_000);
-    expect(swarm.host("n1").engine.machines).toEqual([]);
+    expect(swarm.host("n1").engine.containers).toEqual([]);
   });
 
   test("a link that breaks changes nothing: the next session's first set is empty", async () => {
@@ -266,14 +266,14 @@ describe("a leader and its nodes", () => {
     const host = swarm.host("n1");
     await swarm.assign("t1", "n1");
     await swarm.until("t1", "RUNNING");
-    const before = host.engine.machines.map(({ id }) => id);
+    const before = host.engine.containers.map(({ id }) => id);
     await swarm.m.clock.finish(host.stop(), 5_000);
     await swarm.m.clock.advance(20_000);
     expect(swarm.node("n1")).toMatchObject({ state: NodeState.READY, suspended: true });
     host.boot();
     await swarm.m.clock.advance(1_000);
     expect(swarm.node("n1")).toMatchObject({ state: NodeState.READY, suspended: false, message: "" });
-    expect(host.engine.machines.map(({ id }) => id)).toEqual(before);
+    expect(host.engine.containers.map(({ id }) => id)).toEqual(before);
     expect(swarm.state("t1")).toBe("RUNNING");
   });
 

@@ -120,12 +120,12 @@ test("R-1022 a node removes another node's container on its engine only after `n
   await cluster.do(engine.start("former", signal));
   // A plain container inherits the labels from an image that was committed from a task.
   await cluster.do(engine.create("committed", { Image: "db:1", Labels, HostConfig: {} }, signal));
-  const isThere = () => engine.machines.some(({ name }) => name === "former");
+  const isThere = () => engine.containers.some(({ name }) => name === "former");
   await cluster.throughout("it stays while its node is ready", isThere, 35_000);
   cluster.host("w2").powerOff();
   await cluster.throughout("it stays while its node is down", isThere, 35_000);
   await cluster.do(cluster.user.removeNode(cluster.node("w2").id));
   await cluster.eventually("it is removed", () => !isThere(), 31_000);
   await cluster.advance(1_000);
-  expect(engine.machines.map(({ name }) => name)).toContain("committed");
+  expect(engine.containers.map(({ name }) => name)).toContain("committed");
 });

@@ -300,7 +300,7 @@ describe("a bug planted into a running swarm is found", () => {
   test("a second container of a task", async () => {
     const plant = async (cluster: SimCluster): Promise<void> => {
       await cluster.advance(3_000);
-      const [machine] = cluster.host("w1").engine.machines;
+      const [machine] = cluster.host("w1").engine.containers;
       if (!machine) expect.unreachable();
       await cluster.do(cluster.host("w2").engine.pull("nginx:latest", "", () => {}, never));
       await cluster.do(cluster.host("w2").engine.create("twin", machine.config, never));

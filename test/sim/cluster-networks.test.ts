@@ -101,7 +101,7 @@ describe("a bug in overlay networks is found", () => {
     const [one, two] = cluster.running("web");
     if (!one || !two) expect.unreachable();
     const [from, to] = [cluster.host(one.host).engine, cluster.host(two.host).engine];
-    const config = from.machines.find(({ id }) => id === one.containerId)?.config;
+    const config = from.containers.find(({ id }) => id === one.containerId)?.config;
     const [bridge] = to.localNetworks;
     const [endpoint] = Object.values(config?.NetworkingConfig?.EndpointsConfig ?? {});
     if (!config || !bridge || !endpoint) expect.unreachable();

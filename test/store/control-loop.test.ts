@@ -19,7 +19,7 @@ function aLoop(work: (seen: readonly string[]) => void): ControlLoop & { readonl
     },
     onChanges: (changes: readonly RowChange[]) => {
       seen.push(...changes.map((change) => change.id));
-      bell.ring();
+      bell.notify();
     },
     work: async () => {
       const now = seen;
@@ -94,7 +94,7 @@ describe("a rebuild in turns", () => {
       },
       onChanges: (changes) => {
         calls.push(`note ${changes.map(({ id }) => id).join(",")}`);
-        bell.ring();
+        bell.notify();
       },
       work: async () => {
         calls.push("work");
@@ -161,7 +161,7 @@ describe("a rebuild in turns", () => {
     await s.m.clock.settle();
     await untilSeen(s, "see n3");
     s.failNext(new UnknownOutcome());
-    s.f.bell.ring();
+    s.f.bell.notify();
     await s.m.clock.advance(100);
     await s.turns.all();
     expect(s.calls.filter((call) => call === "begin").length).toBe(2);

@@ -169,7 +169,7 @@ describe("an agent's session", () => {
     second.welcome();
     await clock.settle();
     expect(statesOf(second)).toEqual([RUNNING]);
-    expect(engine.machines).toHaveLength(1);
+    expect(engine.containers).toHaveLength(1);
   });
 
   test("holds further statuses back while a report is not acknowledged", async () => {
@@ -180,7 +180,7 @@ describe("an agent's session", () => {
     first.assign([anAssignment()]);
     await clock.advance(10_000);
     expect(statesOf(first)).toEqual([RUNNING]);
-    engine.killProcess(engine.machines[0]?.id ?? "");
+    engine.killProcess(engine.containers[0]?.id ?? "");
     await clock.advance(10_000);
     expect(statesOf(first)).toHaveLength(1);
     first.say({ $case: "statuses", value: { number: 1 } });
@@ -252,7 +252,7 @@ describe("an agent's session", () => {
       first.refuse(kind);
       await session(2);
       await clock.advance(60_000);
-      expect(engine.machines.map(({ phase }) => phase.kind)).toEqual(["running"]);
+      expect(engine.containers.map(({ phase }) => phase.kind)).toEqual(["running"]);
       expect(removed).toEqual([]);
     },
   );
@@ -263,10 +263,10 @@ describe("an agent's session", () => {
     first.welcome();
     first.assign([anAssignment(), anAssignment({ id: "t2", slot: 2 })]);
     await clock.advance(1_000);
-    expect(engine.machines).toHaveLength(2);
+    expect(engine.containers).toHaveLength(2);
     first.refuse(RefusalKind.NODE_REMOVED);
     await clock.advance(60_000);
-    expect(engine.machines).toEqual([]);
+    expect(engine.containers).toEqual([]);
     expect(removed).toEqual(["because"]);
     expect(sessions).toHaveLength(1);
     void running;
@@ -284,7 +284,7 @@ describe("an agent's session", () => {
     expect(sessions).toHaveLength(1);
     abort.abort(new Error("the daemon ends"));
     await expect(running).rejects.toThrow("the daemon ends");
-    expect(engine.machines.map(({ phase }) => phase.kind)).toEqual(["running"]);
+    expect(engine.containers.map(({ phase }) => phase.kind)).toEqual(["running"]);
   });
 
   test("waits until its goodbye is stored, also after an earlier session", async () => {
@@ -357,7 +357,7 @@ describe("an agent's session", () => {
     second.assign([anAssignment({ desiredState: SHUTDOWN })]);
     await clock.advance(15_000);
     expect(statesOf(second).at(-1)).toBe(SHUTDOWN);
-    expect(engine.machines.map(({ phase }) => phase.kind)).toEqual(["exited"]);
+    expect(engine.containers.map(({ phase }) => phase.kind)).toEqual(["exited"]);
   });
 });
 

@@ -109,7 +109,7 @@ export class Bench {
 
   /** Names of containers by state. */
   containers(state: string): string[] {
-    return this.engine.machines.filter(({ phase }) => phase.kind === state).map(({ name }) => name);
+    return this.engine.containers.filter(({ phase }) => phase.kind === state).map(({ name }) => name);
   }
 
   #hear(taskId: string, status: TaskStatus): void {

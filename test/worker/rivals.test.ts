@@ -106,7 +106,7 @@ test("a start that was given up cannot finish beside the next task", async () =>
   await bench.until(TaskState.STARTING, "old");
   await bench.assign(task("old", { sim: "hang=start", desiredState: stopped }), task("new"));
   await bench.until(TaskState.RUNNING, "new");
-  expect(bench.engine.machines.map(({ name }) => name)).toEqual(["db.1.new"]);
+  expect(bench.engine.containers.map(({ name }) => name)).toEqual(["db.1.new"]);
 });
 
 describe("a daemon that restarts while the old container stops", () => {
@@ -143,7 +143,7 @@ describe("R-1022 the containers of this host's former node", () => {
     expect(bench.asked).toContain("node1");
     bench.tasks.others.learned({ ready: [], removed: ["node1"] });
     expect(await outcome(bench)).toBe("after");
-    expect(bench.engine.machines.map(({ name }) => name)).toEqual(["db.1.new"]);
+    expect(bench.engine.containers.map(({ name }) => name)).toEqual(["db.1.new"]);
   });
 
   test.each([

@@ -111,7 +111,7 @@ describe("a task's life", () => {
     expect(bench.containers("exited")).toEqual(["web.1.t1"]);
     await bench.remove("t1");
     await bench.clock.advance(100);
-    expect(bench.engine.machines).toEqual([]);
+    expect(bench.engine.containers).toEqual([]);
     expect((await bench.state.load()).tasks).toEqual([]);
   });
 
@@ -122,7 +122,7 @@ describe("a task's life", () => {
     await bench.assign(stopped(task("t1"), REMOVE));
     await bench.until(SHUTDOWN, "t1");
     await bench.clock.advance(100);
-    expect(bench.engine.machines).toEqual([]);
+    expect(bench.engine.containers).toEqual([]);
   });
 
   test("that never started is shut down without a container", async () => {
@@ -133,7 +133,7 @@ describe("a task's life", () => {
     await bench.until(SHUTDOWN, "t1");
     expect(bench.clock.monotonic()).toBeLessThan(1_100);
     await bench.clock.advance(120_000);
-    expect(bench.engine.machines).toEqual([]);
+    expect(bench.engine.containers).toEqual([]);
   });
 
   test("whose start hangs is stopped all the same", async () => {
@@ -150,7 +150,7 @@ describe("a task's life", () => {
     const bench = await Bench.start();
     await bench.assign(task("t1", "exit=1@1s"));
     await bench.until(FAILED, "t1");
-    const { id = "" } = bench.engine.machines[0] ?? {};
+    const { id = "" } = bench.engine.containers[0] ?? {};
     await bench.engine.start(id, new AbortController().signal);
     await bench.clock.advance(15_000);
     expect(bench.containers("running")).toEqual([]);
@@ -212,7 +212,7 @@ describe("whose container", () => {
     bench.engine.loseAnswers(1);
     await bench.assign(task("t1"));
     await bench.until(RUNNING, "t1");
-    expect(bench.engine.machines).toHaveLength(1);
+    expect(bench.engine.containers).toHaveLength(1);
   });
 
   test("a plain container that has a task's labels from a committed image outlives the task", async () => {
@@ -225,7 +225,7 @@ describe("whose container", () => {
     await bench.engine.create("committed", { Image: "busybox", Labels, HostConfig: {} }, signal);
     await bench.remove("t1");
     await bench.clock.advance(120_000);
-    expect(bench.engine.machines.map(({ name }) => name)).toEqual(["committed"]);
+    expect(bench.engine.containers.map(({ name }) => name)).toEqual(["committed"]);
   });
 
   test("a name that a foreign container holds rejects the task with the engine's message", async () => {
@@ -241,7 +241,7 @@ describe("whose container", () => {
     expect(bench.told.at(-1)).toContain("already in use");
     await bench.remove("t1");
     await bench.clock.advance(60_000);
-    expect(bench.engine.machines).toHaveLength(1);
+    expect(bench.engine.containers).toHaveLength(1);
   });
 
   test("a daemon that comes back adopts its containers with their real state, and restarts none", async () => {
@@ -251,14 +251,14 @@ describe("whose container", () => {
     await first.until(RUNNING, "t1", "t2", "t3");
     await first.end();
     const { clock, engine, state } = first;
-    const before = engine.machines.map(({ id }) => id);
+    const before = engine.containers.map(({ id }) => id);
     await clock.advance(60_000);
     const second = await Bench.start({ clock, engine, state });
     await clock.advance(10_000);
     expect(second.statuses.get("t1")?.state).toBe(RUNNING);
     expect(second.told).toContain("t2 FAILED started task: non-zero exit (7)");
     expect(second.told).toContain("t3 COMPLETE finished");
-    expect(engine.machines.map(({ id }) => id)).toEqual(before);
+    expect(engine.containers.map(({ id }) => id)).toEqual(before);
     expect(second.containers("running")).toEqual(["web.1.t1"]);
   });
 
@@ -269,7 +269,7 @@ describe("whose container", () => {
     const bench = await Bench.start();
     await bench.assign(task("t1"), task("t2", "exit=0@30s"));
     await bench.until(RUNNING, "t1", "t2");
-    const before = bench.engine.machines.map(({ id }) => id);
+    const before = bench.engine.containers.map(({ id }) => id);
     for (let round = 0; round < rounds; round++) {
       goAway(bench.engine);
       await bench.clock.advance(4_000);
@@ -279,7 +279,7 @@ describe("whose container", () => {
     }
     expect(bench.told.filter((line) => /COMPLETE|FAILED/.test(line))).toEqual([]);
     await bench.until(TaskState.COMPLETE, "t2");
-    expect(bench.engine.machines.map(({ id }) => id)).toEqual(before);
+    expect(bench.engine.containers.map(({ id }) => id)).toEqual(before);
   });
 
   test("a task is not restarted if the engine died twice right after its start, unless it had run for long", async () => {
@@ -337,7 +337,7 @@ describe("whose container", () => {
     await second.assign(task("t1", "", { status: { state: RUNNING, message: "started" } }));
     await clock.advance(30_000);
     expect(second.containers("running")).toEqual(["web.1.t1"]);
-    expect(engine.machines).toHaveLength(1);
+    expect(engine.containers).toHaveLength(1);
     expect(second.told).toEqual([]);
   });
 
@@ -371,7 +371,7 @@ describe("whose container", () => {
       await clock.advance(5_000);
       expect(second.containers("running").sort()).toEqual(hasLeader ? ["web.1.t1"] : ["web.1.t1", "web.1.t2"]);
       expect(second.statuses.get("t1")?.state).toBe(RUNNING);
-      expect(engine.machines).toHaveLength(2);
+      expect(engine.containers).toHaveLength(2);
     }
   });
 
@@ -421,7 +421,7 @@ describe("whose container", () => {
     await bench.assign(task("t1"), task("t2", "hang=stop"));
     await bench.until(RUNNING, "t1", "t2");
     await bench.clock.finish(bench.tasks.removeAll(new AbortController().signal), 60_000);
-    expect(bench.engine.machines).toEqual([]);
+    expect(bench.engine.containers).toEqual([]);
   });
 
   test("a node that is leaving starts nothing, even if an uninformed leader assigns tasks", async () => {
@@ -431,7 +431,7 @@ describe("whose container", () => {
     const leaving = bench.tasks.removeAll(new AbortController().signal);
     await bench.assign(task("t1"), task("t2"));
     await bench.clock.finish(leaving, 60_000);
-    expect(bench.engine.machines).toEqual([]);
+    expect(bench.engine.containers).toEqual([]);
   });
 
   test("a node that dies while leaving, and is still a member, starts no task a second time", async () => {
@@ -444,7 +444,7 @@ describe("whose container", () => {
     const next = await Bench.start({ clock, engine, state });
     await next.assign(task("t1"));
     await clock.advance(10_000);
-    expect(engine.machines).toEqual([]);
+    expect(engine.containers).toEqual([]);
     expect(next.statuses.get("t1")?.state).toBeGreaterThanOrEqual(COMPLETE);
   });
 });
@@ -506,7 +506,7 @@ describe("an engine that is away", () => {
     bench.engine.recover();
     await bench.until(RUNNING, "t1", "t3");
     await bench.until(FAILED, "t2");
-    expect(bench.engine.machines).toHaveLength(3);
+    expect(bench.engine.containers).toHaveLength(3);
   });
 
   test("and lost any of its answers leaves one container for each task", async () => {
@@ -515,7 +515,7 @@ describe("an engine that is away", () => {
     bench.engine.loseAnswers(9);
     await bench.assign(task("t1"), task("t2"), task("t3"));
     await bench.until(RUNNING, "t1", "t2", "t3");
-    expect(bench.engine.machines).toHaveLength(3);
+    expect(bench.engine.containers).toHaveLength(3);
   });
 
   test("an exit whose event was lost is found by the sweep", async () => {

@@ -76,12 +76,12 @@ class Reader {
   push(event: SwarmEvent): void {
     this.#waiting.push(event);
     if (this.#waiting.length > waitingMax) this.#waiting.shift();
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   end(): void {
     this.#ended = true;
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** Undefined at the end. */

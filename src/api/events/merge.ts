@@ -18,7 +18,7 @@ export async function* merge<T>(
 
   const hear = (next: Next<T>): void => {
     heard.push(next);
-    bell.ring();
+    bell.notify();
   };
   const ask = (iterator: AsyncIterator<T>): void => {
     iterator.next().then(
@@ -26,7 +26,7 @@ export async function* merge<T>(
       (error: unknown) => hear({ error }),
     );
   };
-  const unlisten = onAbort(signal, () => bell.ring());
+  const unlisten = onAbort(signal, () => bell.notify());
   try {
     for (const iterator of open) ask(iterator);
     while (open.size > 0 && !signal.aborted) {

@@ -45,7 +45,7 @@ export class Session {
     const { world, feed } = this.#modules;
     const restore = await world.terminal.makeRaw();
     const reading = new AbortController();
-    feed.subscribe(() => this.#redraw.ring());
+    feed.subscribe(() => this.#redraw.notify());
     world.terminal.onResize(() => this.#repaint(), signal);
     try {
       await Promise.race([this.#readInput(reading.signal), this.#drawFrames(signal)]);
@@ -83,7 +83,7 @@ export class Session {
 
   #repaint(): void {
     this.#display.invalidate();
-    this.#redraw.ring();
+    this.#redraw.notify();
   }
 
   /** Pasted text only fills a prompt, so it cannot confirm a change. */
@@ -111,7 +111,7 @@ export class Session {
     const isOtherPage = state.page.subject !== this.#state.page.subject;
     this.#state = state;
     if (isOtherPage) void this.#load();
-    this.#redraw.ring();
+    this.#redraw.notify();
   }
 
   async #load(): Promise<void> {
@@ -149,7 +149,7 @@ export class Session {
       this.#tell(`the shell in ${name} failed`, messageOf(error)),
     );
     this.#shellInput = undefined;
-    this.#redraw.ring();
+    this.#redraw.notify();
   }
 
   #tell(name: string, text: string): void {

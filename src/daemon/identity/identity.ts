@@ -98,15 +98,15 @@ export class NodeIdentity implements CredentialSource {
   /** Renews as soon as possible, because the role or the root has changed. Needs `run`. */
   renewSoon(): void {
     this.#dueMs = Math.min(this.#dueMs, this.#modules.clock.now() + coalesceMs);
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** Renews on schedule until the signal is aborted. */
   async run(issuers: Issuers, signal: AbortSignal): Promise<void> {
     const { clock, random, log } = this.#modules;
     const texts = {
-      began: "node certificate renewal failed",
-      over: "node certificate renewal recovered",
+      failureMessage: "node certificate renewal failed",
+      recoveryMessage: "node certificate renewal recovered",
     };
     const trouble = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
@@ -115,11 +115,11 @@ export class NodeIdentity implements CredentialSource {
         await this.renew(issuers, signal);
         if (!this.isInForce) throw new SwarmError("Unavailable", clocksDiffer);
         failures = 0;
-        trouble.over();
+        trouble.recovered();
       } catch (error) {
         signal.throwIfAborted();
         failures += 1;
-        trouble.happened({ reason: messageOf(error), validUntil: new Date(this.notAfterMs).toISOString() });
+        trouble.failed({ reason: messageOf(error), validUntil: new Date(this.notAfterMs).toISOString() });
         const store = issuers.store?.();
         const isAlone = !this.isInForce && !isRefusal(error) && failures >= askedMin;
         if (store && isAlone && (await this.#renewAlone(store))) failures = 0;

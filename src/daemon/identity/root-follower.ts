@@ -17,14 +17,17 @@ export interface RootFollowerModules {
 
 export class RootFollower {
   readonly #modules: RootFollowerModules;
-  readonly #bell = new Wake();
+  readonly #wake = new Wake();
   readonly #trouble: ProblemLog;
   #roots = "";
   #spreadMs = 0;
 
   constructor(modules: RootFollowerModules) {
     this.#modules = modules;
-    const texts = { began: "storing the new root certificates failed", over: "new root certificates stored" };
+    const texts = {
+      failureMessage: "storing the new root certificates failed",
+      recoveryMessage: "new root certificates stored",
+    };
     this.#trouble = new ProblemLog(texts, modules.log);
   }
 
@@ -32,13 +35,13 @@ export class RootFollower {
     this.#spreadMs = renewalSpreadMs;
     if (rootCa === "" || rootCa === this.#roots) return;
     this.#roots = rootCa;
-    this.#bell.ring();
+    this.#wake.notify();
   }
 
   /** Rejects with the signal's reason. */
   async run(signal: AbortSignal): Promise<never> {
     for (;;) {
-      await this.#bell.wait(signal);
+      await this.#wake.wait(signal);
       while (!this.#isSettled) await this.#catchUp(signal);
     }
   }
@@ -53,18 +56,18 @@ export class RootFollower {
     if (identity.current.root !== this.#roots) await this.#store();
     if (!identity.hasCurrentIssuer) {
       // Managers renew at once, because the new join tokens accept only their new certificates.
-      if (identity.role === NodeRole.WORKER) await this.#bell.waitAtMost(clock, random.next() * this.#spreadMs, signal);
+      if (identity.role === NodeRole.WORKER) await this.#wake.waitAtMost(clock, random.next() * this.#spreadMs, signal);
       identity.renewSoon();
     }
-    await this.#bell.waitAtMost(clock, retryMs, signal);
+    await this.#wake.waitAtMost(clock, retryMs, signal);
   }
 
   async #store(): Promise<void> {
     try {
       await this.#modules.identity.trust(this.#roots);
-      this.#trouble.over();
+      this.#trouble.recovered();
     } catch (error) {
-      this.#trouble.happened({ reason: messageOf(error) });
+      this.#trouble.failed({ reason: messageOf(error) });
     }
   }
 }

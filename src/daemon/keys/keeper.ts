@@ -33,14 +33,14 @@ export class KeyKeeper {
 
   /** Runs until the signal is aborted; rejects with its reason. */
   async run(signal: AbortSignal): Promise<void> {
-    const bell = new Wake();
+    const wake = new Wake();
     const own = new AbortController();
     const both = AbortSignal.any([signal, own.signal]);
     const batches = this.#modules.store.watch({ tables: ["cluster"] }, both);
-    bell.ring();
-    const work = this.#work(bell, both);
+    wake.notify();
+    const work = this.#work(wake, both);
     try {
-      await Promise.race([ringOnEach(batches, bell), work]);
+      await Promise.race([notifyOnEach(batches, wake), work]);
     } finally {
       own.abort(new Error("the loop ended"));
       // A write may be under way, and the caller may be about to remove the folder.
@@ -48,23 +48,23 @@ export class KeyKeeper {
     }
   }
 
-  async #work(bell: Wake, signal: AbortSignal): Promise<never> {
+  async #work(wake: Wake, signal: AbortSignal): Promise<never> {
     const { clock, random, log } = this.#modules;
     const texts = {
       level: "error",
-      began: "storing the node's keys with the current autolock setting failed",
-      over: "storing the node's keys recovered",
+      failureMessage: "storing the node's keys with the current autolock setting failed",
+      recoveryMessage: "storing the node's keys recovered",
     } as const;
     const trouble = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
-      if (failures === 0) await bell.wait(signal);
+      if (failures === 0) await wake.wait(signal);
       try {
         await this.#settle();
         failures = 0;
-        trouble.over();
+        trouble.recovered();
       } catch (error) {
         failures += 1;
-        trouble.happened({ error: messageOf(error) });
+        trouble.failed({ error: messageOf(error) });
         await sleep(clock, backoffMs(retry, failures, random), signal);
       }
     }
@@ -91,6 +91,6 @@ export class KeyKeeper {
   }
 }
 
-async function ringOnEach(batches: AsyncIterable<unknown>, bell: Wake): Promise<void> {
-  for await (const _ of batches) bell.ring();
+async function notifyOnEach(batches: AsyncIterable<unknown>, wake: Wake): Promise<void> {
+  for await (const _ of batches) wake.notify();
 }

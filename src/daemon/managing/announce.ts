@@ -50,8 +50,8 @@ export async function announce(modules: AnnounceModules, signal: AbortSignal): P
   const { clock, log, standing, join, joined, replaced } = modules;
   const texts = {
     level: "info",
-    began: "registration with the leader failed",
-    over: "registration with the leader recovered",
+    failureMessage: "registration with the leader failed",
+    recoveryMessage: "registration with the leader recovered",
   } as const;
   const trouble = new ProblemLog(texts, log);
   for (let failures = 0; ; ) {
@@ -59,7 +59,7 @@ export async function announce(modules: AnnounceModules, signal: AbortSignal): P
     const current = standing();
     if (!mustJoin(current)) {
       failures = 0;
-      trouble.over();
+      trouble.recovered();
       await sleep(clock, current.hasLeader ? restMs : lookMs, signal);
       continue;
     }
@@ -72,7 +72,7 @@ export async function announce(modules: AnnounceModules, signal: AbortSignal): P
       signal.throwIfAborted();
       if (error instanceof SwarmError && error.kind === "AlreadyExists") replaced();
       failures += 1;
-      trouble.happened({ reason: messageOf(error) });
+      trouble.failed({ reason: messageOf(error) });
       await sleep(clock, exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failures), signal);
     }
   }

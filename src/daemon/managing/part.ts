@@ -38,14 +38,14 @@ export interface ManagerPartModules extends Omit<ManagingModules, "keys"> {
   /** The host:port of managers, the most likely leader first. */
   readonly managers: () => readonly string[];
   /** Contains a manager's keys while the node is one. */
-  readonly ring: KeyRing;
+  readonly keyRing: KeyRing;
   /** Called after a bug: the daemon cannot continue. */
   readonly onFatal: (error: Error) => void;
 }
 
 export class ManagerPart {
   readonly #modules: ManagerPartModules;
-  readonly #bell = new Wake();
+  readonly #wake = new Wake();
   #isWanted = false;
   /** Whether the others removed this member for good. Then it joins again with a new raft id. */
   #isReplaced = false;
@@ -63,8 +63,8 @@ export class ManagerPart {
     this.#modules = modules;
     const texts = {
       level: "error",
-      began: "manager failed, worker keeps running",
-      over: "manager recovered",
+      failureMessage: "manager failed, worker keeps running",
+      recoveryMessage: "manager recovered",
     } as const;
     this.#trouble = new ProblemLog(texts, modules.log);
   }
@@ -110,9 +110,9 @@ export class ManagerPart {
     this.#failure = messageOf(error);
     const retryMs = backoffMs(this.#isAlone ? retryAlone : retry, this.#failures, random);
     this.#retryAtMs = nowMs + retryMs;
-    this.#trouble.happened({ error: this.#failure, retryMs: Math.round(retryMs) });
+    this.#trouble.failed({ error: this.#failure, retryMs: Math.round(retryMs) });
     this.#failureChanged();
-    this.#bell.ring();
+    this.#wake.notify();
   }
 
   /** Sets whether the node should be a manager; `run` then starts or ends the part. */
@@ -120,7 +120,7 @@ export class ManagerPart {
     if (this.#isWanted === isManager) return;
     this.#isWanted = isManager;
     this.#recovered();
-    this.#bell.ring();
+    this.#wake.notify();
   }
 
   /**
@@ -140,8 +140,8 @@ export class ManagerPart {
       signal.throwIfAborted();
       await this.#settle(signal);
       const retryAtMs = this.#retryAtMs ?? this.#steadyAtMs;
-      if (retryAtMs === undefined) await this.#bell.wait(signal);
-      else await this.#bell.waitAtMost(clock, Math.max(retryAtMs - clock.monotonic(), 0), signal);
+      if (retryAtMs === undefined) await this.#wake.wait(signal);
+      else await this.#wake.waitAtMost(clock, Math.max(retryAtMs - clock.monotonic(), 0), signal);
     }
   }
 
@@ -180,16 +180,16 @@ export class ManagerPart {
     const { clock } = this.#modules;
     if (clock.monotonic() < (this.#steadyAtMs ?? Number.POSITIVE_INFINITY)) return;
     this.#failures = 0;
-    this.#trouble.over();
+    this.#trouble.recovered();
   }
 
   async #start(beginning: Beginning, signal: AbortSignal): Promise<Managing> {
-    const { clock, ring, record } = this.#modules;
+    const { clock, keyRing, record } = this.#modules;
     this.#failure = undefined;
     this.#retryAtMs = undefined;
     if (record.current.raftId === undefined) await this.#enrol(beginning, signal);
     const { Managing } = await import("../on-demand/manager.js");
-    const keys = ring.managerKeys;
+    const keys = keyRing.managerKeys;
     const events = {
       onFatal: (error: Error) => this.#onFatal(error),
       onReplaced: (by?: string) => this.#onReplaced(by),
@@ -206,9 +206,9 @@ export class ManagerPart {
    * happens.
    */
   async #enrol(beginning: Beginning, signal: AbortSignal): Promise<void> {
-    const { random, record, ring } = this.#modules;
+    const { random, record, keyRing } = this.#modules;
     // A new swarm has keys already. The log of an earlier membership belongs to another member.
-    if (ring.keys === undefined) await this.#renewKeys();
+    if (keyRing.keys === undefined) await this.#renewKeys();
     const advertiseAddr = await this.#address(signal);
     const enrolled = { advertiseAddr, raftId: newRaftId(random) };
     const isJoining = beginning === undefined;
@@ -216,9 +216,9 @@ export class ManagerPart {
   }
 
   async #renewKeys(): Promise<void> {
-    const { state, ring } = this.#modules;
+    const { state, keyRing } = this.#modules;
     await state.removeManager();
-    await ring.create(undefined);
+    await keyRing.create(undefined);
   }
 
   /**
@@ -236,11 +236,11 @@ export class ManagerPart {
 
   /** manager → none. All files of the manager are removed. */
   async #retire(): Promise<void> {
-    const { record, state, ring, identity, log } = this.#modules;
+    const { record, state, keyRing, identity, log } = this.#modules;
     this.#isReplaced = false;
     await this.stop();
     if (record.current.raftId === undefined) return;
-    await ring.giveUp(() => identity.storeAgain());
+    await keyRing.giveUp(() => identity.storeAgain());
     await record.change(withoutManager);
     await state.removeManager();
     log.info("this node left the raft cluster");
@@ -260,7 +260,7 @@ export class ManagerPart {
       const managers = [by, ...record.current.managers.filter((addr) => addr !== by)];
       record.change((membership) => ({ ...membership, managers })).catch((error: unknown) => this.broke(error));
     }
-    this.#bell.ring();
+    this.#wake.notify();
   }
 
   #recovered(): void {

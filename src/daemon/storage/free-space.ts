@@ -24,18 +24,18 @@ export async function onceThereIsRoom<T>(
 ): Promise<T> {
   const texts = {
     level: "error",
-    began: "disk full: waiting for free space",
-    over: "disk has free space again",
+    failureMessage: "disk full: waiting for free space",
+    recoveryMessage: "disk has free space again",
   } as const;
   const trouble = new ProblemLog(texts, log);
   for (;;) {
     try {
       const opened = await open();
-      trouble.over();
+      trouble.recovered();
       return opened;
     } catch (error) {
       if (!isFull(error)) throw error;
-      trouble.happened({ error: messageOf(error) });
+      trouble.failed({ error: messageOf(error) });
       waits?.();
       await sleep(clock, retryMs, signal);
     }

@@ -41,14 +41,14 @@ export async function startExec(config: ExecConfig, calls: ExecCalls, signal: Ab
 
 /** The engine resets the connection if the process left input unread. Node's own iterator would then drop output. */
 async function* chunksOf(socket: Socket, ended: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
-  const bell = new Wake();
-  for (const event of ["readable", "end", "close"]) socket.on(event, () => bell.ring());
+  const wake = new Wake();
+  for (const event of ["readable", "end", "close"]) socket.on(event, () => wake.notify());
   for (;;) {
     ended.throwIfAborted();
     const chunk = socket.read() as Buffer | null;
     if (chunk !== null) yield chunk;
     else if (socket.readableEnded || socket.destroyed) return;
-    else await bell.next();
+    else await wake.next();
   }
 }
 

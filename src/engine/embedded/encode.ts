@@ -27,15 +27,15 @@ export function versionJson(): object {
 }
 
 export function infoJson(engine: EmbeddedEngine, info: Awaited<ReturnType<EmbeddedEngine["info"]>>): object {
-  const { machines } = engine;
-  const running = machines.filter(({ phase }) => phase.kind === "running").length;
+  const { containers } = engine;
+  const running = containers.filter(({ phase }) => phase.kind === "running").length;
   const plugins = (type: string): string[] => info.plugins.filter((each) => each.type === type).map(({ name }) => name);
   return {
     ID: info.id,
-    Containers: machines.length,
+    Containers: containers.length,
     ContainersRunning: running,
     ContainersPaused: 0,
-    ContainersStopped: machines.length - running,
+    ContainersStopped: containers.length - running,
     Images: engine.images.length,
     Driver: "memory",
     DriverStatus: [],

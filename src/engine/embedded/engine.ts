@@ -170,7 +170,7 @@ export class EmbeddedEngine implements Engine {
 
   async list(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     await this.#power.enter(signal);
-    return this.machines.filter((machine) => matchesLabels(machine.config.Labels, labels)).map(summaryOf);
+    return this.containers.filter((machine) => matchesLabels(machine.config.Labels, labels)).map(summaryOf);
   }
 
   async outageOf(id: string, signal: AbortSignal): Promise<Outage | undefined> {
@@ -194,7 +194,7 @@ export class EmbeddedEngine implements Engine {
 
   async describeVolumes(signal: AbortSignal, name?: string): Promise<readonly EngineVolume[]> {
     await this.#power.enter(signal);
-    return this.namedVolumes.describe(this.#yard.machines).filter((each) => name === undefined || each.name === name);
+    return this.namedVolumes.describe(this.#yard.containers).filter((each) => name === undefined || each.name === name);
   }
 
   async createVolume(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {
@@ -204,7 +204,7 @@ export class EmbeddedEngine implements Engine {
 
   async removeVolume(name: string, signal: AbortSignal): Promise<void> {
     await this.#power.enter(signal);
-    this.namedVolumes.remove(name, this.#yard.machines);
+    this.namedVolumes.remove(name, this.#yard.containers);
   }
 
   async createNetwork(config: CreateNetwork, signal: AbortSignal): Promise<string> {
@@ -217,7 +217,7 @@ export class EmbeddedEngine implements Engine {
 
   async removeNetwork(id: string, signal: AbortSignal): Promise<void> {
     await this.#power.enter(signal);
-    this.#networks.remove(id, this.machines);
+    this.#networks.remove(id, this.containers);
     this.#answer();
   }
 
@@ -240,14 +240,14 @@ export class EmbeddedEngine implements Engine {
   /** Ends the engine with its process: no containers are left, and nothing waits for the clock any more. */
   close(): void {
     this.#power.crash();
-    for (const { id } of this.machines) this.#yard.remove(this.#yard.get(id));
+    for (const { id } of this.containers) this.#yard.remove(this.#yard.get(id));
   }
 
   // The methods for the HTTP API and the simulation follow.
 
   /** Newest first. */
-  get machines(): readonly Machine[] {
-    return this.#yard.machines;
+  get containers(): readonly Machine[] {
+    return this.#yard.containers;
   }
 
   /** The networks that were created, each as a bridge on its host. */
@@ -323,7 +323,7 @@ export class EmbeddedEngine implements Engine {
   }
 
   #endAll(outage: Outage, ended: (machine: Machine) => Machine): void {
-    for (const machine of this.machines.filter(({ phase }) => phase.kind === "running")) {
+    for (const machine of this.containers.filter(({ phase }) => phase.kind === "running")) {
       this.#outages.set(machine.id, outage);
       this.#yard.set(ended(machine));
     }

@@ -82,7 +82,7 @@ function listContainers({ engine, query }: Asked): EmbeddedResponse {
   const filters = parseFilters(query.get("filters"));
   const all = isTrue(query.get("all")) || filters.has("status");
   const matches = containerFilter(filters);
-  const shown = engine.machines.filter((each) => (all || each.phase.kind === "running") && matches(each));
+  const shown = engine.containers.filter((each) => (all || each.phase.kind === "running") && matches(each));
   const limit = Number(query.get("limit") ?? 0);
   const nowMs = engine.clock.now();
   const rows = (limit > 0 ? shown.slice(0, limit) : shown).map((each) =>
@@ -190,11 +190,11 @@ async function* eventBytes(
 
 /** Docker's order: the full id, then the name, then the only id with this start. */
 function find(engine: EmbeddedEngine, name: string): Machine {
-  const { machines } = engine;
+  const { containers } = engine;
   const exact =
-    machines.find(({ id }) => id === name) ?? machines.find((each) => each.name === name.replace(/^\//, ""));
+    containers.find(({ id }) => id === name) ?? containers.find((each) => each.name === name.replace(/^\//, ""));
   if (exact) return exact;
-  const [first, second] = machines.filter(({ id }) => id.startsWith(name));
+  const [first, second] = containers.filter(({ id }) => id.startsWith(name));
   if (!first) throw new SwarmError("NotFound", `No such container: ${name}`);
   if (second) throw new SwarmError("InvalidArgument", `multiple IDs found with provided prefix: ${name}`);
   return first;

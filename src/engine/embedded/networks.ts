@@ -28,10 +28,10 @@ export class LocalNetworks {
   }
 
   /** Removing a missing network is not an error. */
-  remove(id: string, machines: readonly Machine[]): void {
+  remove(id: string, containers: readonly Machine[]): void {
     const network = this.#all.get(id);
     if (!network) return;
-    if (machines.some((machine) => machine.phase.kind === "running" && joins(machine, id))) {
+    if (containers.some((machine) => machine.phase.kind === "running" && joins(machine, id))) {
       const why = `error while removing network: network ${network.name} id ${id} has active endpoints`;
       throw new SwarmError("PermissionDenied", why);
     }

@@ -34,23 +34,23 @@ export class NamedVolumes {
     });
   }
 
-  describe(machines: readonly Machine[]): readonly EngineVolume[] {
+  describe(containers: readonly Machine[]): readonly EngineVolume[] {
     return [...this.#volumes.values()].map((volume) => ({
       ...volume,
-      containers: usersOf(volume.name, machines).map(summaryOf),
+      containers: usersOf(volume.name, containers).map(summaryOf),
     }));
   }
 
-  remove(name: string, machines: readonly Machine[]): void {
-    const ids = usersOf(name, machines).map(({ id }) => id);
+  remove(name: string, containers: readonly Machine[]): void {
+    const ids = usersOf(name, containers).map(({ id }) => id);
     if (ids.length > 0)
       throw new SwarmError("FailedPrecondition", `remove ${name}: volume is in use - [${ids.join(", ")}]`);
     this.#volumes.delete(name);
   }
 }
 
-function usersOf(name: string, machines: readonly Machine[]): readonly Machine[] {
-  return machines.filter(({ config }) => namedMounts(config).some(({ Source }) => Source === name));
+function usersOf(name: string, containers: readonly Machine[]): readonly Machine[] {
+  return containers.filter(({ config }) => namedMounts(config).some(({ Source }) => Source === name));
 }
 
 function namedMounts({ HostConfig }: CreateContainer): readonly EngineMount[] {

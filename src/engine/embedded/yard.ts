@@ -44,7 +44,7 @@ export class Yard {
   }
 
   /** Newest first, as Docker lists them. */
-  get machines(): readonly Machine[] {
+  get containers(): readonly Machine[] {
     return [...this.#containers.values()].map(({ machine }) => machine).reverse();
   }
 
@@ -149,7 +149,7 @@ export class Yard {
   }
 
   #takenPorts(): ReadonlySet<string> {
-    return new Set(this.machines.flatMap((machine) => portsOf(machine).map(portKey)));
+    return new Set(this.containers.flatMap((machine) => portsOf(machine).map(portKey)));
   }
 
   #refuseName(name: string): void {

@@ -134,7 +134,7 @@ export class Allocator implements ControlLoop {
     }
     this.#noteMesh();
     this.#enqueueWoken();
-    if (!this.#queue.isEmpty) this.bell.ring();
+    if (!this.#queue.isEmpty) this.bell.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {
@@ -331,7 +331,7 @@ export class Allocator implements ControlLoop {
     const { clock } = this.#modules;
     this.#timer = clock.after(Math.max(0, dueMs - clock.monotonic()), () => {
       this.#timer = undefined;
-      this.bell.ring();
+      this.bell.notify();
     });
   }
 

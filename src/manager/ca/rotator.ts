@@ -29,7 +29,7 @@ export class RootRotator implements ControlLoop {
   }
 
   onChanges(): void {
-    this.bell.ring();
+    this.bell.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {

@@ -179,7 +179,7 @@ export class Dispatcher {
   /** The swarm's format level rose: nodes whose description was cut are written again. */
   #noteLevel(): void {
     for (const nodeId of this.#rows.heldBack()) this.#toStore.add(nodeId);
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   /** Nine changes in ten are statuses, and the agent knows those already. */
@@ -219,7 +219,7 @@ export class Dispatcher {
     // All writes have ended before the next round begins, even if one failed.
     const ends = await Promise.allSettled([this.#storeNodes(signal), this.#reports.store(), this.#orphan()]);
     for (const end of ends) if (end.status === "rejected") throw end.reason;
-    if (this.#toStore.size > 0 || this.#gone.size > 0 || !this.#reports.isEmpty) this.#bell.ring();
+    if (this.#toStore.size > 0 || this.#gone.size > 0 || !this.#reports.isEmpty) this.#bell.notify();
   }
 
   async #storeNodes(signal: AbortSignal): Promise<void> {
@@ -279,7 +279,7 @@ export class Dispatcher {
       if (this.#liveness.isLost(nodeId)) this.#sessions.endLost(nodeId);
       if (!this.#rows.isStale(this.#modules.store, nodeId)) continue;
       this.#toStore.add(nodeId);
-      this.#bell.ring();
+      this.#bell.notify();
     }
     return Math.min(pulseMs, nextMs - nowMs);
   }
@@ -289,7 +289,7 @@ export class Dispatcher {
     for (;;) {
       const goneForGood = withOrphans(store, clock.now(), (nodeId) => this.#gone.add(nodeId));
       await store.turns.run(goneForGood, signal);
-      if (this.#gone.size > 0) this.#bell.ring();
+      if (this.#gone.size > 0) this.#bell.notify();
       await sleep(clock, orphanPeriodMs, signal);
     }
   }

@@ -103,8 +103,8 @@ export class Session implements Speaker {
   /** The messages for the agent, until the session ends. Throws the reason if that is a failure. */
   async *messages(signal: AbortSignal): AsyncGenerator<ManagerMessage, void, void> {
     if (!this.#end) yield { message: this.#welcome() };
-    const ring = (): void => this.#bell.ring();
-    signal.addEventListener("abort", ring, { once: true });
+    const notify = (): void => this.#bell.notify();
+    signal.addEventListener("abort", notify, { once: true });
     for (;;) {
       if (this.#end) break;
       signal.throwIfAborted();
@@ -112,7 +112,7 @@ export class Session implements Speaker {
       if (message) yield { message };
       else await this.#bell.next();
     }
-    signal.removeEventListener("abort", ring);
+    signal.removeEventListener("abort", notify);
     if (this.#end.kind === "refused") yield { message: { $case: "refusal", value: this.#end.refusal } };
     if (this.#end.kind === "failed") throw this.#end.error;
   }
@@ -120,11 +120,11 @@ export class Session implements Speaker {
   /** Called by `pace` when it is this session's turn. */
   maySpeak(): void {
     this.#isSpeaking = true;
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   mayAnswer(): void {
-    if (this.#beat.heard !== this.#beat.answered) this.#bell.ring();
+    if (this.#beat.heard !== this.#beat.answered) this.#bell.notify();
   }
 
   /** A report came. False: the agent has more reports under way than allowed. */
@@ -137,7 +137,7 @@ export class Session implements Speaker {
   acknowledge(number: number): void {
     this.#reports.waiting -= 1;
     this.#reports.stored = Math.max(this.#reports.stored, number);
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   /** Something in the task that its agent must know may have changed. */
@@ -150,20 +150,20 @@ export class Session implements Speaker {
         ),
       );
     }
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   /** Something of these overlay networks may have changed. */
   touchNetworks(networkIds: Iterable<string>): void {
     let isNews = false;
     for (const id of networkIds) if (this.#networks.touch(id)) isNews = true;
-    if (isNews) this.#bell.ring();
+    if (isNews) this.#bell.notify();
   }
 
   /** Asks the agent to answer once its kernel has the current rows of its networks. */
   askNetworks(round: number): void {
     this.#networks.ask(round);
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   networksDone(number: number): void {
@@ -182,25 +182,25 @@ export class Session implements Speaker {
   /** The refusals for the node's plain containers may have changed. */
   touchAttachments(): void {
     this.#isAttachmentsTouched = true;
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   touchState(): void {
     this.#isStateTouched = true;
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   /** The node's log requests changed. */
   touchLogs(): void {
     this.#isLogsTouched = true;
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   /** False: the agent will not get the request. */
   request(message: ManagerSays): boolean {
     if (this.isOver || this.#requests.length >= requestsMax) return false;
     this.#requests.push(message);
-    this.#bell.ring();
+    this.#bell.notify();
     return true;
   }
 
@@ -221,7 +221,7 @@ export class Session implements Speaker {
   #finish(end: End): void {
     this.#end ??= end;
     this.#context.pace.leave(this);
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   #welcome(): ManagerSays {

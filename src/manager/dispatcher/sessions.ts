@@ -237,7 +237,7 @@ export class Sessions {
       case "statuses": {
         const isHonest = session.reported() && this.#modules.reports.add(session, message.value);
         if (!isHonest) session.fail(new SwarmError("ResourceExhausted", "too many task statuses at once"));
-        return this.#modules.bell.ring();
+        return this.#modules.bell.notify();
       }
       case "description":
         return this.#store(session, { description: message.value });

@@ -148,13 +148,13 @@ export class Relay implements ExecHandle {
       case "started":
         this.#phase = "running";
         this.#late.cancel();
-        return this.#started.ring();
+        return this.#started.notify();
       case "stdout":
       case "stderr":
         return this.#output.push(report);
       case "inputTaken":
         this.#isInputUnderWay = false;
-        return this.#inputTaken.ring();
+        return this.#inputTaken.notify();
       case "exitCode":
         this.#output.push(report);
         return this.#end({ exitCode: report.value });
@@ -202,8 +202,8 @@ export class Relay implements ExecHandle {
     this.#late.cancel();
     this.#orders.end();
     this.#output.end(this.#failure);
-    this.#started.ring();
-    this.#inputTaken.ring();
+    this.#started.notify();
+    this.#inputTaken.notify();
     this.#modules.ended();
   }
 }

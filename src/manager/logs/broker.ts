@@ -76,7 +76,7 @@ export class LogBroker {
     this.#count.set(this.#subscriptions.size);
     signal.addEventListener("abort", () => subscription.end(), { once: true });
     subscription.begin();
-    this.#begun.ring();
+    this.#begun.notify();
     return subscription.parts(signal);
   }
 
@@ -176,7 +176,7 @@ export class LogBroker {
     for (const subscription of this.#subscriptions.values()) {
       if (task && subscription.concerns(task)) this.#toLookAt.add(subscription);
     }
-    if (this.#toLookAt.size > 0) this.#bell.ring();
+    if (this.#toLookAt.size > 0) this.#bell.notify();
   }
 
   /** Updates one subscription per turn, because a service may have many tasks. */

@@ -73,7 +73,7 @@ export class RoleManager {
 
   #note(changes: readonly RowChange[]): void {
     const isOfManagers = (row: unknown): boolean => row !== undefined && mayManage(row as Node);
-    if (changes.some(({ row, previous }) => isOfManagers(row) || isOfManagers(previous))) this.#bell.ring();
+    if (changes.some(({ row, previous }) => isOfManagers(row) || isOfManagers(previous))) this.#bell.notify();
   }
 
   async #work(signal: AbortSignal): Promise<void> {
@@ -166,7 +166,7 @@ export class RoleManager {
       this.#waiting.isTold = true;
       log.warn("raft membership change is waiting", { raftId, reason });
     }
-    this.#poll = clock.after(pollMs, () => this.#bell.ring());
+    this.#poll = clock.after(pollMs, () => this.#bell.notify());
   }
 }
 

@@ -67,7 +67,7 @@ export class Mover implements ControlLoop, VolumeMoves {
   constructor(modules: MoverModules) {
     this.#modules = modules;
     this.#writes = new Writes(modules);
-    this.#holds = new Holds(modules, () => this.bell.ring());
+    this.#holds = new Holds(modules, () => this.bell.notify());
     this.#ended = modules.metrics.counter("skep_volume_moves_total", "Moves of volumes that ended.", ["result"]);
   }
 
@@ -128,7 +128,7 @@ export class Mover implements ControlLoop, VolumeMoves {
       }
     }
     this.#isScanDue ||= concernsAll;
-    if (this.#hasWork && changes.some(({ table, previous }) => table !== "task" || !previous)) this.bell.ring();
+    if (this.#hasWork && changes.some(({ table, previous }) => table !== "task" || !previous)) this.bell.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {
@@ -144,7 +144,7 @@ export class Mover implements ControlLoop, VolumeMoves {
     if (!this.#hasWork) return;
     this.#recheck ??= clock.after(recheckMs, () => {
       this.#recheck = undefined;
-      this.bell.ring();
+      this.bell.notify();
     });
   }
 

@@ -65,7 +65,7 @@ export class Orchestrator implements ControlLoop {
     this.#changeFilter.enqueue(this.#queue, changes);
     this.#stopWaits.note(changes);
     this.#caches.catchUp();
-    if (!this.#queue.isEmpty) this.bell.ring();
+    if (!this.#queue.isEmpty) this.bell.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {
@@ -104,7 +104,7 @@ export class Orchestrator implements ControlLoop {
     const fire = (): void => {
       this.#timers.delete(key);
       act();
-      this.bell.ring();
+      this.bell.notify();
     };
     this.#timers.set(key, this.#modules.clock.after(Math.min(afterMs, timerMaxMs), fire));
   }

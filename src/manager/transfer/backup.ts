@@ -122,7 +122,7 @@ export class Backup {
         await send(bytes);
       }
       progress("sending", doneBytes, doneBytes);
-      read.ring();
+      read.notify();
     };
     pass().catch((error: unknown) => pipes.fail(error));
     await jobs

@@ -30,13 +30,13 @@ export async function* eventsOf(
     },
     send: (bytes) => {
       waiting = bytes;
-      news.ring();
+      news.notify();
       return taken.wait(life.signal);
     },
   });
   const end = (): void => {
     isOver = true;
-    news.ring();
+    news.notify();
   };
   result.then(end, end);
   try {
@@ -48,7 +48,7 @@ export async function* eventsOf(
       if (waiting === undefined) continue;
       yield { $case: "bytes", value: waiting };
       waiting = undefined;
-      taken.ring();
+      taken.notify();
     }
     yield { $case: "progress", value: progress };
     yield { $case: "result", value: await result };

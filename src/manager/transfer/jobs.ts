@@ -96,7 +96,7 @@ export class TransferJobs {
     if (job?.nodeId !== nodeId) return;
     job.unanswered = 0;
     job.outcome ??= outcome;
-    if (outcome) job.ended.ring();
+    if (outcome) job.ended.notify();
   }
 
   /** Serves the pipe that a node opens for a job (T3). */

@@ -41,7 +41,7 @@ export class Pipes {
       attach: (bytes) => {
         if (source !== undefined) throw new SwarmError("FailedPrecondition", "the node lost its part of the transfer");
         source = bytes;
-        attached.ring();
+        attached.notify();
         return this.#guarded(toNode(), () => {});
       },
     };

@@ -29,19 +29,19 @@ export class Upload {
     if (this.#piece !== undefined || this.#isEnded || fresh.length === 0) return this.#length;
     this.#piece = fresh;
     this.#length += fresh.length;
-    this.#arrived.ring();
+    this.#arrived.notify();
     return this.#length;
   }
 
   end(length: number): void {
     if (length !== this.#length) throw this.#misplaced(length);
     this.#isEnded = true;
-    this.#arrived.ring();
+    this.#arrived.notify();
   }
 
   /** Lets a waiting request return. */
   close(): void {
-    this.#room.ring();
+    this.#room.notify();
   }
 
   async *read(onRead: (length: number) => void, signal: AbortSignal): Bytes {
@@ -53,7 +53,7 @@ export class Upload {
         continue;
       }
       this.#piece = undefined;
-      this.#room.ring();
+      this.#room.notify();
       onRead(this.#length);
       yield piece;
     }

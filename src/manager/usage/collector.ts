@@ -49,7 +49,7 @@ export class UsageCollector {
   report(nodeId: string, { tasks, periodMs }: UsageReport): void {
     const validUntilMs = this.#modules.clock.monotonic() + periodsValid * periodMs;
     this.#reports.set(nodeId, { tasks: tasks.slice(0, usageTasksMax), validUntilMs });
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   /** Counts only the tasks that match the filter. */

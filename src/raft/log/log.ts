@@ -48,8 +48,8 @@ export class RaftLog {
     this.#options = options;
     this.#modules = modules;
     const texts = {
-      began: "preallocating a raft log segment failed",
-      over: "preallocating raft log segments recovered",
+      failureMessage: "preallocating a raft log segment failed",
+      recoveryMessage: "preallocating raft log segments recovered",
     };
     this.#noSegment = new ProblemLog(texts, modules.log);
   }
@@ -168,9 +168,9 @@ export class RaftLog {
       .then(
         (segment) => {
           this.#segments.push(segment);
-          this.#noSegment.over();
+          this.#noSegment.recovered();
         },
-        (error: unknown) => this.#noSegment.happened({ error: messageOf(error) }),
+        (error: unknown) => this.#noSegment.failed({ error: messageOf(error) }),
       )
       .finally(() => {
         this.#preparing = undefined;

@@ -60,9 +60,9 @@ export async function serveStream<In, Out>(
 export async function* readAll<T>(stream: Readable, signal: AbortSignal): AsyncGenerator<T, void, void> {
   // Adding and removing listeners for each message would cost more than the message.
   const wake = new Wake();
-  const ring = (): void => wake.ring();
-  for (const event of readEvents) stream.on(event, ring);
-  const unlisten = onAbort(signal, ring);
+  const notify = (): void => wake.notify();
+  for (const event of readEvents) stream.on(event, notify);
+  const unlisten = onAbort(signal, notify);
   try {
     for (;;) {
       signal.throwIfAborted();
@@ -73,7 +73,7 @@ export async function* readAll<T>(stream: Readable, signal: AbortSignal): AsyncG
       else await wake.next();
     }
   } finally {
-    for (const event of readEvents) stream.off(event, ring);
+    for (const event of readEvents) stream.off(event, notify);
     unlisten();
   }
 }

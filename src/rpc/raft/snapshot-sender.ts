@@ -82,7 +82,7 @@ class Connection {
     const stream: Stream = client.snapshot(new Metadata());
     const end = (reason: unknown): void => {
       this.#over.abort(reason);
-      this.#wake.ring();
+      this.#wake.notify();
     };
     const unlisten = onAbort(signal, end);
     stream.on("error", (error: ServiceError) => end(dialError(error, addr)));
@@ -136,7 +136,7 @@ class Connection {
       if (isTaken) return;
       this.#source.confirm(pieces);
       this.#progressed();
-      this.#wake.ring();
+      this.#wake.notify();
     }
     throw this.#breakOff("the other side ended the transfer");
   }
@@ -150,7 +150,7 @@ class Connection {
   /** Ends everything that still runs. The first reason is the one that counts. */
   #breakOff(reason: string): Error {
     this.#over.abort(new SwarmError("Unavailable", reason));
-    this.#wake.ring();
+    this.#wake.notify();
     return this.#over.signal.reason as Error;
   }
 }

@@ -49,7 +49,7 @@ async function sendAll(
   let underWay = 0;
   stream.on("data", () => {
     underWay -= 1;
-    answered.ring();
+    answered.notify();
   });
   const iterator = batches[Symbol.asyncIterator]();
   try {

@@ -125,7 +125,7 @@ class Pipe {
         return this.#pieces.end();
       case kinds.taken:
         this.#sentBytes = Math.max(0, this.#sentBytes - pieceBytesMax);
-        return this.#heard.ring();
+        return this.#heard.notify();
       default:
         this.#line.destroy(new Error(`a message of kind ${bytes[0]} is unknown to this version`));
     }
@@ -134,7 +134,7 @@ class Pipe {
   ended(error: SwarmError | undefined): void {
     this.#failure = error ?? new SwarmError("Unavailable", "the other side closed the connection");
     this.#pieces.end(this.#failure);
-    this.#heard.ring();
+    this.#heard.notify();
   }
 
   #say(kind: number): void {

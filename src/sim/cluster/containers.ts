@@ -53,7 +53,7 @@ function containersOn(host: SimHost): readonly SimContainer[] {
   const bridges = new Map(host.engine.localNetworks.map(({ id, config }) => [id, vniOf(config)]));
   const down = downAddresses.get(host) ?? new Set();
   downAddresses.set(host, down);
-  return host.engine.machines.flatMap((machine) => {
+  return host.engine.containers.flatMap((machine) => {
     const labels = machine.config.Labels;
     const taskId = labels[taskLabel];
     if (taskId === undefined) return [];

@@ -342,7 +342,7 @@ export class SimHost {
   }
 
   #killContainers(): void {
-    for (const { id, phase } of this.engine.machines) if (phase.kind === "running") this.engine.killProcess(id);
+    for (const { id, phase } of this.engine.containers) if (phase.kind === "running") this.engine.killProcess(id);
   }
 
   #makeWorker(program: SimProgram): Worker {

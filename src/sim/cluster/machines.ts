@@ -234,5 +234,5 @@ export class Machines {
 
 /** Containers by the name of their task. */
 function shown(host: SimHost, what: string): string {
-  return host.engine.machines.find(({ id }) => id === what)?.name ?? what;
+  return host.engine.containers.find(({ id }) => id === what)?.name ?? what;
 }

@@ -76,8 +76,8 @@ export class LogReadings {
     const { signal } = running.life;
     const texts = {
       level: "info",
-      began: "sending logs to the manager failed",
-      over: "sending logs to the manager recovered",
+      failureMessage: "sending logs to the manager failed",
+      recoveryMessage: "sending logs to the manager recovered",
     } as const;
     const trouble = new ProblemLog(texts, log);
     while (!signal.aborted) {
@@ -86,10 +86,10 @@ export class LogReadings {
         const own = { labels: this.#labels, readers: this.#readers };
         const reading = new Reading(running.subscription, { ...this.#modules, ...own });
         await publish(reading.batches(attempt.signal), attempt.signal);
-        return trouble.over();
+        return trouble.recovered();
       } catch (error) {
         if (signal.aborted) return;
-        trouble.happened({ error: messageOf(error), retryMs });
+        trouble.failed({ error: messageOf(error), retryMs });
       } finally {
         attempt.abort(new Error("the log stream has ended"));
       }

@@ -96,8 +96,8 @@ export class Names {
     this.#modules = modules;
     this.#shadowing = new Shadowing(modules);
     const texts = {
-      began: "names of overlay networks are not served",
-      over: "names of overlay networks are served again",
+      failureMessage: "names of overlay networks are not served",
+      recoveryMessage: "names of overlay networks are served again",
     };
     this.#trouble = new ProblemLog(texts, modules.log);
     const help = "DNS queries of containers, by what became of them.";
@@ -106,7 +106,7 @@ export class Names {
 
   /** The rows or the containers have changed. */
   changed(): void {
-    this.#wake.ring();
+    this.#wake.notify();
     this.#shadowing.rowsChanged();
   }
 
@@ -122,7 +122,7 @@ export class Names {
       };
       const timer = clock.after(currentMs, done);
       this.#waiting.add(done);
-      this.#wake.ring();
+      this.#wake.notify();
     });
   }
 
@@ -169,7 +169,7 @@ export class Names {
   /** Sends one update after the other. Resolves when the node has no networks left. */
   async #feed(host: NameHost, signal: AbortSignal): Promise<void> {
     const { networks, bridges, clock } = this.#modules;
-    const link = await host.connect(() => this.#wake.ring(), signal);
+    const link = await host.connect(() => this.#wake.notify(), signal);
     const feed = new ZoneFeed();
     try {
       for (;;) {
@@ -224,7 +224,7 @@ export class Names {
   #setError(error: string | undefined): void {
     this.#error = error;
     this.#modules.warnings.set("names", error === undefined ? [] : [`names are not served: ${error}`]);
-    if (error === undefined) this.#trouble.over();
-    else this.#trouble.happened({ error });
+    if (error === undefined) this.#trouble.recovered();
+    else this.#trouble.failed({ error });
   }
 }

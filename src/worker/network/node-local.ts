@@ -34,7 +34,7 @@ export class NodeLocalNetworks {
     const create = async (): Promise<void> => {
       const present = new Set((await this.#removeUnused(signal)).map(swarmIdOf));
       this.#mayHaveAny = true;
-      this.#wake.ring();
+      this.#wake.notify();
       for (const network of networks) {
         if (!present.has(network.id)) await this.#modules.engine.createNetwork(networkConfig(network), signal);
       }

@@ -37,7 +37,7 @@ export class PortListeners {
   }
 
   rowsChanged(): void {
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** Runs until the signal is aborted, and then closes all sockets. */

@@ -81,7 +81,10 @@ export class Reconciler {
     this.#changeOver = new ChangeOver(modules, this.bridges);
     this.progress = new Progress(modules.clock);
     this.#tables = new KernelTables({ ...modules, faultChanged: () => this.#warn() });
-    const texts = { began: "cannot update overlay networks", over: "overlay networks are up to date again" };
+    const texts = {
+      failureMessage: "cannot update overlay networks",
+      recoveryMessage: "overlay networks are up to date again",
+    };
     this.#failureLog = new ProblemLog(texts, modules.log);
   }
 
@@ -89,7 +92,7 @@ export class Reconciler {
   schedule(isUrgent = false): void {
     this.progress.nextGeneration();
     this.#isUrgent ||= isUrgent;
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** Starts a sweep, because another program may have changed something. */
@@ -134,7 +137,7 @@ export class Reconciler {
     };
     const onReload = (): void => {
       this.#tables.invalidate();
-      this.#wake.ring();
+      this.#wake.notify();
       monitor?.reloaded();
     };
     const call = this.#modules.kernel?.call?.bind(this.#modules.kernel);
@@ -173,11 +176,11 @@ export class Reconciler {
   async #tryRound(signal: AbortSignal): Promise<boolean> {
     try {
       const isDone = await this.#queueRound(signal);
-      this.#failureLog.over();
+      this.#failureLog.recovered();
       return isDone && !this.#tables.hasFailed;
     } catch (error) {
       signal.throwIfAborted();
-      this.#failureLog.happened({ error: messageOf(error) });
+      this.#failureLog.failed({ error: messageOf(error) });
       return false;
     } finally {
       this.#warn();
@@ -251,7 +254,7 @@ export class Reconciler {
     let isOver = false;
     void work.then(() => {
       isOver = true;
-      wake.ring();
+      wake.notify();
     });
     for (let generation = this.progress.reached("programmed"); ; ) {
       await wake.waitAtMost(this.#modules.clock, engineMs, signal);

@@ -38,7 +38,7 @@ export class TaskPayloads {
   take(delivered: Given): void {
     const own = payloadUses(this.#task.spec?.container).flatMap(({ id }) => delivered.get(id) ?? []);
     this.#given = new Map(own.map((payload) => [payload.id, payload]));
-    this.#arrival.ring();
+    this.#arrival.notify();
   }
 
   /** Writes the files, and returns the container with them. */

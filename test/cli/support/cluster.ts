@@ -27,7 +27,7 @@ export function commandLineOf(cluster: SimCluster, { isOlderLeader = false } = {
     const world: World = {
       ...fake,
       openFile: (path) => {
-        opened.ring();
+        opened.notify();
         return fake.openFile(path);
       },
       now: () => clock.now(),

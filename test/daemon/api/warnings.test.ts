@@ -15,7 +15,7 @@ test("the warning says that containers run only when the engine runs them", asyn
   await bench.until(TaskState.RUNNING, "t1", "t2");
   expect(await said(bench)).toBe("Its containers keep running.");
   await bench.end();
-  for (const { id } of bench.engine.machines) bench.engine.killProcess(id);
+  for (const { id } of bench.engine.containers) bench.engine.killProcess(id);
   const { clock, engine, state } = bench;
   const rebooted = await Bench.start({ clock, engine, state, tasks: { bootId: "boot2" } });
   expect(await said(rebooted)).toBe("It runs 0 of 2 tasks: web.1 starts again soon, web.2 starts again soon.");

@@ -161,9 +161,9 @@ describe("a manager's keys", () => {
   test("are deleted when the node is demoted, and its identity is stored unencrypted", async () => {
     const disk = new SimDisk();
     await settled(disk, [k1]);
-    const ring = await KeyRing.open(k1.key, modulesOn(disk));
-    await ring.giveUp(() => storePems(disk, pems, ring));
-    expect(ring.keys).toBeUndefined();
+    const keyRing = await KeyRing.open(k1.key, modulesOn(disk));
+    await keyRing.giveUp(() => storePems(disk, pems, keyRing));
+    expect(keyRing.keys).toBeUndefined();
     expect(await loadPems(disk)).toEqual(pems);
   });
 

@@ -12,7 +12,7 @@ const locks = { key: Buffer.from(unlockKey), version: 5 };
 const opens = { key: Buffer.alloc(0), version: 6 };
 
 interface Life {
-  readonly ring: KeyRing;
+  readonly keyRing: KeyRing;
   readonly machine: Lines;
   readonly clock: VirtualClock;
   propose(line: string): Promise<void>;
@@ -22,8 +22,8 @@ interface Life {
 /** One life of a member whose log is sealed with the keys on this disk. */
 async function live(disk: Disk, isFirst: boolean, clock = new VirtualClock()): Promise<Life> {
   const modules = { disk, random: new SeededRandom(isFirst ? 1 : 2) };
-  const ring = await KeyRing.open(unlockKey, modules);
-  if (isFirst) await ring.create(undefined);
+  const keyRing = await KeyRing.open(unlockKey, modules);
+  if (isFirst) await keyRing.create(undefined);
   const machine = new Lines();
   const member = new RaftMember(
     { id: 7, folder: "raft", bootstrap: isFirst, segmentBytes: 4_096, snapshotEntries: 8, trailingEntries: 2 },
@@ -34,17 +34,17 @@ async function live(disk: Disk, isFirst: boolean, clock = new VirtualClock()): P
       log: silentLog,
       metrics: silentMetrics,
       stateMachine: machine,
-      sealer: ring.managerKeys.newSealer(),
+      sealer: keyRing.managerKeys.newSealer(),
       nextTurn: (fn: () => void) => void clock.after(0, fn),
     },
   );
   let term = 0;
   member.onLeadership((change) => (term = change.leading ? change.term : 0));
   await clock.finish(member.start(), 60_000, "the start");
-  await ring.managerKeys.forgetUnused();
+  await keyRing.managerKeys.forgetUnused();
   await clock.runUntil(() => term > 0, 10_000, "leadership");
   return {
-    ring,
+    keyRing,
     machine,
     clock,
     propose: (line) => clock.finish(member.propose(Buffer.from(line), term), 10_000, line),
@@ -59,12 +59,12 @@ test("a log stays readable through any number of key changes, and unused data ke
   for (let round = 1; round <= 12; round += 1) {
     const life = await live(disk, round === 1);
     expect(life.machine.lines).toEqual(said);
-    counts.push(life.ring.managerKeys.dataKeys.length);
+    counts.push(life.keyRing.managerKeys.dataKeys.length);
     for (const line of [1, 2, 3].map((each) => `${round}.${each}`)) {
       await life.propose(line);
       said.push(line);
       const version = 10 * round + said.length;
-      await life.ring.managerKeys.follow({ key: Buffer.from(said.length % 2 ? unlockKey : []), version });
+      await life.keyRing.managerKeys.follow({ key: Buffer.from(said.length % 2 ? unlockKey : []), version });
     }
     await life.stop();
   }
@@ -84,7 +84,7 @@ test.each(cases)(
       const said = ["before"];
       const first = await clock.finish(live(disk.mount(), true, clock), 60_000, "the first life");
       await first.propose("before");
-      if (row === opens) await first.ring.managerKeys.follow(locks);
+      if (row === opens) await first.keyRing.managerKeys.follow(locks);
       // The keys' file takes longer than the log, so entries are acknowledged in between.
       Object.assign(disk.delayMs, { rename: 20, sync: 1 });
       disk.crashAfter(at);
@@ -104,7 +104,7 @@ async function changing(life: Life, row: typeof locks, said: string[]): Promise<
     await life.propose(line);
     said.push(line);
   };
-  const followed = life.ring.managerKeys.follow(row);
+  const followed = life.keyRing.managerKeys.follow(row);
   const attempts = Promise.allSettled([followed, say("meanwhile")]);
   const both = await life.clock.finish(attempts, 10_000, "the change");
   if (both.some(({ status }) => status === "rejected")) return false;

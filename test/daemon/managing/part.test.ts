@@ -38,7 +38,7 @@ test("a manager that failed twice waits for its disk, and logs that once", async
       info: (line: string) => void lines.push(line),
     },
     disk: { replaceFile: () => Promise.reject(full), remove: async () => void (trials += 1) },
-    ring: {
+    keyRing: {
       get managerKeys(): never {
         starts += 1;
         throw full;

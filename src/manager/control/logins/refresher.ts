@@ -36,7 +36,7 @@ export class LoginRefresher implements ControlLoop {
   }
 
   onChanges(): void {
-    this.bell.ring();
+    this.bell.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {
@@ -53,7 +53,7 @@ export class LoginRefresher implements ControlLoop {
     const due = logins.filter((login) => this.#dueMs(login) <= nowMs).slice(0, helpersAtOnce);
     if (due.length > 0) await Promise.all(due.map((login) => this.#refresh(login, signal)));
     else await this.bell.waitAtMost(clock, this.#dueMs(next) - nowMs, signal);
-    this.bell.ring();
+    this.bell.notify();
   }
 
   #dueMs({ id, refreshMs, failure }: Login): number {

@@ -53,13 +53,13 @@ export class VersionReaper implements ControlLoop {
     for (const kind of payloadKinds) await this.#reap(kind);
     if (payloadKinds.every((kind) => this.#names[kind].size === 0)) return;
     await sleep(this.#modules.clock, recheckMs, signal);
-    this.bell.ring();
+    this.bell.notify();
   }
 
   #note(kind: PayloadKind, row: Payload): void {
     if (row.number <= versionsKept) return;
     this.#names[kind].add(payloadName(row));
-    this.bell.ring();
+    this.bell.notify();
   }
 
   async #reap(kind: PayloadKind): Promise<void> {

@@ -56,7 +56,7 @@ export class Enforcer implements ControlLoop {
     for (const change of changes) {
       if (change.table === "node" && change.row && isDifferent(change.row, change.previous)) this.#nodes.add(change.id);
     }
-    if (this.#nodes.size > 0) this.bell.ring();
+    if (this.#nodes.size > 0) this.bell.notify();
   }
 
   /** Takes some nodes per transaction: one node has far fewer tasks than a transaction may change. */

@@ -78,7 +78,7 @@ export class Reaper implements ControlLoop {
       if (change.row === undefined) this.#services.add(change.previous?.serviceId ?? "");
       else if (change.previous === undefined || endsNow(change.row, change.previous)) this.#noteTask(change.row);
     }
-    if (this.#tasks.size + this.#slots.size > 0) this.bell.ring();
+    if (this.#tasks.size + this.#slots.size > 0) this.bell.notify();
     if (this.#services.size > 0) this.#lookAtRevisionsLater();
   }
 
@@ -109,7 +109,7 @@ export class Reaper implements ControlLoop {
   #lookAtRevisionsLater(): void {
     this.#revisionsDue ??= this.#modules.clock.after(revisionsAfterMs, () => {
       this.#revisionsDue = undefined;
-      this.bell.ring();
+      this.bell.notify();
     });
   }
 

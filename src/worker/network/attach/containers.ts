@@ -77,7 +77,7 @@ export class AttachedContainers {
     for (const [at, { id }] of found.entries()) if (publishers[at]) this.#publishers.set(id, publishers[at]);
     for (const container of ours) if (container.endpoints.length > 0) this.#byId.set(container.id, container);
     this.#isKnown ||= idOrName === undefined;
-    if (!this.#isEmpty) this.#hasAny.ring();
+    if (!this.#isEmpty) this.#hasAny.notify();
     changed();
     return found;
   }
@@ -100,7 +100,7 @@ export class AttachedContainers {
     const { engine } = this.#modules;
     if (!engine.createdNetworks) return;
     const onCreated = (): void => {
-      if (this.#byId.size > 0) this.#isDue.ring();
+      if (this.#byId.size > 0) this.#isDue.notify();
     };
     await watchNetworks(this.#modules, () => engine.createdNetworks?.(signal) ?? [], onCreated, signal);
   }

@@ -39,7 +39,7 @@ export class Shadowing {
   }
 
   rowsChanged(): void {
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** The resolv.conf to mount into a new task. Undefined: it needs none, or its spec mounts a file there. */

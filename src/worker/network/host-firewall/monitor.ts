@@ -41,7 +41,7 @@ export class FirewallMonitor {
   /** Another program deleted rules. */
   reloaded(): void {
     this.#adaptations = adaptationsMax;
-    this.#wake.ring();
+    this.#wake.notify();
   }
 
   /** Runs until the signal is aborted. */
