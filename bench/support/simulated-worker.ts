@@ -6,7 +6,7 @@ import type { Assignments } from "../../src/gen/skep/v1/dispatcher.js";
 import { type NodeDescription, OverlayAbility, TaskState } from "../../src/gen/skep/v1/objects.js";
 import { Agent } from "../../src/worker/agent.js";
 import { describeNode } from "../../src/worker/description.js";
-import { LogReadings } from "../../src/worker/logs/index.js";
+import { LogReaders } from "../../src/worker/logs/index.js";
 import { Reporter } from "../../src/worker/reporter.js";
 import type { WorkerModules, WorkerOptions } from "../../src/worker/worker.js";
 
@@ -26,7 +26,7 @@ export class SimulatedWorker {
     this.#agent = new Agent(options, {
       ...modules,
       reporter: this.#reporter,
-      logs: new LogReadings(options, modules),
+      logs: new LogReaders(options, modules),
       held: () => [...this.#versions].map(([id, version]) => ({ id, version })),
       describe: () => this.#description,
       engineHealth: () => ({ silentFor: undefined, error: "" }),

@@ -39,10 +39,11 @@ export function listenAddress(address: string, interfaces: Interfaces): string {
  */
 export function advertiseAddress(text: string, listenAddr: string, interfaces: Interfaces): string {
   const listen = splitHostPort(listenAddr, defaultPort) ?? { host: "", port: defaultPort };
-  if (text === "") return joinAddress(isZero(listen.host) ? onlyAddress(interfaces) : listen.host, listen.port);
+  if (text === "")
+    return joinAddress(isUnspecifiedAddress(listen.host) ? soleAddress(interfaces) : listen.host, listen.port);
   const given = splitHostPort(text, listen.port);
   const resolved = given && given.port > 0 ? resolve(given.host, interfaces) : undefined;
-  if (given === undefined || resolved === undefined || isZero(resolved)) {
+  if (given === undefined || resolved === undefined || isUnspecifiedAddress(resolved)) {
     throw new SwarmError("InvalidArgument", badAdvertise);
   }
   return joinAddress(resolved, given.port);
@@ -52,11 +53,11 @@ export function advertiseAddress(text: string, listenAddr: string, interfaces: I
 export function dataPathAddress(text: string, interfaces: Interfaces): string {
   if (text === "") return "";
   const resolved = resolve(text, interfaces);
-  if (resolved === undefined || isZero(resolved)) throw new SwarmError("InvalidArgument", badDataPath);
+  if (resolved === undefined || isUnspecifiedAddress(resolved)) throw new SwarmError("InvalidArgument", badDataPath);
   return resolved;
 }
 
-function onlyAddress(interfaces: Interfaces): string {
+function soleAddress(interfaces: Interfaces): string {
   const outside = interfaces.filter(({ isLoopback }) => !isLoopback);
   const choices = outside.flatMap(({ name, addresses }) =>
     addresses.filter((address) => !address.startsWith("fe80:")).map((address) => ({ name, address })),
@@ -78,6 +79,6 @@ function resolve(host: string, interfaces: Interfaces): string | undefined {
   return interfaces.find(({ name }) => name === host)?.addresses[0] ?? (isAddress(host) ? host : undefined);
 }
 
-function isZero(host: string): boolean {
+function isUnspecifiedAddress(host: string): boolean {
   return host === "0.0.0.0" || /^[0:]*:[0:]*$/.test(host);
 }

@@ -3,9 +3,9 @@
 import { type Histogram, httpStatusOf, InvariantError, messageOf, SwarmError } from "../base/index.js";
 import { refuseUnsupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";
 import type { Control } from "../manager/control/index.js";
-import type { Answer, Call, Shared } from "./call.js";
+import type { Call, HandlerResult, SharedState } from "./call.js";
 import { type Caller, decodeCaller } from "./caller.js";
-import { logAction, logged } from "./changes.js";
+import { logAction, withChangeLog } from "./changes.js";
 import { describesContainers, withSwarmNetworks } from "./container-networks.js";
 import { Query } from "./decode/query.js";
 import { distributionAuth } from "./engine-logins.js";
@@ -19,37 +19,37 @@ import { NetworkAliases } from "./network-aliases.js";
 import { type Route } from "./route.js";
 import { type Destination, Router } from "./router.js";
 import { routes } from "./routes/index.js";
-import { Rows } from "./rows.js";
+import { RowJsonCache } from "./rows.js";
 import { answerAsLeader, callLeader } from "./to-leader.js";
 
 /** Time between two checks for a leader while a call waits: short compared to an election. */
-const searchMs = 5;
+const leaderSearchPollMs = 5;
 /**
  * Time between two checks for a new leader while a forwarded call waits. A lost leader usually shows up as a broken
  * connection.
  */
-const forwardedMs = 50;
+const forwardedPollMs = 50;
 
 export class Api {
-  readonly #shared: Shared;
+  readonly #shared: SharedState;
   readonly #modules: ApiModules;
   readonly #router = new Router(routes);
   readonly #events = new WeakMap<Control, SwarmEvents>();
-  readonly #seconds: Histogram;
+  readonly #requestDuration: Histogram;
   /** The headers of every answer, kept until the engine's facts change. */
   #headers: Readonly<Record<string, string>> = {};
-  #headersOf: EngineFacts | undefined;
+  #headersSource: EngineFacts | undefined;
 
   constructor(options: ApiOptions, modules: ApiModules) {
     const probe = new EngineProbe(modules);
     this.#modules = modules;
-    this.#seconds = modules.metrics.histogram(
+    this.#requestDuration = modules.metrics.histogram(
       "skep_api_request_seconds",
       "Time to handle a cluster API request, excluding the time to send the response.",
       ["method", "status"],
     );
-    const search = new LeaderWatch(searchMs, modules);
-    const forwarded = new LeaderWatch(forwardedMs, modules);
+    const search = new LeaderWatch(leaderSearchPollMs, modules);
+    const forwarded = new LeaderWatch(forwardedPollMs, modules);
     this.#shared = {
       options,
       modules,
@@ -57,10 +57,10 @@ export class Api {
       aliases: new NetworkAliases(modules),
       search,
       forwarded,
-      rows: new Rows(),
-      eventsOf: (control) => this.#eventsOf(control),
+      rows: new RowJsonCache(),
+      eventsOf: (control) => this.#eventLogFor(control),
     };
-    modules.node.onLeaderChange(() => this.#keepEvents());
+    modules.node.onLeaderChange(() => this.#startEventLog());
   }
 
   /** Who handles a request. The caller passes `engine` requests on, because it has their bytes. */
@@ -92,20 +92,20 @@ export class Api {
   headers(): Readonly<Record<string, string>> {
     const { probe, options } = this.#shared;
     const { facts } = probe;
-    if (facts !== this.#headersOf) {
-      this.#headersOf = facts;
+    if (facts !== this.#headersSource) {
+      this.#headersSource = facts;
       this.#headers = { "Api-Version": probe.advertised, "Skep-Version": options.version, ...facts.headers };
     }
     return this.#headers;
   }
 
   /** Answers a request of the cluster's API. Never rejects: a failure becomes an answer. */
-  async handle(request: ApiRequest): Promise<Answer> {
+  async handle(request: ApiRequest): Promise<HandlerResult> {
     const { clock } = this.#modules;
     const startedAt = clock.monotonic();
     const answer = await this.#answer(request);
-    const status = "passOn" in answer ? "passed" : String(answer.status);
-    this.#seconds.observe((clock.monotonic() - startedAt) / 1000, { method: request.method, status });
+    const status = "passToEngine" in answer ? "passed" : String(answer.status);
+    this.#requestDuration.observe((clock.monotonic() - startedAt) / 1000, { method: request.method, status });
     return answer;
   }
 
@@ -119,24 +119,26 @@ export class Api {
       const { call, route } = this.#route(request);
       if (route?.where !== "leader") return pageNotFound();
       const answer = await answerAsLeader(call, route);
-      return "passOn" in answer ? pageNotFound() : answer;
+      return "passToEngine" in answer ? pageNotFound() : answer;
     } catch (error) {
-      return this.#failure(request, error);
+      return this.#errorToResponse(request, error);
     }
   }
 
-  async #answer(request: ApiRequest): Promise<Answer> {
+  async #answer(request: ApiRequest): Promise<HandlerResult> {
     try {
-      this.#keepEvents();
+      this.#startEventLog();
       if (request.method === "OPTIONS") return done();
       const { call, route } = this.#route(request);
       if (route === undefined || route.where === "engine") return pageNotFound();
       if (route.where === "here")
-        return await (route.delegates ? route.handle(call) : logged(route, call, undefined, () => route.handle(call)));
+        return await (route.delegates
+          ? route.handle(call)
+          : withChangeLog(route, call, undefined, () => route.handle(call)));
       const answer = await callLeader(route.prepare ? await route.prepare(call) : call, route);
-      return route.finish === undefined || "passOn" in answer ? answer : route.finish(answer);
+      return route.finish === undefined || "passToEngine" in answer ? answer : route.finish(answer);
     } catch (error) {
-      return this.#failure(request, error);
+      return this.#errorToResponse(request, error);
     }
   }
 
@@ -147,7 +149,7 @@ export class Api {
     return { route, call: { request, version, id, query: new Query(request.query), shared: this.#shared } };
   }
 
-  #failure(request: ApiRequest, error: unknown): ApiResponse {
+  #errorToResponse(request: ApiRequest, error: unknown): ApiResponse {
     if (error instanceof VersionTooOld) {
       const body = { kind: "bytes", bytes: bytesOf(`${error.message}\n`) } as const;
       return { status: 400, headers: { "Content-Type": "text/plain; charset=utf-8" }, body };
@@ -171,13 +173,13 @@ export class Api {
   }
 
   /** Keeps events as soon as this manager's store can be read: later clients may ask for earlier events. */
-  #keepEvents(): void {
+  #startEventLog(): void {
     const { node } = this.#modules;
     const control = node.localControl() ?? node.control();
-    if (control !== undefined) this.#eventsOf(control);
+    if (control !== undefined) this.#eventLogFor(control);
   }
 
-  #eventsOf(control: Control): SwarmEvents {
+  #eventLogFor(control: Control): SwarmEvents {
     const known = this.#events.get(control);
     if (known !== undefined) return known;
     const events = new SwarmEvents({ control, clock: this.#modules.clock, log: this.#modules.log });

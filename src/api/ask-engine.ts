@@ -17,7 +17,7 @@ export async function openEngine({ version, shared }: Call, request: EngineReque
   return oldest === undefined ? { ...answer, body: once(text) } : await ask(oldest);
 }
 
-export async function askEngine(call: Call, request: EngineRequest): Promise<EngineText> {
+export async function requestEngine(call: Call, request: EngineRequest): Promise<EngineText> {
   return withText(await openEngine(call, request));
 }
 

@@ -9,12 +9,12 @@ import type { ApiRequest, ApiResponse } from "./http.js";
 import type { LeaderWatch } from "./leader-watch.js";
 import type { ApiModules, ApiOptions } from "./modules.js";
 import type { NetworkAliases } from "./network-aliases.js";
-import type { Rows } from "./rows.js";
+import type { RowJsonCache } from "./rows.js";
 
-export interface Shared {
+export interface SharedState {
   readonly options: ApiOptions;
   readonly modules: ApiModules;
-  readonly rows: Rows;
+  readonly rows: RowJsonCache;
   readonly probe: EngineProbe;
   readonly aliases: NetworkAliases;
   /** For calls that look for a leader, and `forwarded` for those that wait for a leader's answer. */
@@ -31,7 +31,7 @@ export interface Call {
   /** The text in place of `{id}` in the route's path. */
   readonly id: string;
   readonly query: Query;
-  readonly shared: Shared;
+  readonly shared: SharedState;
 }
 
 /** A call that reached the leader. */
@@ -40,12 +40,12 @@ export interface LeaderCall extends Call {
 }
 
 /** The engine answers the request. */
-export interface PassOn {
-  readonly passOn: true;
+export interface PassToEngine {
+  readonly passToEngine: true;
   /** Replaces the request's query. */
   readonly query?: string;
 }
 
-export const passOn: PassOn = { passOn: true };
+export const passToEngine: PassToEngine = { passToEngine: true };
 
-export type Answer = ApiResponse | PassOn;
+export type HandlerResult = ApiResponse | PassToEngine;

@@ -13,22 +13,22 @@ import {
   type View,
 } from "../manager/control/index.js";
 import { payloadName } from "../model/index.js";
-import type { Answer, Call, Shared } from "./call.js";
+import type { Call, HandlerResult, SharedState } from "./call.js";
 import { type Caller, callerText } from "./caller.js";
 import type { ApiResponse } from "./http.js";
 import { actions, type Declaration, type ObjectKind } from "./route.js";
 
 /** Runs a handler, and logs its success as the route declares. `view` shows the object before and after. */
-export async function logged(
+export async function withChangeLog(
   { action, object }: Declaration,
   { id: input, request, shared }: Call,
   view: View | undefined,
-  handle: () => Answer | Promise<Answer>,
-): Promise<Answer> {
+  handle: () => HandlerResult | Promise<HandlerResult>,
+): Promise<HandlerResult> {
   if (actions[action] === undefined) return handle();
   const before = view && snapshot(view, object, input);
   const answer = await handle();
-  if ("passOn" in answer || answer.status >= 400) return answer;
+  if ("passToEngine" in answer || answer.status >= 400) return answer;
   const describe = (): object => {
     const known = before?.id ?? (action === "create" ? createdId(answer) : input);
     const after = view && snapshot(view, object, known);
@@ -44,14 +44,14 @@ export function logAction(
   { action, object }: Omit<Declaration, "permission">,
   fields: object,
   caller: Caller,
-  shared: Shared,
+  shared: SharedState,
 ): void {
   const words = actions[action];
   if (words) shared.modules.log.info(`${object} ${words}`, { ...fields, ...callerFields(caller, shared) });
 }
 
 /** The client, and the node that got its request. */
-export function callerFields(caller: Caller, { modules, options }: Shared): { from: string; at: string } {
+export function callerFields(caller: Caller, { modules, options }: SharedState): { from: string; at: string } {
   const state = modules.node.state();
   const nodeId = caller.via ?? ("nodeId" in state ? state.nodeId : options.nodeName) ?? "";
   const view = (modules.node.control() ?? modules.node.localControl())?.view;
@@ -67,7 +67,7 @@ interface Snapshot {
 }
 
 /** The fields whose values are fixed words, and so no secrets. */
-const shownValues = ["Role", "Availability"];
+const loggableFields = ["Role", "Availability"];
 const changesMax = 20;
 
 /** `image`, `Availability active → drain`, `Labels.zone` */
@@ -75,7 +75,7 @@ function changesBetween(before: Snapshot, after: Snapshot): readonly string[] {
   if (before.spec && after.spec) return specChanges(before.spec, after.spec);
   const json = ({ settings = {} }: Snapshot): unknown => JSON.parse(toJson(settings));
   const all = differences(json(before), json(after)).map(({ Field, Old, New }) =>
-    shownValues.includes(Field) ? `${Field} ${String(Old)} → ${String(New)}` : Field,
+    loggableFields.includes(Field) ? `${Field} ${String(Old)} → ${String(New)}` : Field,
   );
   return all.length > changesMax ? [...all.slice(0, changesMax), "…"] : all;
 }

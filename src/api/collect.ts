@@ -9,10 +9,10 @@ const collectedBytesMax = 16 * 1024 * 1024;
 
 export async function collect(body: ApiBody): Promise<string> {
   const tooLong = () => new SwarmError("ResourceExhausted", "the answer is too large");
-  return (await readAll(chunksOf(body), collectedBytesMax, tooLong)).toString();
+  return (await readAll(bodyChunks(body), collectedBytesMax, tooLong)).toString();
 }
 
-function chunksOf(body: ApiBody): AsyncIterable<Uint8Array> | Iterable<Uint8Array> {
+function bodyChunks(body: ApiBody): AsyncIterable<Uint8Array> | Iterable<Uint8Array> {
   switch (body.kind) {
     case "bytes":
       return [body.bytes];

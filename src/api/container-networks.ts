@@ -22,7 +22,7 @@ export async function withSwarmNetworks(text: string, aliases: NetworkAliases): 
   await aliases.learn(ids);
   if (hasLongName) await aliases.refresh();
   if (!hasLongName && !ids.some((id) => aliases.get(id))) return text;
-  return `${printJson(translated(parseJson(text), aliases))}\n`;
+  return `${printJson(translateContainer(parseJson(text), aliases))}\n`;
 }
 
 /** The values of the filter `network`, and the engine's ids and names of the networks that they select. */
@@ -34,20 +34,20 @@ export async function engineNetworkFilter(values: readonly string[], aliases: Ne
   return [...values, ...selected.flatMap(({ engineId, engineName }) => [engineId, engineName ?? engineId])];
 }
 
-function translated(json: Json, aliases: NetworkAliases): Json {
-  if (Array.isArray(json)) return json.map((each: Json) => translated(each, aliases));
+function translateContainer(json: Json, aliases: NetworkAliases): Json {
+  if (Array.isArray(json)) return json.map((each: Json) => translateContainer(each, aliases));
   return mapFields(json, (name, value) => {
-    if (name === "HostConfig") return mapField(value, "NetworkMode", (mode) => shownMode(mode, aliases));
-    if (name === "NetworkSettings") return mapField(value, "Networks", (all) => shownEndpoints(all, aliases));
-    return translated(value, aliases);
+    if (name === "HostConfig") return mapField(value, "NetworkMode", (mode) => displayMode(mode, aliases));
+    if (name === "NetworkSettings") return mapField(value, "Networks", (all) => displayEndpoints(all, aliases));
+    return translateContainer(value, aliases);
   });
 }
 
-function shownMode(mode: Json, aliases: NetworkAliases): Json {
+function displayMode(mode: Json, aliases: NetworkAliases): Json {
   return typeof mode === "string" ? (aliases.get(mode)?.id ?? aliases.nameOf(mode)) : mode;
 }
 
-function shownEndpoints(endpoints: Json, aliases: NetworkAliases): Json {
+function displayEndpoints(endpoints: Json, aliases: NetworkAliases): Json {
   if (!(endpoints instanceof JsonObject)) return endpoints;
   const keys = new Set(endpoints.entries.map(([key]) => key));
   const shownId = (id: Json): Json => (typeof id === "string" ? (aliases.get(id)?.id ?? id) : id);

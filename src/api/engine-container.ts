@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../base/index.js";
 import type { Call } from "./call.js";
-import { askEngineFor, taskLabel } from "./engine-networks.js";
+import { fetchFromEngine, taskLabel } from "./engine-networks.js";
 
 export interface EngineContainer {
   readonly Name?: string;
@@ -37,7 +37,7 @@ export async function engineContainer(call: Call, idOrName: string): Promise<Eng
   const name = idOrName.replace(/^\/+/, "");
   if (name === "") return undefined;
   const path = `/containers/${encodeURIComponent(name)}/json`;
-  const asked = await askEngineFor<EngineContainer>(call, "GET", path, "", inspectMs);
+  const asked = await fetchFromEngine<EngineContainer>(call, "GET", path, "", inspectMs);
   if ("found" in asked) return asked.found;
   if (asked.refusal.status === 404) return undefined;
   throw new SwarmError("InvalidArgument", `the engine cannot inspect container ${name}: ${asked.message}`);

@@ -4,7 +4,7 @@
 import { errorMessageIn, within } from "../base/index.js";
 import { type Network, vxlanIdsOption } from "../docker/index.js";
 import { nodeLocalLabel } from "../model/index.js";
-import { askEngine } from "./ask-engine.js";
+import { requestEngine } from "./ask-engine.js";
 import type { Call } from "./call.js";
 import { type ApiResponse, errorResponse, jsonHeaders, textBody } from "./http.js";
 import { overlayIdOf, overlayLabel, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
@@ -13,34 +13,34 @@ export const taskLabel = "com.docker.swarm.task.id";
 const bridgeOption = "com.docker.network.bridge.name";
 
 /** The bound for an answer: the engine has its networks in memory. */
-const engineMs = 5_000;
+const engineTimeoutMs = 5_000;
 /** Longer, because the engine takes a fraction of a second for each network it removes. */
-const pruneMs = 60_000;
+const pruneTimeoutMs = 60_000;
 /** The bound for creating a container, or for changing a network. */
-const changeMs = 120_000;
+const changeTimeoutMs = 120_000;
 
 /** The engine's answer, or its refusal. */
-type Asked<T> = { readonly found: T } | { readonly refusal: ApiResponse; readonly message: string };
+type EngineResult<T> = { readonly found: T } | { readonly refusal: ApiResponse; readonly message: string };
 
-export function engineNetworks(call: Call, query: string): Promise<Asked<readonly Network[]>> {
-  return askEngineFor(call, "GET", "/networks", query);
+export function engineNetworks(call: Call, query: string): Promise<EngineResult<readonly Network[]>> {
+  return fetchFromEngine(call, "GET", "/networks", query);
 }
 
 /** Finds a network by any name or id that the engine accepts. */
-export function engineNetwork(call: Call, input: string, query = ""): Promise<Asked<Network>> {
-  return askEngineFor(call, "GET", `/networks/${encodeURIComponent(input)}`, query);
+export function engineNetwork(call: Call, input: string, query = ""): Promise<EngineResult<Network>> {
+  return fetchFromEngine(call, "GET", `/networks/${encodeURIComponent(input)}`, query);
 }
 
 export interface PruneReport {
   readonly NetworksDeleted: readonly string[] | null;
 }
 
-export function pruneEngine(call: Call, query: string): Promise<Asked<PruneReport>> {
-  return askEngineFor(call, "POST", "/networks/prune", query, pruneMs);
+export function pruneEngine(call: Call, query: string): Promise<EngineResult<PruneReport>> {
+  return fetchFromEngine(call, "POST", "/networks/prune", query, pruneTimeoutMs);
 }
 
 /** The engine's side of a swarm network, with its containers; undefined if this node takes no part in the network. */
-export async function bridgeOf(call: Call, networkId: string, label = overlayLabel): Promise<Network | undefined> {
+export async function findBridge(call: Call, networkId: string, label = overlayLabel): Promise<Network | undefined> {
   const filters = JSON.stringify({ label: { [`${label}=${networkId}`]: true } });
   const bridges = await engineNetworks(call, `filters=${encodeURIComponent(filters)}`);
   const [first] = "found" in bridges ? bridges.found : [];
@@ -83,19 +83,19 @@ export function asSwarmNetwork(bridge: Network): Network {
   };
 }
 
-export async function askEngineFor<T>(
+export async function fetchFromEngine<T>(
   call: Call,
   method: string,
   path: string,
   query: string,
-  limitMs = engineMs,
-): Promise<Asked<T>> {
+  limitMs = engineTimeoutMs,
+): Promise<EngineResult<T>> {
   const { clock } = call.shared.modules;
   return within(
     clock,
     limitMs,
     async (signal) => {
-      const { status, text } = await askEngine(call, { method, path, query, signal });
+      const { status, text } = await requestEngine(call, { method, path, query, signal });
       if (status === 200) return { found: JSON.parse(text) as T };
       return { refusal: errorResponse(status, errorMessageIn(text) ?? text), message: errorMessageIn(text) ?? text };
     },
@@ -105,9 +105,9 @@ export async function askEngineFor<T>(
 
 /** The engine's answer to a change. The call continues when the client leaves, because it may have had its effect. */
 export function relayToEngine(call: Call, method: string, path: string, json?: string): Promise<ApiResponse> {
-  return within(call.shared.modules.clock, changeMs, async (signal) => {
+  return within(call.shared.modules.clock, changeTimeoutMs, async (signal) => {
     const request = { method, path, query: call.request.query, signal, ...(json !== undefined && { json }) };
-    const { status, text } = await askEngine(call, request);
+    const { status, text } = await requestEngine(call, request);
     return { status, headers: text === "" ? {} : jsonHeaders, body: textBody(text) };
   });
 }

@@ -5,9 +5,9 @@ import { type ApiVersion, earlier, versionMax } from "../docker/index.js";
 import type { EngineHttp } from "./modules.js";
 
 /** An answer is cached for this long. Then the next request pings again in the background. */
-const freshMs = 5_000;
+const cacheTtlMs = 5_000;
 /** After a ping without an answer, the next one may follow this soon. */
-const againMs = 500;
+const retryMs = 500;
 /** Only the first request of a process waits for the engine, and at most this long. */
 const firstWaitMs = 1_000;
 
@@ -18,17 +18,17 @@ export interface EngineFacts {
   readonly builderVersion: string | undefined;
 }
 
-const silentHeaders = { "Docker-Experimental": "false", Ostype: "linux", Server: "Skep (linux)" } as const;
+const fallbackHeaders = { "Docker-Experimental": "false", Ostype: "linux", Server: "Skep (linux)" } as const;
 /** Until the engine has answered once, the newest version is assumed. So no field of a request is dropped. */
-const unknown: EngineFacts = { apiVersion: versionMax, headers: silentHeaders, builderVersion: undefined };
+const defaultFacts: EngineFacts = { apiVersion: versionMax, headers: fallbackHeaders, builderVersion: undefined };
 
 export class EngineProbe {
   readonly #engine: EngineHttp;
   readonly #clock: Clock;
-  #facts = unknown;
+  #facts = defaultFacts;
   /** When to ping again; undefined before the first ping. */
   #dueAt: number | undefined;
-  #asking: Promise<void> | undefined;
+  #pendingPing: Promise<void> | undefined;
 
   constructor(modules: { readonly engine: EngineHttp; readonly clock: Clock }) {
     this.#engine = modules.engine;
@@ -49,37 +49,37 @@ export class EngineProbe {
   /** Resolves once the engine was asked. Only the first caller of a process has to wait. */
   async known(): Promise<EngineFacts> {
     if (this.#dueAt === undefined) this.#refresh();
-    if (this.#asking !== undefined && this.#facts === unknown) await this.#asking;
+    if (this.#pendingPing !== undefined && this.#facts === defaultFacts) await this.#pendingPing;
     return this.facts;
   }
 
   #refresh(): void {
     const now = this.#clock.monotonic();
     const isDue = this.#dueAt === undefined || now >= this.#dueAt;
-    if (!isDue || this.#asking !== undefined) return;
-    this.#dueAt = now + freshMs;
-    this.#asking = this.#ask().finally(() => {
-      this.#asking = undefined;
+    if (!isDue || this.#pendingPing !== undefined) return;
+    this.#dueAt = now + cacheTtlMs;
+    this.#pendingPing = this.#ping().finally(() => {
+      this.#pendingPing = undefined;
     });
   }
 
   /** Never rejects. If the engine is silent, its last answer stays in use. */
-  async #ask(): Promise<void> {
+  async #ping(): Promise<void> {
     const answer = await within(this.#clock, firstWaitMs, (signal) =>
       this.#engine.fetch({ method: "HEAD", path: "/_ping", query: "", signal }),
     ).catch(() => undefined);
-    if (answer?.status === 200) this.#facts = factsOf(answer.headers);
-    else this.#dueAt = this.#clock.monotonic() + againMs;
+    if (answer?.status === 200) this.#facts = parseEngineFacts(answer.headers);
+    else this.#dueAt = this.#clock.monotonic() + retryMs;
   }
 }
 
-function factsOf(headers: Readonly<Record<string, string>>): EngineFacts {
+function parseEngineFacts(headers: Readonly<Record<string, string>>): EngineFacts {
   return {
     apiVersion: headers["api-version"] ?? versionMax,
     headers: {
-      "Docker-Experimental": headers["docker-experimental"] ?? silentHeaders["Docker-Experimental"],
-      Ostype: headers["ostype"] ?? silentHeaders.Ostype,
-      Server: headers["server"] ?? silentHeaders.Server,
+      "Docker-Experimental": headers["docker-experimental"] ?? fallbackHeaders["Docker-Experimental"],
+      Ostype: headers["ostype"] ?? fallbackHeaders.Ostype,
+      Server: headers["server"] ?? fallbackHeaders.Server,
     },
     builderVersion: headers["builder-version"],
   };

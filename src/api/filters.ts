@@ -47,7 +47,7 @@ const none = Filters.empty;
 
 /** The values of each key, whatever the keys are. */
 export function readFilters(text: string): Readonly<Record<string, readonly string[]>> {
-  return Object.fromEntries(Object.entries(parseObject(text)).map(([key, value]) => [key, valuesOf(value)]));
+  return Object.fromEntries(Object.entries(parseObject(text)).map(([key, value]) => [key, parseFilterValues(value)]));
 }
 
 function hasLabel(labels: Readonly<Record<string, string>>, wanted: string): boolean {
@@ -64,9 +64,9 @@ function parseObject(text: string): Readonly<Record<string, unknown>> {
 }
 
 /** `["v"]` or `{"v": true}`. In the second form every key counts, whatever its boolean. */
-function valuesOf(value: unknown): readonly string[] {
+function parseFilterValues(value: unknown): readonly string[] {
   if (value === null) return [];
-  const values = Array.isArray(value) ? (value as readonly unknown[]) : keysOf(value);
+  const values = Array.isArray(value) ? (value as readonly unknown[]) : objectKeys(value);
   if (values.length > valuesMax) throw invalidFilter();
   return values.map((each) => {
     if (typeof each !== "string") throw invalidFilter();
@@ -74,7 +74,7 @@ function valuesOf(value: unknown): readonly string[] {
   });
 }
 
-function keysOf(value: unknown): readonly string[] {
+function objectKeys(value: unknown): readonly string[] {
   if (typeof value !== "object" || value === null) throw invalidFilter();
   if (Object.values(value).some((each) => typeof each !== "boolean")) throw invalidFilter();
   return Object.keys(value);

@@ -15,7 +15,7 @@
  */
 
 export { Api } from "./api.js";
-export type { Answer, PassOn } from "./call.js";
+export type { HandlerResult, PassToEngine } from "./call.js";
 export type { Caller } from "./caller.js";
 export type { ApiBody, ApiRequest, ApiResponse, ForwardedRequest } from "./http.js";
 export { errorResponse, requestBytesMax } from "./http.js";

@@ -4,11 +4,11 @@ import { type Clock, Wake } from "../base/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { LeaderProxy, SwarmNode } from "./modules.js";
 
-export type Reached =
+export type LeaderTarget =
   | { readonly at: "here"; readonly control: Control }
   | { readonly at: "elsewhere"; readonly leader: LeaderProxy };
 
-export function reach(node: SwarmNode): Reached | undefined {
+export function currentLeader(node: SwarmNode): LeaderTarget | undefined {
   const control = node.control();
   if (control !== undefined) return { at: "here", control };
   const leader = node.leader();
@@ -16,7 +16,7 @@ export function reach(node: SwarmNode): Reached | undefined {
 }
 
 /** Whether both belong to the same leadership. */
-export function isSame(one: Reached, other: Reached): boolean {
+export function isSameLeader(one: LeaderTarget, other: LeaderTarget): boolean {
   if (one.at === "here") return other.at === "here" && one.control === other.control;
   return other.at === "elsewhere" && one.leader.key === other.leader.key;
 }
@@ -25,8 +25,8 @@ export class LeaderWatch {
   readonly #pollMs: number;
   readonly #clock: Clock;
   /** Each function checks once when called. */
-  readonly #waiting = new Set<() => void>();
-  #isTicking = false;
+  readonly #checks = new Set<() => void>();
+  #isPolling = false;
 
   /** `pollMs`: the time between two checks while a call waits, if the node reports no change. */
   constructor(pollMs: number, { node, clock }: { readonly node: SwarmNode; readonly clock: Clock }) {
@@ -55,22 +55,22 @@ export class LeaderWatch {
 
   /** From now on calls `check` whenever something may have changed. Returns a function that stops this. */
   subscribe(check: () => void): () => void {
-    this.#waiting.add(check);
-    if (!this.#isTicking) this.#schedule();
-    return () => this.#waiting.delete(check);
+    this.#checks.add(check);
+    if (!this.#isPolling) this.#schedule();
+    return () => this.#checks.delete(check);
   }
 
   #checkAll(): void {
-    for (const check of [...this.#waiting]) check();
+    for (const check of [...this.#checks]) check();
   }
 
   /** Goes on for one more check after the last caller has gone, because most calls end long before it. */
   #schedule(): void {
-    this.#isTicking = true;
+    this.#isPolling = true;
     this.#clock.after(this.#pollMs, () => {
       this.#checkAll();
-      if (this.#waiting.size > 0) this.#schedule();
-      else this.#isTicking = false;
+      if (this.#checks.size > 0) this.#schedule();
+      else this.#isPolling = false;
     });
   }
 }

@@ -5,7 +5,7 @@ import { SwarmError } from "../base/index.js";
 import type { Call } from "./call.js";
 import { collect } from "./collect.js";
 import { printable } from "./decode/body.js";
-import { askEngineFor, engineNetwork, relayToEngine } from "./engine-networks.js";
+import { engineNetwork, fetchFromEngine, relayToEngine } from "./engine-networks.js";
 import { type ApiResponse, textBody } from "./http.js";
 import { notInSwarm } from "./texts.js";
 
@@ -14,7 +14,7 @@ const builtIn: ReadonlySet<string> = new Set(["", "bridge", "host", "ipvlan", "m
 /** Whether the driver is neither built in nor installed with `docker plugin`. It may also be unknown. */
 export async function mayBeLegacyPlugin(call: Call, driver: string): Promise<boolean> {
   if (builtIn.has(driver)) return false;
-  const asked = await askEngineFor(call, "GET", `/plugins/${encodeURIComponent(driver)}/json`, "").catch(
+  const asked = await fetchFromEngine(call, "GET", `/plugins/${encodeURIComponent(driver)}/json`, "").catch(
     () => undefined,
   );
   return asked !== undefined && "refusal" in asked && asked.refusal.status === 404;
@@ -23,7 +23,7 @@ export async function mayBeLegacyPlugin(call: Call, driver: string): Promise<boo
 /** For a network with the scope `swarm`. */
 export async function refuseLegacyPlugin(call: Call, driver: string): Promise<void> {
   if (!(await mayBeLegacyPlugin(call, driver))) return;
-  const info = await askEngineFor<{ readonly Plugins?: { readonly Network?: string[] } }>(call, "GET", "/info", "");
+  const info = await fetchFromEngine<{ readonly Plugins?: { readonly Network?: string[] } }>(call, "GET", "/info", "");
   if ("found" in info && info.found.Plugins?.Network?.includes(driver)) throw unsupported(driver);
 }
 

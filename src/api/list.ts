@@ -29,7 +29,7 @@ function* listPieces<Row extends { readonly id: string }>(
 ): Iterable<Uint8Array> {
   let first = true;
   yield opening;
-  for (const row of inOrder(rows)) {
+  for (const row of sortedById(rows)) {
     if (!first) yield comma;
     first = false;
     yield* encode(row);
@@ -38,17 +38,17 @@ function* listPieces<Row extends { readonly id: string }>(
 }
 
 /** Sorts by id. Many rows are first divided by the start of their id, and each part is sorted when it is needed. */
-export function inOrder<Row extends { readonly id: string }>(rows: Row[]): Iterable<Row> {
-  return rows.length <= sortedAtOnceMax ? rows.sort(byId) : inDrawers(rows);
+export function sortedById<Row extends { readonly id: string }>(rows: Row[]): Iterable<Row> {
+  return rows.length <= sortedAtOnceMax ? rows.sort(byId) : inBuckets(rows);
 }
 
-function* inDrawers<Row extends { readonly id: string }>(rows: readonly Row[]): Iterable<Row> {
-  const drawers = new Map<string, Row[]>();
+function* inBuckets<Row extends { readonly id: string }>(rows: readonly Row[]): Iterable<Row> {
+  const buckets = new Map<string, Row[]>();
   for (const row of rows) {
     const start = row.id.slice(0, 2);
-    append(drawers, start, row);
+    append(buckets, start, row);
   }
-  for (const start of [...drawers.keys()].sort()) yield* (drawers.get(start) ?? []).sort(byId);
+  for (const start of [...buckets.keys()].sort()) yield* (buckets.get(start) ?? []).sort(byId);
 }
 
 function byId(one: { readonly id: string }, other: { readonly id: string }): number {

@@ -4,16 +4,16 @@
 import { SwarmError, within } from "../base/index.js";
 import type { Network } from "../docker/index.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import type { Call, Shared } from "./call.js";
+import type { Call, SharedState } from "./call.js";
 import { fetchText } from "./collect.js";
 import type { ApiRequest } from "./http.js";
 import { swarmIdOf } from "./swarm-ids.js";
 import { swarmNetwork } from "./swarm-network.js";
 
 /** The maximum number of ids for which the engine is asked: no service has so many networks. */
-const askedMax = 16;
+const lookupsMax = 16;
 /** The bound for all these calls to the engine. */
-const engineMs = 1_000;
+const engineTimeoutMs = 1_000;
 
 const predefined: ReadonlySet<unknown> = new Set(["bridge", "host", "none"]);
 const target = /"Target"\s*:\s*"([0-9a-f]{12,64})"/gi;
@@ -40,14 +40,14 @@ export async function withNetworkNames(call: Call): Promise<Call> {
 
 function targetsIn({ body }: ApiRequest, pattern: RegExp): readonly string[] {
   const found = [...Buffer.from(body).toString("latin1").matchAll(pattern)].map(([, each = ""]) => each);
-  return [...new Set(found)].slice(0, askedMax);
+  return [...new Set(found)].slice(0, lookupsMax);
 }
 
 /** A stack file with `driver: bridge` makes a network in the engine, and gives its name to the services. */
 async function refuseEngineNetworks(call: Call): Promise<void> {
   for (const asked of targetsIn(call.request, namedTarget)) {
     if (predefined.has(asked) || swarmNetwork(call, asked)) continue;
-    const { name, swarmId } = await askedOfEngine(call.shared, asked);
+    const { name, swarmId } = await lookUpInEngine(call.shared, asked);
     if (name === asked && swarmId === undefined) throw notForServices(name);
   }
 }
@@ -71,9 +71,9 @@ export function byNetworkName(spec: ServiceSpec, { headers }: ApiRequest): Servi
  * The managers' name for a network of this node's engine. Undefined if the engine does not know the id, or does not
  * answer. Networks that belong to the engine alone are refused, as in Docker.
  */
-export async function swarmNameOf(shared: Shared, id: string): Promise<string | undefined> {
+export async function swarmNameOf(shared: SharedState, id: string): Promise<string | undefined> {
   if (!/^[0-9a-f]{12,64}$/i.test(id)) return undefined;
-  const { name, swarmId } = await askedOfEngine(shared, id);
+  const { name, swarmId } = await lookUpInEngine(shared, id);
   if (swarmId !== undefined) return swarmId;
   if (name === undefined || predefined.has(name)) return name;
   throw notForServices(name);
@@ -86,14 +86,14 @@ function notForServices(name: string): SwarmError {
   );
 }
 
-interface AtEngine {
+interface EngineLookup {
   readonly name?: string;
   readonly swarmId?: string | undefined;
 }
 
-async function askedOfEngine({ modules }: Shared, id: string): Promise<AtEngine> {
+async function lookUpInEngine({ modules }: SharedState, id: string): Promise<EngineLookup> {
   try {
-    return await within(modules.clock, engineMs, async (signal) => {
+    return await within(modules.clock, engineTimeoutMs, async (signal) => {
       const { status, text } = await fetchText(modules.engine, {
         method: "GET",
         path: `/networks/${id}`,

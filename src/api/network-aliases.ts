@@ -8,9 +8,9 @@ import type { ApiModules } from "./modules.js";
 import { overlayIdOf, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
 
 /** The maximum number of engine ids that are kept. Stopped containers and past events name removed networks. */
-const keptMax = 10_000;
+const cacheSizeMax = 10_000;
 /** The bound for the engine's list. */
-const engineMs = 30_000;
+const engineTimeoutMs = 30_000;
 
 export interface NetworkAlias {
   readonly engineId: string;
@@ -27,18 +27,18 @@ type Modules = Pick<ApiModules, "engine" | "clock" | "node">;
 export class NetworkAliases {
   readonly #modules: Modules;
   /** By the engine's id. Undefined: the network belongs to the engine alone. */
-  readonly #known = new Map<string, NetworkAlias | undefined>();
+  readonly #cache = new Map<string, NetworkAlias | undefined>();
 
   constructor(modules: Modules) {
     this.#modules = modules;
   }
 
   get(engineId: string): NetworkAlias | undefined {
-    return this.#known.get(engineId);
+    return this.#cache.get(engineId);
   }
 
   get all(): readonly NetworkAlias[] {
-    return [...this.#known.values()].filter((alias) => alias !== undefined);
+    return [...this.#cache.values()].filter((alias) => alias !== undefined);
   }
 
   /** The swarm's name for a name or id of the engine. Any other text stays. */
@@ -51,32 +51,32 @@ export class NetworkAliases {
 
   /** Asks the engine only if an id is new. */
   async learn(engineIds: readonly string[]): Promise<void> {
-    if (engineIds.every((id) => this.#known.has(id))) return;
+    if (engineIds.every((id) => this.#cache.has(id))) return;
     await this.refresh();
-    for (const id of engineIds) if (!this.#known.has(id)) this.#keep(id, undefined);
+    for (const id of engineIds) if (!this.#cache.has(id)) this.#addToCache(id, undefined);
   }
 
   async refresh(): Promise<void> {
     for (const network of await this.#list()) {
       const { Id: engineId, Name: engineName } = network;
       const [id, isOverlay] = [swarmIdOf(network), overlayIdOf(network) !== undefined];
-      this.#keep(engineId, id === undefined ? undefined : { engineId, engineName, id, isOverlay });
+      this.#addToCache(engineId, id === undefined ? undefined : { engineId, engineName, id, isOverlay });
     }
     for (const [engineId, id] of this.#modules.node.attacher()?.bridges ?? []) {
-      if (!this.get(engineId)) this.#keep(engineId, { engineId, engineName: undefined, id, isOverlay: true });
+      if (!this.get(engineId)) this.#addToCache(engineId, { engineId, engineName: undefined, id, isOverlay: true });
     }
   }
 
-  #keep(engineId: string, alias: NetworkAlias | undefined): void {
-    this.#known.delete(engineId);
-    this.#known.set(engineId, alias);
-    const [oldest = ""] = this.#known.keys();
-    if (this.#known.size > keptMax) this.#known.delete(oldest);
+  #addToCache(engineId: string, alias: NetworkAlias | undefined): void {
+    this.#cache.delete(engineId);
+    this.#cache.set(engineId, alias);
+    const [oldest = ""] = this.#cache.keys();
+    if (this.#cache.size > cacheSizeMax) this.#cache.delete(oldest);
   }
 
   #list(): Promise<readonly Network[]> {
     const { clock, engine } = this.#modules;
-    return within(clock, engineMs, async (signal) => {
+    return within(clock, engineTimeoutMs, async (signal) => {
       const { status, text } = await fetchText(engine, { method: "GET", path: "/networks", query: "", signal });
       if (status !== 200) throw new SwarmError("Unavailable", `the engine answered ${status} to /networks`);
       return JSON.parse(text) as readonly Network[];

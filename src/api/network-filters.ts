@@ -16,10 +16,13 @@ export interface FilteredNetwork {
 /**
  * Whether the filters select a swarm network. Invalid values are refused by the engine, which gets the same filters.
  */
-export function isAskedFor({ id, name, driver, labels, isUsed }: FilteredNetwork, filters: Filters): boolean {
+export function matchesNetworkFilters(
+  { id, name, driver, labels, isUsed }: FilteredNetwork,
+  filters: Filters,
+): boolean {
   return (
-    filters.some("name", (value) => isPartOf(value, name)) &&
-    filters.some("id", (value) => isPartOf(value, id)) &&
+    filters.some("name", (value) => matchesPattern(value, name)) &&
+    filters.some("id", (value) => matchesPattern(value, id)) &&
     filters.some("driver", (value) => value === driver) &&
     filters.some("scope", (value) => value === "swarm") &&
     filters.some("type", (value) => value === "custom") &&
@@ -31,7 +34,7 @@ export function isAskedFor({ id, name, driver, labels, isUsed }: FilteredNetwork
 /**
  * Docker treats the value as a regular expression. Only `^` and `$` are supported here, since nothing else is in use.
  */
-function isPartOf(value: string, text: string): boolean {
+function matchesPattern(value: string, text: string): boolean {
   const [isStart, isEnd] = [value.startsWith("^"), value.endsWith("$")];
   const part = value.slice(isStart ? 1 : 0, isEnd ? -1 : undefined);
   if (isStart && isEnd) return text === part;

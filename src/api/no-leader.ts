@@ -6,7 +6,7 @@ import { noLeaderMessage } from "../manager/control/index.js";
 import type { Quorum, QuorumManager } from "../model/index.js";
 
 /** The maximum number of managers that are named: Docker advises against more than seven. */
-const namedMax = 7;
+const listedManagersMax = 7;
 
 export function noLeaderText(quorum: Quorum | undefined, nodeId: string): string {
   if (quorum === undefined || quorum.managers.length === 0) return noLeaderMessage;
@@ -15,14 +15,14 @@ export function noLeaderText(quorum: Quorum | undefined, nodeId: string): string
   const unreachable = managers.filter((manager) => !manager.reachable);
   const count = countText(managers);
   if (unreachable.length === 0) return `${noLeaderMessage}\n${count}: an election should end in a moment.`;
-  const lost = `unreachable: ${listSome(unreachable.map(unreachableText), namedMax)}`;
+  const lost = `unreachable: ${listSome(unreachable.map(unreachableText), listedManagersMax)}`;
   return `${noLeaderMessage}\n${count}; ${lost}.\n${adviceText(managers.length, unreachable.length, own)}`;
 }
 
 /** `1 of 3 answers (h1)`, `2 of 5 answer (h1, h2)`. */
 function countText(managers: readonly QuorumManager[]): string {
   const answering = managers.filter((manager) => manager.reachable);
-  const names = listSome(answering.map(nameOf), namedMax);
+  const names = listSome(answering.map(managerName), listedManagersMax);
   const verb = answering.length === 1 ? "answers" : "answer";
   return `${answering.length} of ${managers.length} ${verb}${names === "" ? "" : ` (${names})`}`;
 }
@@ -30,10 +30,10 @@ function countText(managers: readonly QuorumManager[]): string {
 function unreachableText(manager: QuorumManager): string {
   const { addr, unreachableSince } = manager;
   const since = unreachableSince === undefined ? "" : ` since ${timeOfDay(unreachableSince)}`;
-  return `${nameOf(manager)}${nameOf(manager) === addr ? "" : ` (${addr})`}${since}`;
+  return `${managerName(manager)}${managerName(manager) === addr ? "" : ` (${addr})`}${since}`;
 }
 
-function nameOf({ hostname, addr, nodeId }: QuorumManager): string {
+function managerName({ hostname, addr, nodeId }: QuorumManager): string {
   return hostname || addr || nodeId;
 }
 
@@ -46,7 +46,7 @@ function adviceText(managers: number, unreachable: number, own: QuorumManager | 
   const needed = Math.floor(managers / 2) + 1 - (managers - unreachable);
   if (needed <= 0)
     return "Running containers are not stopped. Enough managers answer: an election should end in a moment.";
-  const here = own === undefined ? "here" : `on ${nameOf(own)}`;
+  const here = own === undefined ? "here" : `on ${managerName(own)}`;
   const back = needed === 1 ? "one of them" : `${needed} of them`;
   const lost = unreachable === 1 ? "it is" : unreachable === 2 ? "both are" : "they are";
   return `Running containers are not stopped. Bring ${unreachable === 1 ? "it" : back} back; if ${lost} lost for good, run ${here}: skep swarm init --force-new-cluster`;

@@ -15,27 +15,27 @@ import { enginePath } from "./engine-path.js";
 import type { SwarmNode } from "./modules.js";
 
 /** The newest API version that every release accepts. Only a release of format 1 refuses newer versions. */
-const versionOfAll = "1.50";
+const commonApiVersion = "1.50";
 
 /** The path with an API version that the leader accepts. */
 export function leaderPath(path: string, node: SwarmNode): string {
-  return viewInUpgrade(node)?.cluster?.level === 1 ? enginePath(path, versionOfAll) : path;
+  return viewDuringUpgrade(node)?.cluster?.level === 1 ? enginePath(path, commonApiVersion) : path;
 }
 
 /** Refuses a service with fields that the leader might ignore. A port would otherwise open on all addresses. */
 export function refuseNewerService({ request, shared }: Call): void {
-  const view = viewInUpgrade(shared.modules.node);
+  const view = viewDuringUpgrade(shared.modules.node);
   if (view) requireStorableSpec(view, withoutCleared(decodeService(readBody(request, "ServiceSpec"))));
 }
 
 export function refuseNewerNode(call: Call): Call {
-  const view = viewInUpgrade(call.shared.modules.node);
+  const view = viewDuringUpgrade(call.shared.modules.node);
   if (view) requireStorableNode(view, decodeNodeSpec(readBody(call.request, "NodeSpec")));
   return call;
 }
 
 export function refuseNewerSwarm(call: Call): Call {
-  const view = viewInUpgrade(call.shared.modules.node);
+  const view = viewDuringUpgrade(call.shared.modules.node);
   if (view === undefined) return call;
   const present = { stored: view.cluster?.spec, nodes: view.table("node").size };
   requireStorableCluster(view, decodeSwarmSpec(readBody(call.request, "Spec"), present));
@@ -43,7 +43,7 @@ export function refuseNewerSwarm(call: Call): Call {
 }
 
 /** This manager's own store, if another manager leads and the upgrade is not finished. */
-function viewInUpgrade(node: SwarmNode): View | undefined {
+function viewDuringUpgrade(node: SwarmNode): View | undefined {
   const view = node.control() === undefined ? node.localControl()?.view : undefined;
   return view && hasOlderManagers(view) ? view : undefined;
 }

@@ -1,6 +1,6 @@
 // A route of the API: where it is answered, and what it declares about itself.
 
-import type { Answer, Call, LeaderCall } from "./call.js";
+import type { Call, HandlerResult, LeaderCall } from "./call.js";
 import type { ApiResponse } from "./http.js";
 
 /**
@@ -74,7 +74,7 @@ interface Declared extends Declaration {
 
 export interface LocalRoute extends Declared {
   readonly where: "here";
-  readonly handle: (call: Call) => Answer | Promise<Answer>;
+  readonly handle: (call: Call) => HandlerResult | Promise<HandlerResult>;
   /** The handler reads the body itself, as a stream: `request.upload`. */
   readonly upload?: true;
   /** The handler leaves the change to the engine, or to a route of the leader that logs it. */
@@ -83,7 +83,7 @@ export interface LocalRoute extends Declared {
 
 export interface LeaderRoute extends Declared {
   readonly where: "leader";
-  readonly handle: (call: LeaderCall) => Answer | Promise<Answer>;
+  readonly handle: (call: LeaderCall) => HandlerResult | Promise<HandlerResult>;
   /** Checks the request, or adds facts that only this node knows, before the request goes to the leader. */
   readonly prepare?: (call: Call) => Call | Promise<Call>;
   /** Changes an answer on its way to the client, whichever node gave it. */

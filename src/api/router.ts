@@ -31,16 +31,16 @@ export class Router {
 
   constructor(routes: readonly Route[]) {
     for (const route of routes) {
-      const segments = segmentsOf(route.path);
-      const key = keyOf(route.method, segments);
+      const segments = pathSegments(route.path);
+      const key = routeKey(route.method, segments);
       this.#routes.set(key, [...(this.#routes.get(key) ?? []), { segments, route }]);
     }
   }
 
   /** `path` has no version, and is still escaped. Undefined: the cluster's API has no such path. */
   find(method: string, path: string): Destination | undefined {
-    const segments = segmentsOf(path);
-    for (const { route, segments: wanted } of this.#routes.get(keyOf(method, segments)) ?? []) {
+    const segments = pathSegments(path);
+    for (const { route, segments: wanted } of this.#routes.get(routeKey(method, segments)) ?? []) {
       const id = match(wanted, segments);
       if (id !== undefined) return { route, id };
     }
@@ -61,11 +61,11 @@ function match(wanted: readonly string[], segments: readonly string[]): string |
   return id;
 }
 
-function keyOf(method: string, segments: readonly string[]): string {
+function routeKey(method: string, segments: readonly string[]): string {
   return `${method} ${segments[0]} ${segments.length}`;
 }
 
-function segmentsOf(path: string): readonly string[] {
+function pathSegments(path: string): readonly string[] {
   return path.slice(1).split("/");
 }
 

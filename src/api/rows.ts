@@ -16,14 +16,14 @@ import { PublishMode } from "../gen/skep/v1/specs.js";
 import type { ManagerStatus, ServiceCounts } from "../manager/control/index.js";
 import { networkWithoutNode, predecessorOf, revisionId, specOf, type View } from "../manager/control/index.js";
 import { withDefaults } from "../model/index.js";
-import { attachedOf, placeRows, virtualIpsOf } from "./encode/network.js";
-import { waitOf } from "./encode/wait.js";
+import { addressRows, taskAttachments, virtualIpsOf } from "./encode/network.js";
+import { encodeTaskWait } from "./encode/wait.js";
 import { bytesOf } from "./http.js";
 
 /**
  * The maximum number of bytes of JSON kept for all rows; beyond that the cache starts again. A task takes 400 bytes.
  */
-const keptBytesMax = 64 * 1024 * 1024;
+const cacheBytesMax = 64 * 1024 * 1024;
 
 const closing = bytesOf("}");
 const noSpec = bytesOf(toJson({ ForceUpdate: 0 }));
@@ -31,20 +31,20 @@ const noSpec = bytesOf(toJson({ ForceUpdate: 0 }));
 /** Pieces of one object's JSON. */
 export type Pieces = readonly Uint8Array[];
 
-interface Kept {
+interface CacheEntry {
   readonly pieces: Pieces;
   readonly basis: readonly unknown[];
 }
 
-export class Rows {
-  #kept = new WeakMap<object, Kept>();
+export class RowJsonCache {
+  #cache = new WeakMap<object, CacheEntry>();
   #taskSpecs = new WeakMap<Revision, Uint8Array>();
   #serviceSpecs = new WeakMap<Revision, string>();
   #bytes = 0;
 
   service(view: View, service: Service, counts?: ServiceCounts): Pieces {
     const encode = (): Pieces => [bytesOf(this.#serviceText(view, withVirtualIps(view, service)))];
-    const [text = closing] = this.#keep(service, encode, placeRows(view, service.id));
+    const [text = closing] = this.#cached(service, encode, addressRows(view, service.id));
     if (counts === undefined) return [text, closing];
     return [text, bytesOf(`,"ServiceStatus":${toJson(encodeCounts(counts))}}`)];
   }
@@ -59,22 +59,22 @@ export class Rows {
 
   task(view: View, task: Task): Pieces {
     const node = view.table("node").get(task.nodeId);
-    const waits = waitOf(
+    const waits = encodeTaskWait(
       task,
       node,
       () => predecessorOf(view, task),
       () => networkWithoutNode(view, task),
     );
-    const encode = (): Pieces => taskPieces({ ...task, waits, attached: attachedOf(view, task) });
-    const places = placeRows(view, task.id, task.networkIds);
+    const encode = (): Pieces => taskPieces({ ...task, waits, attached: taskAttachments(view, task) });
+    const places = addressRows(view, task.id, task.networkIds);
     const basis = waits === undefined ? places : [...places, ...Object.values<unknown>({ ...waits })];
-    const [head = closing, tail = closing] = this.#keep(task, encode, basis);
+    const [head = closing, tail = closing] = this.#cached(task, encode, basis);
     const revision = revisionIn(view, task.serviceId, task.revision);
     return [head, revision ? this.#taskSpec(revision) : noSpec, tail];
   }
 
   node(node: Node, manager: ManagerStatus | undefined): Pieces {
-    const [text = closing] = this.#keep(node, () => [bytesOf(toJson(encodeNode(node)).slice(0, -1))]);
+    const [text = closing] = this.#cached(node, () => [bytesOf(toJson(encodeNode(node)).slice(0, -1))]);
     if (manager === undefined) return [text, closing];
     return [text, bytesOf(`,"ManagerStatus":${toJson(encodeManagerStatus(manager))}}`)];
   }
@@ -109,18 +109,18 @@ export class Rows {
   }
 
   /** `basis`: other rows and values that the JSON depends on. */
-  #keep(row: object, encode: () => Pieces, basis: readonly unknown[] = []): Pieces {
-    const known = this.#kept.get(row);
+  #cached(row: object, encode: () => Pieces, basis: readonly unknown[] = []): Pieces {
+    const known = this.#cache.get(row);
     if (known !== undefined && isSame(known.basis, basis)) return known.pieces;
     const pieces = encode();
     for (const piece of pieces) this.#bytes += piece.length;
-    if (this.#bytes > keptBytesMax) this.#forget();
-    this.#kept.set(row, { pieces, basis });
+    if (this.#bytes > cacheBytesMax) this.#evict();
+    this.#cache.set(row, { pieces, basis });
     return pieces;
   }
 
-  #forget(): void {
-    this.#kept = new WeakMap();
+  #evict(): void {
+    this.#cache = new WeakMap();
     this.#bytes = 0;
   }
 }

@@ -22,7 +22,7 @@ export interface ManagerCounts {
 }
 
 /** Why a manager does not leave without force. The numbers are the leader's, if it can be asked. */
-export function managerLeaves(managers: ManagerCounts | undefined): string {
+export function managerLeaveError(managers: ManagerCounts | undefined): string {
   const leaving = "You are attempting to leave the swarm on a node that is participating as a manager. ";
   if (managers?.total === 1) {
     return `${leaving}Removing the last manager erases all current state of the swarm. Use \`--force\` to ignore this message. `;

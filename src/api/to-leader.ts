@@ -4,73 +4,73 @@
 
 import { childController, exponentialMs, rpcError, SwarmError, within } from "../base/index.js";
 import { lostLeadership } from "../manager/control/index.js";
-import type { Answer, Call } from "./call.js";
+import type { Call, HandlerResult } from "./call.js";
 import { encodeCaller } from "./caller.js";
-import { logged } from "./changes.js";
+import { withChangeLog } from "./changes.js";
 import { collect } from "./collect.js";
 import type { ApiRequest, ApiResponse, ForwardedRequest } from "./http.js";
-import { isSame, type Reached, reach } from "./leader-watch.js";
+import { currentLeader, isSameLeader, type LeaderTarget } from "./leader-watch.js";
 import type { NotLeading, SwarmNode } from "./modules.js";
 import { noLeaderText } from "./no-leader.js";
 import { leaderPath } from "./older-leader.js";
-import { isLinearizable, NotCurrent, readsOnly, untilCurrent } from "./reads.js";
+import { awaitReadIndex, isLinearizable, isReadOnly, StaleLeaderError } from "./reads.js";
 import { type LeaderRoute } from "./route.js";
 import { locked, managerStarting, notInSwarm, unavailable, workerOnly } from "./texts.js";
 
 /** A call without a leader waits this long for one: elections take less. */
 const leaderWaitMs = 3_000;
 /** The longest time for a call. It covers the longest write (Docker's 20 s) and one search for a leader. */
-const callMs = 25_000;
+const callTimeoutMs = 25_000;
 /** The wait before the same leader is asked again, if no other leads by then. It doubles up to the maximum. */
-const againFirstMs = 5;
-const againMaxMs = 320;
+const retryFirstMs = 5;
+const retryMaxMs = 320;
 
 /** A newly elected leader may need this long to begin. Forwarded requests wait meanwhile. */
-const beginMs = 250;
+const leaderStartupMs = 250;
 
 /** A leader that gave no answer. */
-interface Failure {
-  readonly reached: Reached;
+interface FailedAttempt {
+  readonly reached: LeaderTarget;
   readonly error: SwarmError;
   /** When the same leader may be asked again. */
-  readonly againAtMs: number;
+  readonly retryAtMs: number;
   readonly count: number;
 }
 
-export async function callLeader(call: Call, route: LeaderRoute): Promise<Answer> {
+export async function callLeader(call: Call, route: LeaderRoute): Promise<HandlerResult> {
   const { node, clock } = call.shared.modules;
   const startedAtMs = clock.monotonic();
-  const endMs = startedAtMs + callMs;
+  const endMs = startedAtMs + callTimeoutMs;
   // Usually there is a leader, and it answers.
-  let known = reach(node);
+  let known = currentLeader(node);
   let deadlineMs = startedAtMs + (known === undefined ? searchLimitMs(call) : leaderWaitMs);
-  let failure: Failure | undefined;
+  let failure: FailedAttempt | undefined;
   for (;;) {
     const reached = known ?? (await nextLeader(call, failure, deadlineMs));
     known = undefined;
-    if (reached === undefined) return withoutLeader(call, route, failure);
+    if (reached === undefined) return answerWithoutLeader(call, route, failure);
     try {
-      return reached.at === "here" ? await answerHere(call, route, reached) : await forward(call, reached, endMs);
+      return reached.at === "here" ? await handleLocally(call, route, reached) : await forward(call, reached, endMs);
     } catch (error) {
-      if (!isUnanswered(error, reached)) throw error;
+      if (!isTransportError(error, reached)) throw error;
       // Time spent on the first leader does not count as waiting for one.
       if (failure === undefined) deadlineMs = clock.monotonic() + leaderWaitMs;
-      failure = failed(reached, error, failure, clock.monotonic());
+      failure = failedAttempt(reached, error, failure, clock.monotonic());
     }
   }
 }
 
 /** Answers a forwarded request if this node leads; it is not forwarded again. */
-export async function answerAsLeader(call: Call, route: LeaderRoute): Promise<Answer | NotLeading> {
+export async function answerAsLeader(call: Call, route: LeaderRoute): Promise<HandlerResult | NotLeading> {
   const { node, clock } = call.shared.modules;
-  const check = (): Reached | undefined => reach(node);
+  const check = (): LeaderTarget | undefined => currentLeader(node);
   const reached =
-    check() ?? (await call.shared.search.until(check, clock.monotonic() + beginMs, call.request.closed()));
+    check() ?? (await call.shared.search.until(check, clock.monotonic() + leaderStartupMs, call.request.closed()));
   if (reached?.at !== "here") return { notLeading: true };
   try {
-    return await answerHere(call, route, reached);
+    return await handleLocally(call, route, reached);
   } catch (error) {
-    if (isUnanswered(error, reached)) return { notLeading: true };
+    if (isTransportError(error, reached)) return { notLeading: true };
     throw error;
   }
 }
@@ -81,18 +81,23 @@ export async function answerAsLeader(call: Call, route: LeaderRoute): Promise<An
  */
 function searchLimitMs({ request, shared }: Call): number {
   const { node } = shared.modules;
-  if (!readsOnly(request) || isLinearizable(request)) return leaderWaitMs;
+  if (!isReadOnly(request) || isLinearizable(request)) return leaderWaitMs;
   if (node.localControl() === undefined) return leaderWaitMs;
   return Math.max(0, leaderWaitMs - (node.quorum()?.noLeaderForMs ?? 0));
 }
 
 /** The current leader, unless it has just been silent. Undefined if there is none until the deadline. */
-async function nextLeader(call: Call, failure: Failure | undefined, deadlineMs: number): Promise<Reached | undefined> {
+async function nextLeader(
+  call: Call,
+  failure: FailedAttempt | undefined,
+  deadlineMs: number,
+): Promise<LeaderTarget | undefined> {
   const { node, clock } = call.shared.modules;
-  const check = (): Reached | undefined => {
-    const reached = reach(node);
+  const check = (): LeaderTarget | undefined => {
+    const reached = currentLeader(node);
     if (reached === undefined && !isStarting(node)) refuseNonManager(node, failure?.error);
-    const isSilent = reached && failure && isSame(reached, failure.reached) && clock.monotonic() < failure.againAtMs;
+    const isSilent =
+      reached && failure && isSameLeader(reached, failure.reached) && clock.monotonic() < failure.retryAtMs;
     return isSilent ? undefined : reached;
   };
   const isLate = clock.monotonic() >= deadlineMs;
@@ -109,13 +114,13 @@ function isStarting(node: SwarmNode): boolean {
 
 /** `failure`: an earlier failure of the same call. */
 export function refuseNonManager(node: SwarmNode, failure?: SwarmError): void {
-  const text = refusalOf(node);
+  const text = nonManagerError(node);
   if (text === undefined) return;
   // If the manager stopped during a write, the error names the cause, such as a full disk.
   throw failure !== undefined && lostLeadership(failure) === "unknown" ? failure : unavailable(text);
 }
 
-function refusalOf(node: SwarmNode): string | undefined {
+function nonManagerError(node: SwarmNode): string | undefined {
   const state = node.state();
   switch (state.local) {
     case "inactive":
@@ -133,14 +138,14 @@ function refusalOf(node: SwarmNode): string | undefined {
   }
 }
 
-async function answerHere(
+async function handleLocally(
   call: Call,
   route: LeaderRoute,
-  { control }: Reached & { readonly at: "here" },
-): Promise<Answer> {
-  if (isLinearizable(call.request)) await untilCurrent(call, leaderWaitMs);
-  const handle = (): Answer | Promise<Answer> => route.handle({ ...call, control });
-  return logged(route, call, control.view, readsOnly(call.request) ? handle : () => control.change(handle));
+  { control }: LeaderTarget & { readonly at: "here" },
+): Promise<HandlerResult> {
+  if (isLinearizable(call.request)) await awaitReadIndex(call, leaderWaitMs);
+  const handle = (): HandlerResult | Promise<HandlerResult> => route.handle({ ...call, control });
+  return withChangeLog(route, call, control.view, isReadOnly(call.request) ? handle : () => control.change(handle));
 }
 
 /**
@@ -149,14 +154,14 @@ async function answerHere(
  */
 async function forward(
   { request, shared }: Call,
-  target: Reached & { readonly at: "elsewhere" },
+  target: LeaderTarget & { readonly at: "elsewhere" },
   endMs: number,
 ): Promise<ApiResponse> {
   const { clock, node } = shared.modules;
   const cancel = childController(request.closed());
   const superseded = watchLeadership(shared.modules, target);
   const stopWatching = shared.forwarded.subscribe(() => {
-    const reason = superseded() ?? (clock.monotonic() >= endMs ? tooLate() : undefined);
+    const reason = superseded() ?? (clock.monotonic() >= endMs ? deadlineError() : undefined);
     if (reason !== undefined) cancel.abort(reason);
   });
   try {
@@ -194,21 +199,21 @@ export function whileLeading<T>(part: T | undefined): T {
   return part;
 }
 
-function tooLate(): SwarmError {
+function deadlineError(): SwarmError {
   return rpcError("DeadlineExceeded", "context deadline exceeded");
 }
 
 /** Returns a check that gives an error once the asked leader is replaced or lost. */
 function watchLeadership(
   { node, clock }: Pick<Call["shared"]["modules"], "node" | "clock">,
-  asked: Reached,
+  asked: LeaderTarget,
 ): () => SwarmError | undefined {
   let leaderlessAtMs: number | undefined;
   return () => {
-    const now = reach(node);
+    const now = currentLeader(node);
     if (now !== undefined) {
       leaderlessAtMs = undefined;
-      return isSame(now, asked) ? undefined : unavailable("the leader was replaced before it answered");
+      return isSameLeader(now, asked) ? undefined : unavailable("the leader was replaced before it answered");
     }
     leaderlessAtMs ??= clock.monotonic();
     const isGone = clock.monotonic() - leaderlessAtMs >= leaderWaitMs;
@@ -217,33 +222,42 @@ function watchLeadership(
 }
 
 /** A refusal is an answer. All other errors mean that the leader was gone, or no longer leads. */
-function isUnanswered(error: unknown, { at }: Reached): error is SwarmError {
+function isTransportError(error: unknown, { at }: LeaderTarget): error is SwarmError {
   if (!(error instanceof SwarmError)) return false;
   if (at === "elsewhere") return error.kind === "Unavailable";
-  return error instanceof NotCurrent || lostLeadership(error) !== undefined;
+  return error instanceof StaleLeaderError || lostLeadership(error) !== undefined;
 }
 
-function failed(reached: Reached, error: SwarmError, before: Failure | undefined, nowMs: number): Failure {
+function failedAttempt(
+  reached: LeaderTarget,
+  error: SwarmError,
+  before: FailedAttempt | undefined,
+  nowMs: number,
+): FailedAttempt {
   const count = (before?.count ?? 0) + 1;
-  const againAtMs = nowMs + exponentialMs({ firstMs: againFirstMs, maxMs: againMaxMs }, count);
-  return { reached, error, againAtMs, count };
+  const retryAtMs = nowMs + exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, count);
+  return { reached, error, retryAtMs, count };
 }
 
 /** Answers a read from this manager's own store, and says how old that may be. Refuses a write, and says what to do. */
-async function withoutLeader(call: Call, route: LeaderRoute, failure: Failure | undefined): Promise<Answer> {
+async function answerWithoutLeader(
+  call: Call,
+  route: LeaderRoute,
+  failure: FailedAttempt | undefined,
+): Promise<HandlerResult> {
   const { node } = call.shared.modules;
   const quorum = node.quorum();
-  const control = readsOnly(call.request) && !isLinearizable(call.request) ? node.localControl() : undefined;
+  const control = isReadOnly(call.request) && !isLinearizable(call.request) ? node.localControl() : undefined;
   // A manager that has not received the swarm's state would show an empty swarm.
   if (control?.view.cluster !== undefined) {
-    const answer = await logged(route, call, control.view, () => route.handle({ ...call, control }));
+    const answer = await withChangeLog(route, call, control.view, () => route.handle({ ...call, control }));
     const seconds = String(Math.ceil((quorum?.noLeaderForMs ?? leaderWaitMs) / 1000));
-    return "passOn" in answer ? answer : { ...answer, headers: { ...answer.headers, "Skep-Stale": seconds } };
+    return "passToEngine" in answer ? answer : { ...answer, headers: { ...answer.headers, "Skep-Stale": seconds } };
   }
   if (failure === undefined) refuseNonManager(node);
-  const outcome = failure === undefined || readsOnly(call.request) ? undefined : outcomeText(failure);
+  const outcome = failure === undefined || isReadOnly(call.request) ? undefined : outcomeText(failure);
   // A leader that is known and does not answer is a different problem from having none.
-  if (failure !== undefined && reach(node) !== undefined) {
+  if (failure !== undefined && currentLeader(node) !== undefined) {
     throw outcome === undefined ? failure.error : unavailable(outcome);
   }
   const state = node.state();
@@ -252,7 +266,7 @@ async function withoutLeader(call: Call, route: LeaderRoute, failure: Failure | 
 }
 
 /** For a write that may have reached a leader; undefined if it certainly had no effect. */
-function outcomeText({ reached, error }: Failure): string | undefined {
+function outcomeText({ reached, error }: FailedAttempt): string | undefined {
   if (reached.at === "elsewhere") return `${error.message}: the change may or may not have happened.`;
   return lostLeadership(error) === "unknown" ? `${error.message}.` : undefined;
 }

@@ -30,7 +30,7 @@ export interface CallOptions {
 }
 
 /** The client gives up on a daemon that sends and reads nothing for this long. Leaving a swarm can take 75 s. */
-export const silenceMaxMs = 2 * 60_000;
+export const idleTimeoutMs = 2 * 60_000;
 
 /** The longest answer: none of Skep's is longer. */
 const answerBytesMax = 256 * 1024 * 1024;
@@ -66,21 +66,22 @@ export class Client {
   /** Returns an answer of any length, to be read as it comes. */
   async stream(path: string, options: CallOptions = {}, method = "GET"): Promise<HttpResponse> {
     const isExact = options.isExact ?? /^\/(skep\/|v\d)/.test(path);
-    const version = isExact ? "" : `/v${(await this.hello()).apiVersion}`;
+    const version = isExact ? "" : `/v${(await this.negotiate()).apiVersion}`;
     const response = await this.send(method, `${version}${path}`, options);
     const { status, headers } = response;
-    if (status >= 400) throw new DaemonError(status, messageIn(await textOf(response), status), headers["skep-error"]);
+    if (status >= 400)
+      throw new DaemonError(status, extractErrorMessage(await readBodyText(response), status), headers["skep-error"]);
     return response;
   }
 
   /** HEAD /_ping, called once: finds the newest version that both sides support. */
-  hello(): Promise<Handshake> {
+  negotiate(): Promise<Handshake> {
     this.handshake ??= this.ping();
     return this.handshake;
   }
 
   private async call<T>(method: string, path: string, options: CallOptions): Promise<T> {
-    const text = await textOf(await this.stream(path, options, method));
+    const text = await readBodyText(await this.stream(path, options, method));
     return (text.trim() === "" ? undefined : parseAnswer(text)) as T;
   }
 
@@ -111,7 +112,7 @@ export class Client {
         ...(body === undefined ? {} : { body }),
         ...(options.upload === undefined ? {} : { upload: options.upload }),
         ...(options.signal === undefined ? {} : { signal: options.signal }),
-        ...(options.isEndless === true ? {} : { silenceMaxMs }),
+        ...(options.isEndless === true ? {} : { silenceMaxMs: idleTimeoutMs }),
       });
     } catch (error) {
       if (options.signal?.aborted === true) throw options.signal.reason;
@@ -121,13 +122,13 @@ export class Client {
 }
 
 /** Undefined: the daemon does not have the object. */
-export function orMissing<T>(answer: Promise<T>): Promise<T | undefined> {
+export function unlessNotFound<T>(answer: Promise<T>): Promise<T | undefined> {
   return answer.catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
 }
 
 const jsonHeader = { "Content-Type": "application/json" };
 
-async function textOf(response: HttpResponse): Promise<string> {
+async function readBodyText(response: HttpResponse): Promise<string> {
   const tooLong = () => new CliError(`the daemon's answer is longer than ${answerBytesMax} bytes`);
   return (await readAll(response.body, answerBytesMax, tooLong)).toString();
 }
@@ -141,7 +142,7 @@ function parseAnswer(text: string): unknown {
 }
 
 /** The errors of a daemon name Docker's commands, such as `Use "docker swarm init" …`. Here they must name Skep's. */
-function messageIn(text: string, status: number): string {
+function extractErrorMessage(text: string, status: number): string {
   const message = (errorMessageIn(text) ?? text).trim();
   const shown = message === "" ? `request returned ${status} and no message` : message;
   return shown.replace(/"docker (swarm|node|service|info)\b/g, '"skep $1');

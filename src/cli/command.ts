@@ -1,6 +1,6 @@
 // Defines a verb: its help texts, flags and arguments, and the function that runs it.
 import type { Client } from "./client.js";
-import type { FlagTable, FlagValues, Offers } from "./flags/flag.js";
+import type { CompletionSource, FlagTable, FlagValues } from "./flags/flag.js";
 import type { World } from "./world.js";
 
 export interface Arity {
@@ -34,9 +34,9 @@ export interface Verb {
   readonly about: string;
   readonly args: Arity;
   /** For tab completion of its arguments. */
-  readonly offers?: Offers;
+  readonly offers?: CompletionSource;
   /** Replaces `offers` from the second argument on. */
-  readonly laterOffers?: Offers;
+  readonly laterOffers?: CompletionSource;
   readonly flags: FlagTable;
   readonly stopAtArgument?: boolean;
   /** All spellings of a verb that exists in two places, for the help. */

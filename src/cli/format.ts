@@ -34,7 +34,7 @@ export interface ListingOptions {
 }
 
 export function renderListing<T>(listing: Listing<T>, items: readonly T[], options: ListingOptions): string {
-  const { isTable, template } = templateOf(listing, options);
+  const { isTable, template } = resolveTemplate(listing, options);
   const parsed = parseFormat(template);
   const lines = items.map((item) => executeFormat(parsed, new Row(listing.typeName, listing.columns(item), isTable)));
   if (!isTable) return lines.map((line) => `${line}\n`).join("");
@@ -42,7 +42,7 @@ export function renderListing<T>(listing: Listing<T>, items: readonly T[], optio
   return alignTable([header, ...lines].flatMap((line) => line.split("\n")));
 }
 
-function templateOf<T>(
+function resolveTemplate<T>(
   listing: Listing<T>,
   { format = "table", quiet }: ListingOptions,
 ): { isTable: boolean; template: string } {

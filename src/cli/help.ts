@@ -63,17 +63,17 @@ export function optionLines(flags: FlagTable, columns: number): string {
   const rows = Object.entries(flags)
     .filter(([, { hidden }]) => hidden !== true)
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, flag]) => ({ left: leftSide(name, flag), right: rightSide(flag) }));
+    .map(([name, flag]) => ({ left: flagColumn(name, flag), right: descriptionColumn(flag) }));
   const indent = Math.max(0, ...rows.map(({ left }) => left.length)) + 3;
   return rows.map(({ left, right }) => left.padEnd(indent) + wrap(right, indent, columns)).join("\n");
 }
 
-function leftSide(name: string, { short, type }: Flag<unknown>): string {
+function flagColumn(name: string, { short, type }: Flag<unknown>): string {
   const dashes = short === undefined ? `      --${name}` : `  -${short}, --${name}`;
   return type.label === "" ? dashes : `${dashes} ${type.label}`;
 }
 
-function rightSide({ usage, shown }: Flag<unknown>): string {
+function descriptionColumn({ usage, shown }: Flag<unknown>): string {
   return shown === undefined ? usage : `${usage} (default ${shown})`;
 }
 
@@ -81,11 +81,11 @@ function rightSide({ usage, shown }: Flag<unknown>): string {
 function wrap(text: string, indent: number, columns: number): string {
   const slack = 5;
   const width = columns - 1 - indent;
-  const lines = width < usageWidthMin ? [text] : linesOf(text, width - slack, slack);
+  const lines = width < usageWidthMin ? [text] : wrappedLines(text, width - slack, slack);
   return lines.join("\n").replaceAll("\n", `\n${" ".repeat(indent)}`);
 }
 
-function linesOf(text: string, width: number, slack: number): string[] {
+function wrappedLines(text: string, width: number, slack: number): string[] {
   const lines: string[] = [];
   let rest = text;
   while (rest.length >= width + slack) {

@@ -37,7 +37,7 @@ export async function runCli(argv: readonly string[], world: World): Promise<num
   try {
     return await dispatch(argv, world);
   } catch (error) {
-    return report(error, world);
+    return reportError(error, world);
   }
 }
 
@@ -48,12 +48,16 @@ async function dispatch(argv: readonly string[], world: World): Promise<number> 
   if (first === undefined || (help && args.length === 0)) return print(world, topPage(world));
   if (first === "__complete") return completeLine(rest, world);
   if (first === "help") return dispatch([...rest, "--help"], world);
-  const alone = findVerb(topVerbs, first);
-  if (alone !== undefined) return runVerb(alone, [program, alone.name], rest, values, world);
+  const topVerb = findVerb(topVerbs, first);
+  if (topVerb !== undefined) return runVerb(topVerb, [program, topVerb.name], rest, values, world);
   const noun = nouns.find(({ name }) => name === first);
   if (noun === undefined) {
-    const meant = [...withNoun(first, nouns), ...nearest(first, namesOf([...nouns, ...topVerbs]))];
-    throw unknownCommand([program, first], [program], [didYouMean(meant), dockerCommand(first, hostOf(values, world))]);
+    const suggestions = [...withNoun(first, nouns), ...nearest(first, commandNames([...nouns, ...topVerbs]))];
+    throw unknownCommand(
+      [program, first],
+      [program],
+      [didYouMean(suggestions), dockerCommand(first, resolveHost(values, world))],
+    );
   }
   return runNoun(noun, rest, values, world);
 }
@@ -79,8 +83,8 @@ async function runNoun(noun: Noun, argv: readonly string[], globals: Globals, wo
   if (first === undefined) return print(world, nounPage(noun, path.join(" ")));
   const found = findVerb(noun.verbs, first);
   if (found === undefined) {
-    const docker = dockerCommand(`${noun.name} ${first}`, hostOf(globals, world));
-    throw unknownCommand([...path, first], path, [didYouMean(nearest(first, namesOf(noun.verbs))), docker]);
+    const docker = dockerCommand(`${noun.name} ${first}`, resolveHost(globals, world));
+    throw unknownCommand([...path, first], path, [didYouMean(nearest(first, commandNames(noun.verbs))), docker]);
   }
   return runVerb(found, [...path, found.name], rest, globals, world);
 }
@@ -115,12 +119,12 @@ async function runVerb(
   return (await verb.run({ flags: line.values, args: line.args, world, client, path: page.path, help })) ?? 0;
 }
 
-function hostOf({ host }: Globals, { env }: World): string {
+function resolveHost({ host }: Globals, { env }: World): string {
   return chooseHost(host, env);
 }
 
 function clientFor(globals: Globals, world: World): Client {
-  const host = hostOf(globals, world);
+  const host = resolveHost(globals, world);
   return new Client({ host, address: parseHost(host, tlsFiles(globals, world.env)) }, world);
 }
 
@@ -139,10 +143,10 @@ function withUsage<T>(page: { readonly path: string; readonly use: string }, par
     return parse();
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
-    const near = error instanceof UnknownFlagError ? nearest(error.flag, error.known) : [];
-    const meant = didYouMean(near.map((name) => `--${name}`));
+    const similar = error instanceof UnknownFlagError ? nearest(error.flag, error.known) : [];
+    const suggestions = didYouMean(similar.map((name) => `--${name}`));
     throw new FlagError(
-      `${linesOf([error.message, meant])}\n\n${usageLine(page)}\n\nRun '${page.path} --help' for more information`,
+      `${commandSummaries([error.message, suggestions])}\n\n${usageLine(page)}\n\nRun '${page.path} --help' for more information`,
     );
   }
 }
@@ -162,18 +166,18 @@ function checkArity({ min, max }: Arity, given: number, page: { readonly path: s
   throw new CliError(`${program}: '${page.path}' ${why}\n\n${usageLine(page)}\n\n${hint}`);
 }
 
-function namesOf(commands: readonly (Noun | Verb)[]): readonly string[] {
+function commandNames(commands: readonly (Noun | Verb)[]): readonly string[] {
   return commands.flatMap((command) => [command.name, ...("aliases" in command ? (command.aliases ?? []) : [])]);
 }
 
-function linesOf(lines: readonly string[]): string {
+function commandSummaries(lines: readonly string[]): string {
   return lines.filter((line) => line !== "").join("\n");
 }
 
 function unknownCommand(path: readonly string[], parent: readonly string[], hints: readonly string[]): CliError {
   const usage = parent.length === 1 ? "" : `Usage:  ${parent.join(" ")}\n\n`;
   return new CliError(
-    `${linesOf([`${program}: unknown command: ${path.join(" ")}`, ...hints])}\n\n${usage}Run '${parent.join(" ")} --help' for more information`,
+    `${commandSummaries([`${program}: unknown command: ${path.join(" ")}`, ...hints])}\n\n${usage}Run '${parent.join(" ")} --help' for more information`,
   );
 }
 
@@ -200,7 +204,7 @@ function print(world: World, text: string): number {
 }
 
 /** Turns anything thrown into a readable text. A stack is printed only with SKEP_DEBUG. */
-function report(error: unknown, world: World): number {
+function reportError(error: unknown, world: World): number {
   const message = error instanceof Error ? error.message : String(error);
   if (message !== "") world.stderr.write(`${message}\n`);
   if (world.env["SKEP_DEBUG"] === "1" && error instanceof Error) world.stderr.write(`${error.stack ?? ""}\n`);

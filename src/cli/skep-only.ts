@@ -7,7 +7,7 @@ import type { World } from "./world.js";
 /** Skep's answers contain its version. The `Server` header does not help: it is the engine's, for Docker's clients. */
 export async function requireSkep(client: Client, world: World): Promise<void> {
   if (world.env["SKEP_ALLOW_ENGINE"] === "1") return;
-  const { isSkep } = await client.hello();
+  const { isSkep } = await client.negotiate();
   if (isSkep) return;
   throw new CliError(
     "this is a Docker Engine, not Skep.\n" +

@@ -3,7 +3,7 @@
 import type { Noun } from "./command.js";
 
 /** Commands of docker 28 for things that Skep leaves to the engine. They work on Skep's socket. */
-const dockersOwn = new Set([
+const dockerOnlyCommands = new Set([
   ...[
     "attach",
     "build",
@@ -25,7 +25,7 @@ const dockersOwn = new Set([
 
 /** `command` is without the program's name: `ps`, `system df`. */
 export function dockerCommand(command: string, host: string): string {
-  return dockersOwn.has(command) ? `Use the docker CLI: docker -H ${host} ${command}` : "";
+  return dockerOnlyCommands.has(command) ? `Use the docker CLI: docker -H ${host} ${command}` : "";
 }
 
 /** `skep ps` may mean `skep node ps` or `skep service ps`. */

@@ -7,11 +7,11 @@ const padding = 3;
 /** Aligns lines whose cells are separated by tabs. Every line ends with a newline. */
 export function alignTable(lines: readonly string[]): string {
   const rows = lines.map((line) => line.split("\t"));
-  const widths = widthsOf(rows);
+  const widths = columnWidths(rows);
   return rows.map((cells) => `${alignRow(cells, widths)}\n`).join("");
 }
 
-function widthsOf(rows: readonly (readonly string[])[]): number[] {
+function columnWidths(rows: readonly (readonly string[])[]): number[] {
   const widths: number[] = [];
   for (const cells of rows) {
     for (const [index, cell] of cells.slice(0, -1).entries()) {

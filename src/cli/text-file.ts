@@ -25,7 +25,7 @@ export async function readBytes(chunks: AsyncIterable<Uint8Array>): Promise<Uint
 }
 
 /** `open x: no such file or directory` rather than Node's `ENOENT: …`. */
-export function fileFault(file: string, error: unknown): string {
+export function fileErrorText(file: string, error: unknown): string {
   if (error instanceof TextError) return `${file}: ${error.message}`;
   const code = error instanceof Error && "code" in error ? String(error.code) : "";
   const why =

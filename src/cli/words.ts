@@ -3,7 +3,7 @@
 export { humanDuration } from "../base/index.js";
 
 /** `2026-11-20T16:30:26.9Z` in milliseconds; smaller fractions are dropped. */
-export function timeOf(rfc3339: string | undefined): number {
+export function parseTimeMs(rfc3339: string | undefined): number {
   return rfc3339 === undefined ? 0 : Date.parse(rfc3339.replace(/(\.\d{3})\d*/, "$1"));
 }
 
@@ -21,7 +21,7 @@ export function ellipsis(text: string, length: number): string {
 }
 
 /** Turns `running` into `Running`. The second half of `rollback_started` stays as it is. */
-export function capital(word: string): string {
+export function capitalize(word: string): string {
   return word.charAt(0).toUpperCase() + word.slice(1);
 }
 

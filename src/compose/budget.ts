@@ -1,6 +1,6 @@
 // Bounds the work for one stack. Anchors, variables, port ranges and `extends` can multiply a small file (Y3).
 import { refuse } from "./messages.js";
-import { entriesOf, itemsOf, type Place, type Tree, textOf } from "./tree.js";
+import { entriesOf, itemsOf, type Place, scalarText, type Tree } from "./tree.js";
 
 export const composeValuesMax = 500_000;
 export const composeCharactersMax = 64 * 1024 * 1024;
@@ -19,7 +19,7 @@ export class Budget {
   }
 
   spendOnCopy(tree: Tree): void {
-    this.spend(tree.place, textOf(tree)?.length ?? 0);
+    this.spend(tree.place, scalarText(tree)?.length ?? 0);
     for (const item of itemsOf(tree)) this.spendOnCopy(item);
     for (const [, value] of entriesOf(tree)) this.spendOnCopy(value);
   }

@@ -24,15 +24,15 @@ import { ComposeError } from "./messages.js";
 /** @throws ComposeError for the first object that every swarm would refuse */
 export function checkStack({ networks, payloads, services }: Stack): void {
   for (const { origin, request } of networks) {
-    if (request) at(origin, () => validateNetwork(decodeNetwork(readerOf(request))));
+    if (request) withOrigin(origin, () => validateNetwork(decodeNetwork(jsonReader(request))));
   }
   for (const { origin, kind, name: Name, spec } of payloads) {
-    if (spec) at(origin, () => validatePayload(kind, decodePayloadSpec(kind, readerOf({ Name, ...spec }))));
+    if (spec) withOrigin(origin, () => validatePayload(kind, decodePayloadSpec(kind, jsonReader({ Name, ...spec }))));
   }
   const holders: PortHolder[] = [];
   for (const { origin, name, spec } of services) {
-    at(origin, () => {
-      const model = modelOf(withNamesAsIds(spec));
+    withOrigin(origin, () => {
+      const model = toModelSpec(withNamesAsIds(spec));
       validateService(model);
       validateHealthTest(model);
       refuseExcess(model);
@@ -43,10 +43,10 @@ export function checkStack({ networks, payloads, services }: Stack): void {
   }
 }
 
-export const modelOf = (spec: ServiceSpec): ReturnType<typeof decodeService> =>
-  withoutCleared(decodeService(readerOf(spec)));
+export const toModelSpec = (spec: ServiceSpec): ReturnType<typeof decodeService> =>
+  withoutCleared(decodeService(jsonReader(spec)));
 
-const readerOf = (value: object): Reader => Reader.of(parseJson(JSON.stringify(value)), "request");
+const jsonReader = (value: object): Reader => Reader.of(parseJson(JSON.stringify(value)), "request");
 
 function withNamesAsIds(spec: ServiceSpec): ServiceSpec {
   const { ContainerSpec: given } = spec.TaskTemplate;
@@ -55,7 +55,7 @@ function withNamesAsIds(spec: ServiceSpec): ServiceSpec {
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...given, Secrets, Configs } } };
 }
 
-function at(origin: string, check: () => void): void {
+function withOrigin(origin: string, check: () => void): void {
   try {
     check();
   } catch (error) {

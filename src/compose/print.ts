@@ -1,7 +1,7 @@
 // Prints a merged Compose file. Reading the output gives the same stack again (Y4).
 import { stringify } from "yaml";
 import type { Project } from "./load.js";
-import { entriesOf, mapping, mapTexts, plainOf } from "./tree.js";
+import { entriesOf, mapping, mapTexts, toPlain } from "./tree.js";
 
 const firstKeys = ["version", "name", "services"];
 
@@ -9,7 +9,7 @@ export function printProject({ tree, reading }: Project, format: "yaml" | "json"
   const escaped = reading.interpolates ? mapTexts(tree, (text) => text.split("$").join("$$")) : tree;
   const entries = entriesOf(escaped);
   const first = firstKeys.flatMap((name) => entries.filter(([key]) => key === name));
-  const plain = plainOf(mapping(tree.place, [...first, ...entries]));
+  const plain = toPlain(mapping(tree.place, [...first, ...entries]));
   if (format === "json") return `${JSON.stringify(plain, undefined, 2)}\n`;
   // Quotes `yes` and `1:30`, which a parser of YAML 1.1 would misread.
   return stringify(plain, { compat: "yaml-1.1", lineWidth: 0, aliasDuplicateObjects: false });

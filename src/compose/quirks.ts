@@ -1,6 +1,6 @@
 // The ways in which `docker stack deploy` reads a file differently. Skep imitates them only to name what a deploy
 // changes in a stack of the stock CLI.
-import { itemsOf, mapChildren, type Tree, textOf } from "./tree.js";
+import { itemsOf, mapChildren, scalarText, type Tree } from "./tree.js";
 
 /** Each text continues "'docker stack deploy' …", and ends with the way to keep the old value. */
 export const quirkTexts = {
@@ -29,7 +29,7 @@ export function withoutIgnoredKeys(service: Tree): Tree {
   return mapChildren(service, (value, key) => {
     const isDropped =
       keysIgnoredByStock.includes(key) ||
-      (key === "restart" && textOf(value) === "no") ||
+      (key === "restart" && scalarText(value) === "no") ||
       (key === "entrypoint" && itemsOf(value).length === 0);
     return isDropped ? undefined : value;
   });

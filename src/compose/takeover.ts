@@ -1,9 +1,9 @@
 // Finds the values that a deploy changes only because the stock CLI reads the same files differently. The files are
 // read again with the stock CLI's quirks. A value counts if the swarm has it exactly as that reading gives it.
 import { encodeServiceSpec, type PortConfig, type ServiceSpec, stackImageLabel } from "../docker/index.js";
-import { modelOf } from "./check.js";
-import { type Stack, stackOf } from "./convert/stack.js";
-import type { Project, Rereading } from "./load.js";
+import { toModelSpec } from "./check.js";
+import { convertStack, type Stack } from "./convert/stack.js";
+import type { Project, ReloadOptions } from "./load.js";
 import { ComposeError } from "./messages.js";
 import { allQuirks, type Quirk, quirkTexts } from "./quirks.js";
 
@@ -16,7 +16,7 @@ export interface Takeover {
 
 /** The values of a service by their names for users, as `variable TOKEN`. */
 type Values = ReadonlyMap<string, string>;
-type Reading = ReadonlyMap<string, Values>;
+type ValuesByService = ReadonlyMap<string, Values>;
 
 interface Change {
   readonly service: string;
@@ -24,24 +24,31 @@ interface Change {
 }
 
 /** `present`: the specs that the stock CLI may have sent. They refer to networks by name. */
-export async function takeoverOf(project: Project, stack: Stack, present: readonly ServiceSpec[]): Promise<Takeover> {
+export async function analyzeTakeover(
+  project: Project,
+  stack: Stack,
+  present: readonly ServiceSpec[],
+): Promise<Takeover> {
   const names = new Set(present.map(({ Name }) => Name));
-  const readingOf = ({ services }: Stack): Reading =>
-    new Map(services.filter(({ name }) => names.has(name)).map(({ name, spec }) => [name, valuesOf(spec)]));
-  const readWith = async (quirks: readonly Quirk[], how: Omit<Rereading, "quirks">): Promise<Reading | undefined> => {
+  const readingOf = ({ services }: Stack): ValuesByService =>
+    new Map(services.filter(({ name }) => names.has(name)).map(({ name, spec }) => [name, comparableValues(spec)]));
+  const readWith = async (
+    quirks: readonly Quirk[],
+    how: Omit<ReloadOptions, "quirks">,
+  ): Promise<ValuesByService | undefined> => {
     try {
-      return readingOf(await stackOf(await project.reload({ ...how, quirks: new Set(quirks) }), stack.name));
+      return readingOf(await convertStack(await project.reload({ ...how, quirks: new Set(quirks) }), stack.name));
     } catch (error) {
       if (error instanceof ComposeError) return undefined;
       throw error;
     }
   };
   const ours = readingOf(stack);
-  const swarm: Reading = new Map(present.map((spec) => [spec.Name ?? "", valuesOf(spec)]));
+  const swarm: ValuesByService = new Map(present.map((spec) => [spec.Name ?? "", comparableValues(spec)]));
   const all = [...ours].flatMap(([service, values]) =>
     [...new Set([...values.keys(), ...(swarm.get(service)?.keys() ?? [])])].map((name) => ({ service, name })),
   );
-  const changes = all.filter((change) => !agree(swarm, ours, change));
+  const changes = all.filter((change) => !haveSameValue(swarm, ours, change));
   if (changes.length === 0) return { warnings: [], variables: new Map() };
   // Writing out a range of ports takes most of the time, so it happens only where ports are compared with the swarm.
   const shortensRanges = changes.every(({ name }) => name !== "ports");
@@ -49,16 +56,16 @@ export async function takeoverOf(project: Project, stack: Stack, present: readon
     const read = (quirks: readonly Quirk[]) => readWith(quirks, { shortensRanges, skipsOverride });
     // If the files need `.env`, the user of the stock CLI has exported its variables.
     const stock = (await read(allQuirks)) ?? (await read(allQuirks.filter((quirk) => quirk !== "dotenv")));
-    return stock ? open.filter((change) => agree(swarm, stock, change)) : [];
+    return stock ? open.filter((change) => haveSameValue(swarm, stock, change)) : [];
   };
   const misread = new Set(await inheritedOf(changes, false));
   const others = changes.filter((change) => !misread.has(change));
   const overridden = project.override !== undefined && others.length > 0 ? await inheritedOf(others, true) : [];
-  const warnings = await causesOf([...misread], (quirks) =>
+  const warnings = await findCauses([...misread], (quirks) =>
     readWith(quirks, { shortensRanges: true, skipsOverride: false }),
   );
   const unread = `does not read ${project.override} unasked. To keep the values, name the main file with -c`;
-  if (overridden.length > 0) warnings.push(warningOf(overridden, unread));
+  if (overridden.length > 0) warnings.push(takeoverWarning(overridden, unread));
   const inherited = [...misread, ...overridden];
   const variables = inherited.flatMap(({ service, name }) =>
     name.startsWith(variablePrefix) ? [{ service, name: name.slice(variablePrefix.length) }] : [],
@@ -67,9 +74,9 @@ export async function takeoverOf(project: Project, stack: Stack, present: readon
 }
 
 /** Tries one quirk at a time. The first quirk that changes a value is its cause. */
-async function causesOf(
+async function findCauses(
   changes: readonly Change[],
-  readWith: (quirks: readonly Quirk[]) => Promise<Reading | undefined>,
+  readWith: (quirks: readonly Quirk[]) => Promise<ValuesByService | undefined>,
 ): Promise<string[]> {
   const warnings: string[] = [];
   const ours = changes.length > 0 ? await readWith([]) : undefined;
@@ -77,14 +84,14 @@ async function causesOf(
   for (const quirk of allQuirks) {
     const reading = open.length > 0 ? await readWith([quirk]) : undefined;
     if (reading === undefined || ours === undefined) continue;
-    const caused = open.filter((change) => !agree(reading, ours, change));
-    if (caused.length > 0) warnings.push(warningOf(caused, quirkTexts[quirk]));
-    open = open.filter((change) => agree(reading, ours, change));
+    const caused = open.filter((change) => !haveSameValue(reading, ours, change));
+    if (caused.length > 0) warnings.push(takeoverWarning(caused, quirkTexts[quirk]));
+    open = open.filter((change) => haveSameValue(reading, ours, change));
   }
-  return open.length > 0 ? [...warnings, warningOf(open, "reads the files differently")] : warnings;
+  return open.length > 0 ? [...warnings, takeoverWarning(open, "reads the files differently")] : warnings;
 }
 
-const agree = (one: Reading, other: Reading, { service, name }: Change): boolean =>
+const haveSameValue = (one: ValuesByService, other: ValuesByService, { service, name }: Change): boolean =>
   one.get(service)?.get(name) === other.get(service)?.get(name);
 
 function byService(changes: readonly Change[]): ReadonlyMap<string, ReadonlySet<string>> {
@@ -93,7 +100,7 @@ function byService(changes: readonly Change[]): ReadonlyMap<string, ReadonlySet<
   return groups;
 }
 
-function warningOf(changes: readonly Change[], cause: string): string {
+function takeoverWarning(changes: readonly Change[], cause: string): string {
   const listed = [...byService(changes)].map(([service, names]) => `${service} (${[...names].join(", ")})`);
   return `the deploy changes ${listed.join(", ")}, because 'docker stack deploy' ${cause}`;
 }
@@ -134,8 +141,8 @@ function portText({
 type Entry = readonly [name: string, value: unknown];
 
 /** Leaves out what reaches no container or only adds a name, and what the deploy takes from the swarm. */
-function valuesOf(given: ServiceSpec): Values {
-  const model = modelOf({ ...given, EndpointSpec: {} });
+function comparableValues(given: ServiceSpec): Values {
+  const model = toModelSpec({ ...given, EndpointSpec: {} });
   const { Labels, TaskTemplate, Mode, UpdateConfig, RollbackConfig } = encodeServiceSpec(model);
   const { ContainerSpec, RestartPolicy, Placement, Networks, Resources, LogDriver } = TaskTemplate;
   const { Image: _, Env, Labels: own, Mounts, Secrets, Configs, HostAccess, Privileges, ...rest } = ContainerSpec ?? {};

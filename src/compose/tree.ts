@@ -45,10 +45,10 @@ export function mapping(place: Place, entries: Iterable<readonly [string, Tree]>
 }
 
 /** Gives all values the same place. */
-export function treeOf(place: Place, plain: Plain): Tree {
+export function toTree(place: Place, plain: Plain): Tree {
   if (typeof plain !== "object" || plain === null) return scalar(place, plain);
   const entries = Object.entries(plain).flatMap(([key, value]) =>
-    value === undefined ? [] : [[key, treeOf(place, value)] as const],
+    value === undefined ? [] : [[key, toTree(place, value)] as const],
   );
   return Array.isArray(plain)
     ? list(
@@ -58,10 +58,10 @@ export function treeOf(place: Place, plain: Plain): Tree {
     : mapping(place, entries);
 }
 
-export function plainOf(tree: Tree): Plain {
+export function toPlain(tree: Tree): Plain {
   if (tree.kind === "scalar") return tree.value;
-  if (tree.kind === "list") return tree.items.map(plainOf);
-  return Object.fromEntries(entriesOf(tree).map(([key, value]) => [key, plainOf(value)]));
+  if (tree.kind === "list") return tree.items.map(toPlain);
+  return Object.fromEntries(entriesOf(tree).map(([key, value]) => [key, toPlain(value)]));
 }
 
 export const isNull = (tree: Tree): boolean => tree.kind === "scalar" && tree.value === null;
@@ -75,11 +75,11 @@ export function child(tree: Tree | undefined, key: string): Tree | undefined {
   return tree?.kind === "mapping" ? tree.entries.get(key) : undefined;
 }
 
-export function textOf(tree: Tree | undefined): string | undefined {
+export function scalarText(tree: Tree | undefined): string | undefined {
   return tree?.kind === "scalar" && tree.value !== null ? String(tree.value) : undefined;
 }
 
-export const textAt = (tree: Tree | undefined, key: string): string | undefined => textOf(child(tree, key));
+export const textAt = (tree: Tree | undefined, key: string): string | undefined => scalarText(child(tree, key));
 
 /** Sets keys of a mapping. Undefined deletes a key. */
 export function withKeys(tree: Tree, changes: Readonly<Record<string, Tree | undefined>>): Mapping {
@@ -92,7 +92,7 @@ export function withKeys(tree: Tree, changes: Readonly<Record<string, Tree | und
 }
 
 export function withDefaults(tree: Tree, defaults: Readonly<Record<string, Plain | undefined>>): Mapping {
-  const missing = entriesOf(treeOf(tree.place, defaults)).filter(([key]) => child(tree, key) === undefined);
+  const missing = entriesOf(toTree(tree.place, defaults)).filter(([key]) => child(tree, key) === undefined);
   return withKeys(tree, Object.fromEntries(missing));
 }
 

@@ -28,7 +28,7 @@ import {
   type Leftover,
   type LocalState,
   type PayloadFolder,
-  type Standing,
+  type TaskSummary,
   type VolumeFiles,
   Worker,
 } from "../worker/index.js";
@@ -136,8 +136,8 @@ export class Member {
   }
 
   /** Asks the engine which of this node's tasks run. */
-  standing(signal: AbortSignal): Promise<Standing> {
-    return this.#worker.standing(signal);
+  standing(signal: AbortSignal): Promise<TaskSummary> {
+    return this.#worker.taskSummary(signal);
   }
 
   /** The managers, and the one with which this node has a session, as far as a worker knows. */

@@ -42,7 +42,7 @@ export class SimDisk implements Disk {
   #durableNames = new Map<string, Inode>();
   #changes: NameChange[] = [];
   /** Rises with each crash: files that were opened before are unusable. */
-  #life = 0;
+  #generation = 0;
   #operations = 0;
   #crashAt = Number.POSITIVE_INFINITY;
 
@@ -88,16 +88,16 @@ export class SimDisk implements Disk {
 
   /** The process dies, and the machine lives on. Its writes can still be read, and are still not durable. */
   kill(): void {
-    this.#life += 1;
+    this.#generation += 1;
     this.#operations = 0;
     this.#crashAt = Number.POSITIVE_INFINITY;
   }
 
   /** The disk from the view of one process. Once the process or the machine has died, its operations have no effect. */
   mount(): Disk {
-    const life = this.#life;
+    const life = this.#generation;
     const alive = async <T>(operation: () => Promise<T>): Promise<T> => {
-      if (life !== this.#life) throw crashed();
+      if (life !== this.#generation) throw crashed();
       return operation();
     };
     return {
@@ -207,9 +207,9 @@ export class SimDisk implements Disk {
   }
 
   #handle(inode: Inode): DiskFile {
-    const life = this.#life;
+    const life = this.#generation;
     const alive = (): void => {
-      if (life !== this.#life) throw crashed();
+      if (life !== this.#generation) throw crashed();
     };
     return {
       write: async (data, offset) => {
@@ -239,7 +239,7 @@ export class SimDisk implements Disk {
         alive();
         const covered = inode.changes;
         await this.#operate("sync").catch((error: unknown) => {
-          if (!this.isDead && life === this.#life) inode.giveUp(covered);
+          if (!this.isDead && life === this.#generation) inode.giveUp(covered);
           throw error;
         });
         alive();
@@ -265,7 +265,7 @@ export class SimDisk implements Disk {
 
   async #end(operation: DiskOperation, dies: boolean): Promise<void> {
     if (dies) throw crashed();
-    const life = this.#life;
+    const life = this.#generation;
     const delayMs = this.delayMs[operation] ?? 0;
     if (delayMs > 0) {
       invariant(this.#clock, "a disk that takes time has a clock");
@@ -273,7 +273,7 @@ export class SimDisk implements Disk {
     } else {
       await Promise.resolve();
     }
-    if (life !== this.#life || this.isDead) throw crashed();
+    if (life !== this.#generation || this.isDead) throw crashed();
     if (this.failNext !== operation) return;
     this.failNext = undefined;
     throw diskError("EIO", operation);

@@ -110,7 +110,7 @@ class Search<State, Input, Output> {
       this.#remember(candidates);
       const back = this.#stack.pop();
       if (!back) return { ok: false, explain: this.#explain() };
-      this.#takeBack(back);
+      this.#backtrack(back);
       candidates = back.others;
     }
     return { ok: true };
@@ -187,7 +187,7 @@ class Search<State, Input, Output> {
     return isSeen ? undefined : without;
   }
 
-  #takeBack({ at, before, lastBefore, withoutBefore }: Placed<State>): void {
+  #backtrack({ at, before, lastBefore, withoutBefore }: Placed<State>): void {
     this.#relink(at);
     this.#state = before;
     this.#last = lastBefore;
@@ -227,10 +227,11 @@ class Search<State, Input, Output> {
 
   #explain(): string {
     const { placed, order, stuck, state } = this.#best;
-    const tell = (ats: readonly number[]): string => ats.map((at) => this.#describe(at)).join("; ") || "nothing";
+    const describeOperation = (ats: readonly number[]): string =>
+      ats.map((at) => this.#describe(at)).join("; ") || "nothing";
     return (
-      `no order fits; ${placed} of ${this.#end} had a place, the last of them ${tell(order.slice(-3))}; ` +
-      `in state ${state} none of these fits: ${tell(stuck)}`
+      `no order fits; ${placed} of ${this.#end} had a place, the last of them ${describeOperation(order.slice(-3))}; ` +
+      `in state ${state} none of these fits: ${describeOperation(stuck)}`
     );
   }
 

@@ -9,7 +9,7 @@ const longMs = 250;
  * Shorter waits disappear in the rounding of the time. A program that finds itself early by such a fraction would wait
  * forever.
  */
-const leastMs = 1e-6;
+const waitMinMs = 1e-6;
 
 export class OwnClock implements Clock {
   /** How far its wall time is ahead. */
@@ -55,7 +55,7 @@ export class OwnClock implements Clock {
   }
 
   /** Whether it runs at the correct speed. */
-  get isRight(): boolean {
+  get isAccurate(): boolean {
     return this.#rate === 1;
   }
 
@@ -83,7 +83,7 @@ export class OwnClock implements Clock {
 
   /** `ms` of its own. */
   #set(ms: number, fn: () => void): Timer {
-    return this.#clock.after(ms > 0 ? Math.max(ms * this.#rate, leastMs) : ms, fn);
+    return this.#clock.after(ms > 0 ? Math.max(ms * this.#rate, waitMinMs) : ms, fn);
   }
 }
 

@@ -2,28 +2,28 @@
 // from, and makes Node warn of a leak.
 
 export class AbortFanOut {
-  readonly #parts = new Set<AbortController>();
-  #ended: { readonly reason: unknown } | undefined;
+  readonly #controllers = new Set<AbortController>();
+  #aborted: { readonly reason: unknown } | undefined;
 
   get hasEnded(): boolean {
-    return this.#ended !== undefined;
+    return this.#aborted !== undefined;
   }
 
   end(reason: unknown): void {
-    this.#ended ??= { reason };
-    for (const part of this.#parts) part.abort(reason);
-    this.#parts.clear();
+    this.#aborted ??= { reason };
+    for (const controller of this.#controllers) controller.abort(reason);
+    this.#controllers.clear();
   }
 
   /** Runs `fn` with a signal that is aborted when `end` is called. */
-  async lend<T>(fn: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const part = new AbortController();
-    if (this.#ended) part.abort(this.#ended.reason);
-    else this.#parts.add(part);
+  async withSignal<T>(fn: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const controller = new AbortController();
+    if (this.#aborted) controller.abort(this.#aborted.reason);
+    else this.#controllers.add(controller);
     try {
-      return await fn(part.signal);
+      return await fn(controller.signal);
     } finally {
-      this.#parts.delete(part);
+      this.#controllers.delete(controller);
     }
   }
 }

@@ -18,17 +18,17 @@ import {
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import type { AttachExec } from "./exec.js";
 import type { LeaderContact } from "./leader-contact.js";
-import type { LogReadings } from "./logs/index.js";
+import type { LogReaders } from "./logs/index.js";
 import type { Attachments, Networks } from "./network/index.js";
 import type { Reporter } from "./reporter.js";
-import { Retry, type SessionEnd } from "./retry.js";
+import { ReconnectPolicy, type SessionEnd } from "./retry.js";
 import { AgentSession, type Connection, SessionRefused } from "./session.js";
 import type { TransferJobs } from "./transfer/jobs.js";
 
 /** The newest version of the protocol that this agent can use. */
 export const agentFormat = 1;
 /** The leader ends the session once it has stored a goodbye. The agent waits no longer than this. */
-const goodbyeMs = 500;
+const goodbyeTimeoutMs = 500;
 
 export interface AgentModules {
   readonly clock: Clock;
@@ -38,9 +38,9 @@ export interface AgentModules {
   readonly contact?: LeaderContact;
   /**
    * Opens a stream to the manager that most likely leads; rejects with a clear error. Ends when the signal is aborted.
-   * A slow manager gets `patience` times the usual time.
+   * A slow manager gets `timeoutFactor` times the usual time.
    */
-  readonly connect: (signal: AbortSignal, patience: number) => Promise<Connection>;
+  readonly connect: (signal: AbortSignal, timeoutFactor: number) => Promise<Connection>;
   /** The tasks that this node has, and its description, for a new session. */
   readonly held: () => readonly HeldAssignment[];
   readonly describe: () => NodeDescription | undefined;
@@ -49,8 +49,8 @@ export interface AgentModules {
   readonly attachments: Pick<Attachments, "report" | "refused">;
   readonly assigned: (assignments: Assignments) => void;
   readonly stateChanged: (state: SessionState) => void;
-  readonly nodesTold?: (standings: NodeStandings) => void;
-  readonly logs: LogReadings;
+  readonly onNodeStatuses?: (standings: NodeStandings) => void;
+  readonly logs: LogReaders;
   readonly transfers?: Pick<TransferJobs, "ordered" | "sessionEnded">;
   /** Runs a command that the leader offers. It may outlive the session. */
   readonly exec: (execId: string, attach: AttachExec) => void;
@@ -72,14 +72,14 @@ export class Agent {
   readonly #modules: AgentModules;
   #session: AgentSession | undefined;
   /** Notified when the current session ends. */
-  #sessionOver = new Wake();
-  #isWelcome = false;
+  #sessionEnded = new Wake();
+  #isAccepted = false;
   /** Monotonic time at which the current or last session was accepted, if it was. */
-  #welcomeAtMs: number | undefined;
+  #acceptedAtMs: number | undefined;
   /** Whether something changed between opening the session and its acceptance. The leader is told after that. */
-  #isUntold = false;
-  #isOver = false;
-  readonly #apart: ProblemLog;
+  #hasUnreportedChange = false;
+  #isStopped = false;
+  readonly #disconnectLog: ProblemLog;
 
   constructor(options: AgentOptions, modules: AgentModules) {
     this.#options = options;
@@ -89,12 +89,12 @@ export class Agent {
       failureMessage: "session with the manager lost",
       recoveryMessage: "session with a manager restored",
     } as const;
-    this.#apart = new ProblemLog(texts, modules.log);
+    this.#disconnectLog = new ProblemLog(texts, modules.log);
   }
 
   /** Whether this node has a session that a leader accepted. */
   get isConnected(): boolean {
-    return this.#isWelcome;
+    return this.#isAccepted;
   }
 
   /**
@@ -103,66 +103,66 @@ export class Agent {
    */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#modules;
-    const retry = new Retry();
-    while (!this.#isOver) {
-      this.#welcomeAtMs = undefined;
-      const error = await this.#once(retry.patience, signal);
+    const retry = new ReconnectPolicy();
+    while (!this.#isStopped) {
+      this.#acceptedAtMs = undefined;
+      const error = await this.#runSession(retry.timeoutFactor, signal);
       signal.throwIfAborted();
-      const livedMs = this.#welcomeAtMs === undefined ? 0 : clock.monotonic() - this.#welcomeAtMs;
-      const waitMs = retry.after(this.#answer(error), livedMs, random);
-      this.#apart.failed({ error: messageOf(error), retryMs: Math.round(waitMs) });
+      const livedMs = this.#acceptedAtMs === undefined ? 0 : clock.monotonic() - this.#acceptedAtMs;
+      const waitMs = retry.after(this.#handleSessionError(error), livedMs, random);
+      this.#disconnectLog.failed({ error: messageOf(error), retryMs: Math.round(waitMs) });
       await sleep(clock, waitMs, signal);
     }
     await untilAborted(signal);
   }
 
   /** The engine fell silent or came back, or the node's description changed. */
-  tellEngine(): void {
-    this.#isUntold = !this.#isWelcome;
-    if (this.#isUntold) return;
+  reportEngine(): void {
+    this.#hasUnreportedChange = !this.#isAccepted;
+    if (this.#hasUnreportedChange) return;
     const description = this.#modules.describe();
-    if (description) this.#session?.say({ $case: "description", value: description });
-    this.#session?.say({ $case: "engine", value: this.#modules.engineHealth() });
+    if (description) this.#session?.send({ $case: "description", value: description });
+    this.#session?.send({ $case: "engine", value: this.#modules.engineHealth() });
   }
 
   /** Asks the leader for a sign of life, if there is a session. */
   probe(): void {
-    if (this.#isWelcome) this.#session?.probe();
+    if (this.#isAccepted) this.#session?.probe();
   }
 
   /** Without a session the question is dropped. */
   askNodes(nodeIds: readonly string[]): void {
-    if (this.#isWelcome) this.#session?.say({ $case: "askNodes", value: { nodeIds } });
+    if (this.#isAccepted) this.#session?.send({ $case: "askNodes", value: { nodeIds } });
   }
 
   /** The plain containers in overlay networks changed. */
-  tellAttachments(): void {
+  reportAttachments(): void {
     const { report } = this.#modules.attachments;
-    if (report && this.#isWelcome) this.#session?.say({ $case: "attachments", value: report });
+    if (report && this.#isAccepted) this.#session?.send({ $case: "attachments", value: report });
   }
 
   /** Without a session the report is dropped. */
-  tellUsage(report: UsageReport): void {
-    if (this.#isWelcome && !this.#isOver) this.#session?.say({ $case: "usage", value: report });
+  reportUsage(report: UsageReport): void {
+    if (this.#isAccepted && !this.#isStopped) this.#session?.send({ $case: "usage", value: report });
   }
 
   /** Tells the leader why the node goes, so that it need not guess from silence. No session follows. */
   async goodbye(reason: GoodbyeReason): Promise<void> {
-    this.#isOver = true;
-    if (!this.#isWelcome) return;
-    this.#session?.say({ $case: "goodbye", value: { reason } });
-    await this.#sessionOver.waitAtMost(this.#modules.clock, goodbyeMs, new AbortController().signal);
+    this.#isStopped = true;
+    if (!this.#isAccepted) return;
+    this.#session?.send({ $case: "goodbye", value: { reason } });
+    await this.#sessionEnded.waitAtMost(this.#modules.clock, goodbyeTimeoutMs, new AbortController().signal);
   }
 
   /** Runs one session. Resolves with the reason for its end. */
-  async #once(patience: number, signal: AbortSignal): Promise<unknown> {
+  async #runSession(timeoutFactor: number, signal: AbortSignal): Promise<unknown> {
     const { reporter, logs } = this.#modules;
-    this.#sessionOver = new Wake();
+    this.#sessionEnded = new Wake();
     try {
-      const connection = await this.#modules.connect(signal, patience);
+      const connection = await this.#modules.connect(signal, timeoutFactor);
       const session = this.#makeSession(connection);
       this.#session = session;
-      return await session.run({ $case: "open", value: this.#open() }, { patience, signal });
+      return await session.run({ $case: "open", value: this.#openMessage() }, { timeoutFactor, signal });
     } catch (error) {
       return error;
     } finally {
@@ -171,52 +171,53 @@ export class Agent {
       logs.endAll();
       this.#modules.transfers?.sessionEnded();
       this.#session = undefined;
-      this.#isWelcome = false;
-      this.#sessionOver.notify();
+      this.#isAccepted = false;
+      this.#sessionEnded.notify();
     }
   }
 
   #makeSession(connection: Connection): AgentSession {
     const { clock, reporter, networks, assigned, stateChanged, logs, log } = this.#modules;
     const session: AgentSession = new AgentSession(connection, clock, {
-      heard: () => this.#modules.contact?.heard(),
-      welcomed: ({ sessionId }) => {
-        this.#isWelcome = true;
-        this.#welcomeAtMs = clock.monotonic();
-        if (this.#isUntold) this.tellEngine();
+      onMessage: () => this.#modules.contact?.onMessage(),
+      onWelcome: ({ sessionId }) => {
+        this.#isAccepted = true;
+        this.#acceptedAtMs = clock.monotonic();
+        if (this.#hasUnreportedChange) this.reportEngine();
         this.#modules.attachments.refused({ refusals: {} });
-        this.tellAttachments();
-        this.#apart.recovered({ sessionId });
+        this.reportAttachments();
+        this.#disconnectLog.recovered({ sessionId });
         log.debug("session with the manager opened", { sessionId });
-        reporter.attach((report) => session.say({ $case: "statuses", value: report }));
+        reporter.attach((report) => session.send({ $case: "statuses", value: report }));
       },
       networksChanged: (change) =>
-        networks.apply(change, () => session.say({ $case: "networksDone", value: { number: change.number } })),
+        networks.apply(change, () => session.send({ $case: "networksDone", value: { number: change.number } })),
       attachmentsRefused: (refusals) => this.#modules.attachments.refused(refusals),
       assigned,
       acknowledged: (number) => reporter.acknowledge(number),
       stateChanged,
-      pruneAsked: (request) =>
-        this.#modules.pruneVolumes(request, (value) => session.say({ $case: "volumesPruned", value })),
-      copiesAsked: (request) => this.#modules.listCopies(request, (value) => session.say({ $case: "copies", value })),
-      nodesTold: (standings) => this.#modules.nodesTold?.(standings),
-      execOffered: (execId) => {
+      onPruneRequest: (request) =>
+        this.#modules.pruneVolumes(request, (value) => session.send({ $case: "volumesPruned", value })),
+      onCopiesRequest: (request) =>
+        this.#modules.listCopies(request, (value) => session.send({ $case: "copies", value })),
+      onNodeStatuses: (standings) => this.#modules.onNodeStatuses?.(standings),
+      onExecRequest: (execId) => {
         if (connection.attach) this.#modules.exec(execId, connection.attach);
       },
-      transferOrdered: (order) =>
+      onTransferOrder: (order) =>
         this.#modules.transfers?.ordered(order, {
-          report: (value) => session.say({ $case: "transfer", value }),
+          report: (value) => session.send({ $case: "transfer", value }),
           pipe: connection.pipe,
         }),
-      logsWanted: ({ subscriptions }) => {
-        if (connection.publish) logs.want(subscriptions, connection.publish.bind(connection));
+      onLogSubscriptions: ({ subscriptions }) => {
+        if (connection.publish) logs.setSubscriptions(subscriptions, connection.publish.bind(connection));
       },
     });
     return session;
   }
 
-  #open(): AgentOpen {
-    this.#isUntold = false;
+  #openMessage(): AgentOpen {
+    this.#hasUnreportedChange = false;
     return {
       format: agentFormat,
       description: this.#modules.describe(),
@@ -228,17 +229,17 @@ export class Agent {
   }
 
   /** Acts on a refusal. Returns how the session ended. */
-  #answer(error: unknown): SessionEnd {
+  #handleSessionError(error: unknown): SessionEnd {
     if (!(error instanceof SessionRefused)) return "failed";
     const { kind, message, leaderAddr } = error.refusal;
     switch (kind) {
       case RefusalKind.NOT_LEADER:
         this.#modules.leaderIs(leaderAddr);
-        return leaderAddr === "" ? "leaderless" : "sent on";
+        return leaderAddr === "" ? "leaderless" : "redirected";
       case RefusalKind.NODE_REMOVED:
-        this.#isOver = true;
+        this.#isStopped = true;
         this.#modules.removed(message);
-        return "sent on";
+        return "redirected";
       case RefusalKind.UNSPECIFIED:
       case RefusalKind.SUPERSEDED:
       case RefusalKind.PROTOCOL:

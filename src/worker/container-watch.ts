@@ -5,10 +5,10 @@ import { backoffMs, type Clock, type Log, messageOf, ProblemLog, type Random, sl
 import type { ContainerEvent, ContainerSummary, Engine } from "../engine/index.js";
 
 /** Time between two lists of all containers. */
-const sweepMs = 30_000;
+const resyncMs = 30_000;
 /** A new stream may miss events while it opens. So the containers are listed once more after this time. */
 const settleMs = 1_000;
-const reconnect = { firstMs: 100, maxMs: 5_000 };
+const reconnectBackoff = { firstMs: 100, maxMs: 5_000 };
 
 export interface ContainerWatchModules {
   readonly engine: Engine;
@@ -20,17 +20,17 @@ export interface ContainerWatchModules {
   readonly onEvent: (event: ContainerEvent) => void;
   readonly onList: (containers: readonly ContainerSummary[]) => void;
   /** The stream of events broke off. */
-  readonly onBreak?: () => void;
+  readonly onDisconnect?: () => void;
   /** The engine gave no answer. */
-  readonly onSilence: () => void;
+  readonly onUnresponsive: () => void;
   /** Whether the engine is known to be silent, and that was logged. */
-  readonly isSilent: () => boolean;
+  readonly isUnresponsive: () => boolean;
 }
 
 export class ContainerWatch {
   readonly #labels: Readonly<Record<string, string>>;
   readonly #modules: ContainerWatchModules;
-  readonly #wanted = new Wake();
+  readonly #refreshRequested = new Wake();
 
   /** `labels`: the labels that mark this node's containers. */
   constructor(labels: Readonly<Record<string, string>>, modules: ContainerWatchModules) {
@@ -40,52 +40,52 @@ export class ContainerWatch {
 
   /** Lists the containers again at once. */
   refresh(): void {
-    this.#wanted.notify();
+    this.#refreshRequested.notify();
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    await Promise.all([this.#follow(signal), this.#sweep(signal)]);
+    await Promise.all([this.#watchEvents(signal), this.#resyncLoop(signal)]);
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
-    const { engine, clock, random, log, onSilence, isSilent } = this.#modules;
+  async #watchEvents(signal: AbortSignal): Promise<void> {
+    const { engine, clock, random, log, onUnresponsive, isUnresponsive } = this.#modules;
     const texts = {
       failureMessage: "engine event stream interrupted",
       recoveryMessage: "engine event stream restored",
     };
-    const trouble = new ProblemLog(texts, log);
+    const problemLog = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
       const openedMs = clock.monotonic();
       const settled = clock.after(settleMs, () => this.refresh());
       try {
         this.refresh();
         for await (const event of engine.events(this.#labels, signal)) {
-          trouble.recovered();
+          problemLog.recovered();
           this.#modules.onEvent(event);
         }
       } catch (error) {
         signal.throwIfAborted();
         // A stream that breaks once is only opened again. By the second failure, a stopped engine is known to be off.
-        if (failures > 0 && !isSilent()) trouble.failed({ error: messageOf(error) });
+        if (failures > 0 && !isUnresponsive()) problemLog.failed({ error: messageOf(error) });
       } finally {
         settled.cancel();
       }
-      this.#modules.onBreak?.();
-      onSilence();
-      failures = clock.monotonic() - openedMs > reconnect.maxMs ? 1 : failures + 1;
-      await sleep(clock, backoffMs(reconnect, failures, random), signal);
+      this.#modules.onDisconnect?.();
+      onUnresponsive();
+      failures = clock.monotonic() - openedMs > reconnectBackoff.maxMs ? 1 : failures + 1;
+      await sleep(clock, backoffMs(reconnectBackoff, failures, random), signal);
     }
   }
 
-  async #sweep(signal: AbortSignal): Promise<void> {
-    const { engine, clock, onList, onSilence, listedLabels = this.#labels } = this.#modules;
+  async #resyncLoop(signal: AbortSignal): Promise<void> {
+    const { engine, clock, onList, onUnresponsive, listedLabels = this.#labels } = this.#modules;
     for (;;) {
-      await this.#wanted.waitAtMost(clock, sweepMs, signal);
+      await this.#refreshRequested.waitAtMost(clock, resyncMs, signal);
       try {
         onList(await engine.list(listedLabels, signal));
       } catch {
         signal.throwIfAborted();
-        onSilence();
+        onUnresponsive();
       }
     }
   }

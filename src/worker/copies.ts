@@ -11,7 +11,7 @@ const measureMs = 10_000;
 /** About 5,000 volumes. A larger answer would delay the session's heartbeats. */
 const copiesAnswerBytesMax = 1024 * 1024;
 /** The engine's name for an anonymous volume. */
-const anonymous = /^[0-9a-f]{64}$/;
+const anonymousVolumeName = /^[0-9a-f]{64}$/;
 
 /** The file system of the engine's host. */
 export interface HostFiles {
@@ -34,8 +34,8 @@ export async function listCopies(
   signal: AbortSignal,
 ): Promise<CopiesAnswer> {
   try {
-    const found = [...(await volumesIn(names, modules, signal)), ...(await foldersIn(names, modules))];
-    const answer = { number, copies: measure ? await measured(found, modules, signal) : found, error: "" };
+    const found = [...(await findVolumes(names, modules, signal)), ...(await findBindFolders(names, modules))];
+    const answer = { number, copies: measure ? await withUsage(found, modules, signal) : found, error: "" };
     if (CopiesAnswer.encode(answer).finish().length <= copiesAnswerBytesMax) return answer;
     return { number, copies: [], error: `its ${found.length} volumes are too many for one answer: ask by name` };
   } catch (error) {
@@ -43,14 +43,15 @@ export async function listCopies(
   }
 }
 
-async function volumesIn(names: readonly string[], { engine }: Modules, signal: AbortSignal): Promise<VolumeCopy[]> {
+async function findVolumes(names: readonly string[], { engine }: Modules, signal: AbortSignal): Promise<VolumeCopy[]> {
   const wanted = new Set(names);
-  const isWanted = ({ name }: EngineVolume): boolean => (wanted.size > 0 ? wanted.has(name) : !anonymous.test(name));
+  const isWanted = ({ name }: EngineVolume): boolean =>
+    wanted.size > 0 ? wanted.has(name) : !anonymousVolumeName.test(name);
   const volumes = (await engine.describeVolumes(signal)).filter(isWanted);
-  return volumes.map((volume) => ({ ...volume, containers: volume.containers.map(userOf), usage: undefined }));
+  return volumes.map((volume) => ({ ...volume, containers: volume.containers.map(toCopyUser), usage: undefined }));
 }
 
-export function userOf({ name, state, labels }: EngineVolume["containers"][number]): CopyUser {
+export function toCopyUser({ name, state, labels }: EngineVolume["containers"][number]): CopyUser {
   return {
     name,
     isRunning: ["running", "paused", "restarting"].includes(state),
@@ -58,7 +59,7 @@ export function userOf({ name, state, labels }: EngineVolume["containers"][numbe
   };
 }
 
-async function foldersIn(names: readonly string[], { files }: Modules): Promise<VolumeCopy[]> {
+async function findBindFolders(names: readonly string[], { files }: Modules): Promise<VolumeCopy[]> {
   const found: VolumeCopy[] = [];
   for (const name of new Set(names.filter(isBindFolder))) {
     if (await files?.exists(name)) found.push(VolumeCopy.fromPartial({ name, mountpoint: name }));
@@ -66,13 +67,13 @@ async function foldersIn(names: readonly string[], { files }: Modules): Promise<
   return found;
 }
 
-async function measured(copies: VolumeCopy[], { files, clock }: Modules, signal: AbortSignal): Promise<VolumeCopy[]> {
+async function withUsage(copies: VolumeCopy[], { files, clock }: Modules, signal: AbortSignal): Promise<VolumeCopy[]> {
   const limit = childController(signal);
   const timer = clock.after(measureMs, () => limit.abort());
   try {
     return await Promise.all(
       copies.map(async (copy) => {
-        const path = folderOf(copy);
+        const path = hostPathOf(copy);
         return { ...copy, usage: path === undefined ? undefined : await files?.measure(path, limit.signal) };
       }),
     );
@@ -83,7 +84,7 @@ async function measured(copies: VolumeCopy[], { files, clock }: Modules, signal:
 }
 
 /** Undefined: the files are not on this host, or are visible only while a container mounts them. */
-function folderOf({ name, driver, options, mountpoint, containers }: VolumeCopy): string | undefined {
+function hostPathOf({ name, driver, options, mountpoint, containers }: VolumeCopy): string | undefined {
   if (isBindFolder(name)) return name;
   if (!isLocalVolume(driver, options)) return undefined;
   const { device, o = "" } = options;

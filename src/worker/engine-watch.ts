@@ -26,13 +26,13 @@ export class EngineWatch {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #onChange: (watch: EngineWatch) => void;
-  readonly #suspected = new Wake();
+  readonly #checkRequested = new Wake();
   #pingsLeft = 0;
   #info: EngineInfo | undefined;
-  #silence: { readonly sinceMs: number; readonly error: string } | undefined;
-  readonly #judged = deferred();
+  #outage: { readonly sinceMs: number; readonly error: string } | undefined;
+  readonly #firstCheck = deferred();
   /** Resolves after the first check, whatever its result. */
-  readonly judged = this.#judged.promise;
+  readonly firstCheck = this.#firstCheck.promise;
 
   constructor(modules: EngineWatchModules) {
     this.#engine = modules.engine;
@@ -46,62 +46,62 @@ export class EngineWatch {
     return this.#info;
   }
 
-  get isSilent(): boolean {
-    return this.#silence !== undefined;
+  get isUnresponsive(): boolean {
+    return this.#outage !== undefined;
   }
 
   /** The engine's health in the form that the leader gets. */
   get health(): EngineHealth {
-    if (!this.#silence) return { silentFor: undefined, error: "" };
-    const silentMs = this.#clock.monotonic() - this.#silence.sinceMs;
-    return { silentFor: wallTime(silentMs), error: this.#silence.error };
+    if (!this.#outage) return { silentFor: undefined, error: "" };
+    const silentMs = this.#clock.monotonic() - this.#outage.sinceMs;
+    return { silentFor: wallTime(silentMs), error: this.#outage.error };
   }
 
   /** A call got no answer: checks the engine at once. */
-  suspect(): void {
+  checkNow(): void {
     this.#pingsLeft = 0;
-    this.#suspected.notify();
+    this.#checkRequested.notify();
   }
 
   async run(signal: AbortSignal): Promise<void> {
     for (;;) {
-      await this.#ask(signal);
-      this.#judged.resolve();
-      await this.#suspected.waitAtMost(this.#clock, this.#silence ? recheckMs : checkMs, signal);
+      await this.#check(signal);
+      this.#firstCheck.resolve();
+      await this.#checkRequested.waitAtMost(this.#clock, this.#outage ? recheckMs : checkMs, signal);
       // Many calls without an answer lead to one check at a time.
     }
   }
 
-  async #ask(signal: AbortSignal): Promise<void> {
-    const askedMs = this.#clock.monotonic();
+  async #check(signal: AbortSignal): Promise<void> {
+    const startedMs = this.#clock.monotonic();
     try {
-      if (!this.#silence && this.#pingsLeft > 0) {
+      if (!this.#outage && this.#pingsLeft > 0) {
         this.#pingsLeft -= 1;
         return await this.#engine.ping(signal);
       }
       this.#pingsLeft = pingsMax;
       const info = withKnownAmounts(await this.#engine.info(signal), this.#info);
-      if (info.inSwarm) this.#fallSilent(askedMs, inSwarmError);
-      else this.#answer(info);
+      if (info.inSwarm) this.#markUnresponsive(startedMs, inSwarmError);
+      else this.#markResponsive(info);
     } catch (error) {
       signal.throwIfAborted();
-      this.#fallSilent(askedMs, messageOf(error));
+      this.#markUnresponsive(startedMs, messageOf(error));
     }
   }
 
   /** answers → silent, from the time at which the unanswered check began. */
-  #fallSilent(sinceMs: number, error: string): void {
-    if (this.#silence) return;
-    this.#silence = { sinceMs, error };
+  #markUnresponsive(sinceMs: number, error: string): void {
+    if (this.#outage) return;
+    this.#outage = { sinceMs, error };
     this.#log.warn("engine does not answer", { error });
     this.#onChange(this);
   }
 
   /** silent → answers. */
-  #answer(info: EngineInfo): void {
-    const wasSilent = this.#silence !== undefined;
+  #markResponsive(info: EngineInfo): void {
+    const wasSilent = this.#outage !== undefined;
     const isNew = JSON.stringify(info) !== JSON.stringify(this.#info);
-    this.#silence = undefined;
+    this.#outage = undefined;
     this.#info = info;
     if (wasSilent) this.#log.info("engine answers again", { version: info.version });
     if (wasSilent || isNew) this.#onChange(this);

@@ -20,9 +20,9 @@ export class ExecRun {
   readonly #id: string;
   readonly #modules: ExecModules;
   readonly #reports = new Queue<ExecReport>("reports of an exec", reportsMax);
-  readonly #over = new AbortController();
-  readonly #outputTaken = new Wake();
-  #piecesUnderWay = 0;
+  readonly #done = new AbortController();
+  readonly #outputAcked = new Wake();
+  #chunksInFlight = 0;
   #process: ExecProcess | undefined;
   /** The newest size that the engine does not have yet. */
   #size: TerminalSize | undefined;
@@ -36,12 +36,12 @@ export class ExecRun {
   async run(attach: AttachExec, signal: AbortSignal): Promise<void> {
     const stop = (): void => {
       this.#reports.end(new SwarmError("Unavailable", "the daemon is stopping"));
-      this.#over.abort();
+      this.#done.abort();
     };
-    signal.addEventListener("abort", stop, { once: true, signal: this.#over.signal });
+    signal.addEventListener("abort", stop, { once: true, signal: this.#done.signal });
     this.#report({ $case: "execId", value: this.#id });
     try {
-      for await (const { order } of attach(this.#reports)) if (order) await this.#obey(order);
+      for await (const { order } of attach(this.#reports)) if (order) await this.#handleOrder(order);
     } catch (error) {
       this.#modules.log.info("exec interrupted", { exec: this.#id, reason: messageOf(error) });
     } finally {
@@ -50,7 +50,7 @@ export class ExecRun {
   }
 
   /** Only the start is awaited. A command that does not read its input must still get answers for its output. */
-  #obey(order: NonNullable<ExecOrder["order"]>): Promise<void> | void {
+  #handleOrder(order: NonNullable<ExecOrder["order"]>): Promise<void> | void {
     switch (order.$case) {
       case "start":
         return this.#start(order.value).catch((error: unknown) => this.#fail(error));
@@ -61,8 +61,8 @@ export class ExecRun {
       case "resize":
         return void this.#resize(order.value);
       case "outputTaken":
-        this.#piecesUnderWay -= 1;
-        return this.#outputTaken.notify();
+        this.#chunksInFlight -= 1;
+        return this.#outputAcked.notify();
       default:
         return order satisfies never;
     }
@@ -72,7 +72,7 @@ export class ExecRun {
     const { engine, log } = this.#modules;
     if (engine.exec === undefined) throw new SwarmError("Unimplemented", "the embedded engine cannot run commands");
     log.info("exec started in a container of this node", { exec: this.#id, container: command.containerId });
-    this.#process = await engine.exec(command, this.#over.signal);
+    this.#process = await engine.exec(command, this.#done.signal);
     // Engines before API 1.42 start every terminal without a size.
     if (command.terminal?.rows) await this.#resize(command.terminal);
     this.#report({ $case: "started", value: true });
@@ -82,8 +82,8 @@ export class ExecRun {
   async #sendOutput(running: ExecProcess): Promise<void> {
     for await (const { stream, payload } of running.output) {
       for (let at = 0; at < payload.length; at += execPieceBytesMax) {
-        while (this.#piecesUnderWay >= execPiecesMax) await this.#outputTaken.wait(this.#over.signal);
-        this.#piecesUnderWay += 1;
+        while (this.#chunksInFlight >= execPiecesMax) await this.#outputAcked.wait(this.#done.signal);
+        this.#chunksInFlight += 1;
         this.#report({ $case: stream, value: Buffer.from(payload.subarray(at, at + execPieceBytesMax)) });
       }
     }

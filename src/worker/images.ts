@@ -20,15 +20,15 @@ import type { AbortFanOut } from "./abort-fan-out.js";
 import { Semaphore } from "./semaphore.js";
 
 /** How long a registry may take to answer at all while the image is here. */
-const answerMs = 2_000;
+const registryTimeoutMs = 2_000;
 /** A pull that ended less than this ago also counts for the other tasks of the same update. */
 const reuseMs = 10_000;
 /** For this long after a registry did not answer, tasks whose image is here do not wait for it. */
-const silenceMs = 60_000;
+const registryCooldownMs = 60_000;
 /** The maximum number of ended pulls that are remembered. */
-const endedMax = 1_000;
+const finishedPullsMax = 1_000;
 /** A pull that no task waits for ends after this time. The next task of the same update may need it until then. */
-const unwantedMs = 10_000;
+const idlePullMs = 10_000;
 /** The maximum number of images pulled at once: more would only share the same network link and disk. */
 const pullsMax = 3;
 
@@ -38,9 +38,9 @@ interface Pull {
   readonly ended: Promise<Error | undefined>;
   readonly watchers: Set<(progress: PullProgress) => void>;
   /** The number of tasks that wait for the pull. */
-  waiting: number;
+  waiterCount: number;
   /** Runs while no task waits. */
-  unwanted: Timer | undefined;
+  idleTimer: Timer | undefined;
   readonly stop: AbortController;
   hasAnswered: boolean;
   endedMs: number | undefined;
@@ -67,7 +67,7 @@ export class Images {
   readonly #log: Log;
   readonly #pulls = new Map<string, Pull>();
   readonly #lookups = new Map<string, Promise<boolean>>();
-  readonly #silentUntilMs = new Map<string, number>();
+  readonly #cooldownUntilMs = new Map<string, number>();
   readonly #semaphore = new Semaphore(() => pullsMax);
   /** A pull may outlive the tasks that need it for a short time, but not the daemon. */
   readonly #abortFanOut: AbortFanOut;
@@ -86,8 +86,8 @@ export class Images {
   async use(user: ImageUser, create: () => Promise<void>): Promise<void> {
     const image = user.task.spec?.container?.image ?? "";
     if (isImageId(image)) return create();
-    const isSilent = (this.#silentUntilMs.get(registryOf(image)) ?? 0) > this.#clock.monotonic();
-    if (isSilent || image.includes("@sha256:")) {
+    const isUnresponsive = (this.#cooldownUntilMs.get(registryHost(image)) ?? 0) > this.#clock.monotonic();
+    if (isUnresponsive || image.includes("@sha256:")) {
       await this.#pullIfMissing(image, user);
       return create();
     }
@@ -104,10 +104,10 @@ export class Images {
 
   /** `failure`: the error of a pull that this task has already waited for. Then the registry is not asked again. */
   async #pullIfMissing(image: string, user: ImageUser, failure?: Error): Promise<void> {
-    if (await orAborted(this.#isHere(image), user.signal)) return;
+    if (await orAborted(this.#hasImage(image), user.signal)) return;
     if (failure) throw failure;
-    const pull = this.#pullOf(image, user, 0);
-    const error = await this.#waiting(pull, image, user, () => orAborted(pull.ended, user.signal));
+    const pull = this.#getOrStartPull(image, user, 0);
+    const error = await this.#withWaiter(pull, image, user, () => orAborted(pull.ended, user.signal));
     if (error) throw error;
   }
 
@@ -116,16 +116,16 @@ export class Images {
    * does not count, because a user may have repaired its cause.
    */
   async #refresh(image: string, user: ImageUser): Promise<Error | undefined> {
-    const pull = this.#pullOf(image, user, reuseMs);
+    const pull = this.#getOrStartPull(image, user, reuseMs);
     if (pull.endedMs !== undefined) return undefined;
-    return this.#waiting(pull, image, user, () => this.#waitBriefly(pull, image, user.signal));
+    return this.#withWaiter(pull, image, user, () => this.#waitUnlessUnresponsive(pull, image, user.signal));
   }
 
   /** Tasks that ask at the same time share one call of the engine. */
-  #isHere(image: string): Promise<boolean> {
+  #hasImage(image: string): Promise<boolean> {
     let lookup = this.#lookups.get(image);
     if (lookup === undefined) {
-      lookup = this.#abortFanOut.lend((signal) => this.#engine.hasImage(image, signal));
+      lookup = this.#abortFanOut.withSignal((signal) => this.#engine.hasImage(image, signal));
       this.#lookups.set(image, lookup);
       const forget = (): boolean => this.#lookups.delete(image);
       lookup.then(forget, forget);
@@ -134,33 +134,33 @@ export class Images {
   }
 
   /** Keeps the pull going, and tells the task of its progress, until `wait` ends. */
-  async #waiting<T>(pull: Pull, image: string, { onProgress }: ImageUser, wait: () => Promise<T>): Promise<T> {
+  async #withWaiter<T>(pull: Pull, image: string, { onProgress }: ImageUser, wait: () => Promise<T>): Promise<T> {
     pull.watchers.add(onProgress);
-    pull.waiting += 1;
-    pull.unwanted?.cancel();
+    pull.waiterCount += 1;
+    pull.idleTimer?.cancel();
     try {
       return await wait();
     } finally {
       pull.watchers.delete(onProgress);
-      pull.waiting -= 1;
-      if (pull.waiting === 0 && pull.endedMs === undefined) this.#endLater(pull, image);
+      pull.waiterCount -= 1;
+      if (pull.waiterCount === 0 && pull.endedMs === undefined) this.#scheduleAbort(pull, image);
     }
   }
 
   /** Ends an unneeded pull after a while, so that it does not hold up others. */
-  #endLater(pull: Pull, image: string): void {
-    pull.unwanted = this.#clock.after(unwantedMs, () => {
+  #scheduleAbort(pull: Pull, image: string): void {
+    pull.idleTimer = this.#clock.after(idlePullMs, () => {
       pull.stop.abort(new SwarmError("Aborted", `no task is waiting for ${image}`));
     });
   }
 
   /** Waits for the end of the pull, unless the registry is silent and the image is here. Returns the pull's error. */
-  async #waitBriefly(pull: Pull, image: string, signal: AbortSignal): Promise<Error | undefined> {
-    if (await this.#isUseless(pull, image, signal)) {
-      const registry = registryOf(image);
+  async #waitUnlessUnresponsive(pull: Pull, image: string, signal: AbortSignal): Promise<Error | undefined> {
+    if (await this.#canSkipPull(pull, image, signal)) {
+      const registry = registryHost(image);
       const nowMs = this.#clock.monotonic();
-      for (const [each, untilMs] of this.#silentUntilMs) if (untilMs <= nowMs) this.#silentUntilMs.delete(each);
-      this.#silentUntilMs.set(registry, nowMs + silenceMs);
+      for (const [each, untilMs] of this.#cooldownUntilMs) if (untilMs <= nowMs) this.#cooldownUntilMs.delete(each);
+      this.#cooldownUntilMs.set(registry, nowMs + registryCooldownMs);
       this.#log.warn("registry not responding: using the local image", { registry });
       return undefined;
     }
@@ -168,43 +168,43 @@ export class Images {
   }
 
   /** True when the registry is silent and the image is here. */
-  async #isUseless(pull: Pull, image: string, signal: AbortSignal): Promise<boolean> {
-    const isSilentFor = (ms: number): Promise<boolean> => orAborted(this.#firstWord(pull, ms), signal);
-    if (!(await isSilentFor(pull.startedMs + answerMs - this.#clock.monotonic()))) return false;
+  async #canSkipPull(pull: Pull, image: string, signal: AbortSignal): Promise<boolean> {
+    const isSilentFor = (ms: number): Promise<boolean> => orAborted(this.#timesOut(pull, ms), signal);
+    if (!(await isSilentFor(pull.startedMs + registryTimeoutMs - this.#clock.monotonic()))) return false;
     const askedMs = this.#clock.monotonic();
-    if (!(await orAborted(this.#isHere(image), signal))) return false;
+    if (!(await orAborted(this.#hasImage(image), signal))) return false;
     // A slow answer shows that the engine was stalled. The registry gets that time again.
     return isSilentFor(this.#clock.monotonic() - askedMs);
   }
 
   /** True when the registry sent nothing and the pull did not end within `leftMs`. */
-  #firstWord(pull: Pull, leftMs: number): Promise<boolean> {
+  #timesOut(pull: Pull, leftMs: number): Promise<boolean> {
     return new Promise((resolve) => {
-      const heard = (): void => {
+      const onResponse = (): void => {
         timer.cancel();
-        pull.watchers.delete(heard);
+        pull.watchers.delete(onResponse);
         resolve(false);
       };
       const timer = this.#clock.after(Math.max(0, leftMs), () => {
-        pull.watchers.delete(heard);
+        pull.watchers.delete(onResponse);
         resolve(true);
       });
-      if (pull.hasAnswered) return heard();
-      pull.watchers.add(heard);
-      void pull.ended.then(heard);
+      if (pull.hasAnswered) return onResponse();
+      pull.watchers.add(onResponse);
+      void pull.ended.then(onResponse);
     });
   }
 
   /** The pull of the same image for the same update, if it is under way or ended within `withinMs`; else a new one. */
-  #pullOf(image: string, { task, order }: ImageUser, withinMs: number): Pull {
+  #getOrStartPull(image: string, { task, order }: ImageUser, withinMs: number): Pull {
     const auth = task.spec?.container?.registryAuth ?? "";
     const key = JSON.stringify([task.serviceId, task.spec?.forceUpdate ?? 0, image, auth]);
     const known = this.#pulls.get(key);
     if (known && this.#isFresh(known, withinMs)) return known;
-    const pull = this.#begin(image, auth, order);
+    const pull = this.#startPull(image, auth, order);
     this.#pulls.delete(key);
     this.#pulls.set(key, pull);
-    this.#forgetOldest();
+    this.#evictOldest();
     return pull;
   }
 
@@ -213,26 +213,26 @@ export class Images {
     return pull.endedMs === undefined || this.#clock.monotonic() - pull.endedMs < withinMs;
   }
 
-  #begin(image: string, auth: string, order: number): Pull {
+  #startPull(image: string, auth: string, order: number): Pull {
     const startedMs = this.#clock.monotonic();
     const { promise: ended, resolve: end } = deferred<Error | undefined>();
     const pull: Pull = {
       startedMs,
       ended,
       watchers: new Set(),
-      waiting: 0,
-      unwanted: undefined,
+      waiterCount: 0,
+      idleTimer: undefined,
       stop: new AbortController(),
       hasAnswered: false,
       endedMs: undefined,
     };
     const settle = (error: Error | undefined): void => {
       pull.endedMs = this.#clock.monotonic();
-      pull.unwanted?.cancel();
+      pull.idleTimer?.cancel();
       end(error);
     };
     this.#abortFanOut
-      .lend((signal) => this.#run(pull, image, auth, order, AbortSignal.any([signal, pull.stop.signal])))
+      .withSignal((signal) => this.#run(pull, image, auth, order, AbortSignal.any([signal, pull.stop.signal])))
       .then(
         () => settle(undefined),
         (error: unknown) => {
@@ -247,19 +247,19 @@ export class Images {
   }
 
   #run(pull: Pull, image: string, auth: string, order: number, signal: AbortSignal): Promise<void> {
-    const onProgress = (progress: PullProgress): void => told(pull, progress);
+    const onProgress = (progress: PullProgress): void => notifyProgress(pull, progress);
     return this.#semaphore.run(order, () => this.#engine.pull(image, auth, onProgress, signal), signal);
   }
 
-  #forgetOldest(): void {
+  #evictOldest(): void {
     for (const [key, pull] of this.#pulls) {
-      if (this.#pulls.size <= endedMax) return;
+      if (this.#pulls.size <= finishedPullsMax) return;
       if (pull.endedMs !== undefined) this.#pulls.delete(key);
     }
   }
 }
 
-function told(pull: Pull, progress: PullProgress): void {
+function notifyProgress(pull: Pull, progress: PullProgress): void {
   pull.hasAnswered = true;
   for (const watcher of [...pull.watchers]) watcher(progress);
 }
@@ -270,7 +270,7 @@ function isImageId(image: string): boolean {
 }
 
 /** The host part of a reference; Docker's own registry if it has none. */
-function registryOf(image: string): string {
+function registryHost(image: string): string {
   const [first = "", ...rest] = image.split("/");
   const isHost = rest.length > 0 && (/[.:]/.test(first) || first === "localhost");
   return isHost ? first : "docker.io";

@@ -7,7 +7,7 @@ import type { LocalChange, LocalState } from "./state.js";
 /** Time between two tries to write a batch that failed. */
 const retryMs = 1_000;
 
-interface Pending {
+interface PendingWrite {
   readonly change: LocalChange;
   /** Called once the change is stored. */
   readonly stored: (() => void) | undefined;
@@ -23,13 +23,13 @@ export interface JournalModules {
 
 export class Journal {
   readonly #modules: JournalModules;
-  readonly #trouble: ProblemLog;
-  readonly #ending = new AbortController();
-  #pending: Pending[] = [];
+  readonly #problemLog: ProblemLog;
+  readonly #stopping = new AbortController();
+  #pending: PendingWrite[] = [];
   #isWriting = false;
   /** The last write failed. */
-  #isStuck = false;
-  #idle: (() => void)[] = [];
+  #isFailing = false;
+  #flushWaiters: (() => void)[] = [];
 
   constructor(modules: JournalModules) {
     this.#modules = modules;
@@ -38,27 +38,27 @@ export class Journal {
       failureMessage: "writing task state to disk failed: status reports are delayed",
       recoveryMessage: "writing task state to disk recovered",
     } as const;
-    this.#trouble = new ProblemLog(texts, modules.log);
+    this.#problemLog = new ProblemLog(texts, modules.log);
   }
 
   write(change: LocalChange, stored?: () => void): void {
     this.#pending.push({ change, stored });
-    if (!this.#isWriting) void this.#pump();
+    if (!this.#isWriting) void this.#writeLoop();
   }
 
   /** Resolves when everything written so far is stored, or the disk does not take it. */
   flushed(): Promise<void> {
-    if (!this.#isWriting || this.#isStuck) return Promise.resolve();
-    return new Promise((resolve) => this.#idle.push(resolve));
+    if (!this.#isWriting || this.#isFailing) return Promise.resolve();
+    return new Promise((resolve) => this.#flushWaiters.push(resolve));
   }
 
   /** From now on a write that fails is not tried again. One that waits is tried once more. */
   end(): void {
-    this.#isStuck = false;
-    this.#ending.abort(new Error("the worker is stopping"));
+    this.#isFailing = false;
+    this.#stopping.abort(new Error("the worker is stopping"));
   }
 
-  async #pump(): Promise<void> {
+  async #writeLoop(): Promise<void> {
     this.#isWriting = true;
     // All changes of the same turn of the event loop go into one batch.
     await Promise.resolve();
@@ -72,27 +72,27 @@ export class Journal {
         if (!(await this.#retry(batch, error))) break;
         continue;
       }
-      this.#isStuck = false;
-      this.#trouble.recovered();
+      this.#isFailing = false;
+      this.#problemLog.recovered();
       for (const { stored } of batch) stored?.();
     }
     this.#isWriting = false;
-    this.#release();
+    this.#resolveFlushWaiters();
   }
 
   /** Puts the batch back and waits; false when another try would be useless. */
-  async #retry(batch: readonly Pending[], error: unknown): Promise<boolean> {
-    const { signal } = this.#ending;
-    this.#trouble.failed({ error: messageOf(error) });
+  async #retry(batch: readonly PendingWrite[], error: unknown): Promise<boolean> {
+    const { signal } = this.#stopping;
+    this.#problemLog.failed({ error: messageOf(error) });
     if (signal.aborted) return false;
     this.#pending = [...batch, ...this.#pending];
-    this.#isStuck = true;
-    this.#release();
+    this.#isFailing = true;
+    this.#resolveFlushWaiters();
     await sleep(this.#modules.clock, retryMs, signal).catch(() => undefined);
     return true;
   }
 
-  #release(): void {
-    for (const resolve of this.#idle.splice(0)) resolve();
+  #resolveFlushWaiters(): void {
+    for (const resolve of this.#flushWaiters.splice(0)) resolve();
   }
 }

@@ -4,10 +4,10 @@
 import { type Clock, Wake } from "../base/index.js";
 
 /** A node restarts tasks by itself after this time without a session. An election takes less. */
-export const aloneMs = 5_000;
+export const disconnectedGraceMs = 5_000;
 
 interface Waiter {
-  readonly bell: Wake;
+  readonly wake: Wake;
   isAnswered: boolean;
 }
 
@@ -26,12 +26,12 @@ export class LeaderContact {
   }
 
   /** A message of the leader came. */
-  heard(): void {
+  onMessage(): void {
     this.#lostAtMs = undefined;
     if (this.#waiters.size === 0) return;
     for (const waiter of this.#waiters) {
       waiter.isAnswered = true;
-      waiter.bell.notify();
+      waiter.wake.notify();
     }
     this.#waiters.clear();
   }
@@ -40,27 +40,27 @@ export class LeaderContact {
   lost(): void {
     if (this.#lostAtMs !== undefined) return;
     this.#lostAtMs = this.#clock.monotonic();
-    for (const { bell } of this.#waiters) bell.notify();
+    for (const { wake } of this.#waiters) wake.notify();
   }
 
   /**
-   * True at the leader's next message. False once `patienceMs` have passed and the node has had no session for
-   * `aloneMs`. Rejects with the signal's reason.
+   * True at the leader's next message. False once `timeoutMs` have passed and the node has had no session for
+   * `disconnectedGraceMs`. Rejects with the signal's reason.
    */
-  async answers(patienceMs: number, signal: AbortSignal): Promise<boolean> {
-    const untilMs = this.#clock.monotonic() + patienceMs;
-    const waiter: Waiter = { bell: new Wake(), isAnswered: false };
+  async isReachable(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    const untilMs = this.#clock.monotonic() + timeoutMs;
+    const waiter: Waiter = { wake: new Wake(), isAnswered: false };
     this.#waiters.add(waiter);
     if (this.#waiters.size === 1) this.#probe();
     try {
       while (!waiter.isAnswered) {
         if (this.#lostAtMs === undefined) {
-          await waiter.bell.wait(signal);
+          await waiter.wake.wait(signal);
           continue;
         }
-        const leftMs = Math.max(untilMs, this.#lostAtMs + aloneMs) - this.#clock.monotonic();
+        const leftMs = Math.max(untilMs, this.#lostAtMs + disconnectedGraceMs) - this.#clock.monotonic();
         if (leftMs < 1) return false;
-        await waiter.bell.waitAtMost(this.#clock, leftMs, signal);
+        await waiter.wake.waitAtMost(this.#clock, leftMs, signal);
       }
       return true;
     } finally {

@@ -6,21 +6,21 @@ import { type Clock, isKind, type Log, messageOf } from "../base/index.js";
 import type { ContainerSummary, Engine } from "../engine/index.js";
 import type { NodeStandings } from "../gen/skep/v1/dispatcher.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
-import { hasTaskName, nodeOf, taskLabel } from "./container/names.js";
-import { type Fate, type Writer, writerOfContainer } from "./rivals.js";
+import { hasTaskName, nodeFromLabels, taskLabel } from "./container/names.js";
 import type { Semaphore } from "./semaphore.js";
+import { type Writer, type WriterState, writerOfContainer } from "./write-conflicts.js";
 
 /** Time between two lists while a task waits for one of these containers. */
-const lookMs = 2_000;
+const refreshIntervalMs = 2_000;
 /** Bounds the size of a question to the leader. */
-const askedMax = 100;
+const queriedNodesMax = 100;
 
 export interface OtherContainersModules {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly log: Log;
   readonly stops: Semaphore;
-  readonly life: AbortFanOut;
+  readonly abortFanOut: AbortFanOut;
   readonly hasTask: (taskId: string) => boolean;
   /** Lists the containers again. */
   readonly refresh: () => void;
@@ -42,11 +42,11 @@ export class OtherContainers {
   #listed: Map<string, ContainerSummary> | undefined;
   #listedAtMs = 0;
   /** Other nodes whose daemons look after their containers. */
-  #ready: ReadonlySet<string> = new Set();
+  #readyNodes: ReadonlySet<string> = new Set();
   /** Containers that are being removed, by id. */
-  readonly #going = new Set<string>();
+  readonly #removing = new Set<string>();
   /** Containers that could not be removed yet, by id. */
-  readonly #stays = new Set<string>();
+  readonly #removalFailed = new Set<string>();
 
   constructor(node: { readonly nodeId: string; readonly clusterId: string }, modules: OtherContainersModules) {
     this.#node = node;
@@ -54,27 +54,28 @@ export class OtherContainers {
   }
 
   /** The running containers. Undefined before the first list. */
-  get writers(): readonly { readonly writer: Writer; readonly fate: Fate }[] | undefined {
+  get writers(): readonly { readonly writer: Writer; readonly writerState: WriterState }[] | undefined {
     if (!this.#listed) return undefined;
-    return this.#running.flatMap((container): { writer: Writer; fate: Fate }[] => {
+    return this.#running.flatMap((container): { writer: Writer; writerState: WriterState }[] => {
       const writer = writerOfContainer(container);
-      if (this.isOwn(container) || this.#going.has(container.id)) return [{ writer, fate: "removed" }];
-      if (!this.#isLookedAfter(container)) return [{ writer, fate: "foreign" }];
+      if (this.isOwn(container) || this.#removing.has(container.id)) return [{ writer, writerState: "removed" }];
+      if (!this.#isManagedElsewhere(container)) return [{ writer, writerState: "foreign" }];
       // In a global service each node is a slot of its own.
-      return writer.slot === 0 ? [] : [{ writer, fate: "wanted" }];
+      return writer.slot === 0 ? [] : [{ writer, writerState: "wanted" }];
     });
   }
 
   get leftovers(): readonly Leftover[] {
     return this.#running
       .filter(
-        (container) => !this.isOwn(container) && !this.#going.has(container.id) && !this.#isLookedAfter(container),
+        (container) =>
+          !this.isOwn(container) && !this.#removing.has(container.id) && !this.#isManagedElsewhere(container),
       )
       .map((container) => ({ name: container.name, nodeId: this.#otherNodeOf(container) }));
   }
 
   isOwn({ labels }: ContainerSummary): boolean {
-    const { nodeId, clusterId } = nodeOf(labels);
+    const { nodeId, clusterId } = nodeFromLabels(labels);
     return nodeId === this.#node.nodeId && clusterId === this.#node.clusterId;
   }
 
@@ -83,25 +84,25 @@ export class OtherContainers {
     const others = containers.filter((each) => hasTaskName(each) && !this.#hasTask(each));
     this.#listed = new Map(others.map((container) => [container.id, container]));
     this.#listedAtMs = this.#modules.clock.monotonic();
-    for (const id of this.#stays) if (!this.#listed.has(id)) this.#stays.delete(id);
+    for (const id of this.#removalFailed) if (!this.#listed.has(id)) this.#removalFailed.delete(id);
     if (!knowsAllTasks) return;
     for (const container of others) if (this.isOwn(container)) void this.#remove(container, "no task");
     const nodeIds = new Set(others.flatMap((container) => this.#otherNodeOf(container) ?? []));
-    if (nodeIds.size > 0) this.#modules.askNodes([...nodeIds].slice(0, askedMax));
+    if (nodeIds.size > 0) this.#modules.askNodes([...nodeIds].slice(0, queriedNodesMax));
   }
 
   /** Takes the leader's answer about other nodes. */
-  learned({ ready, removed }: NodeStandings): void {
-    this.#ready = new Set(ready);
+  applyNodeStatuses({ ready, removed }: NodeStandings): void {
+    this.#readyNodes = new Set(ready);
     for (const container of this.#listed?.values() ?? []) {
       if (removed.includes(this.#otherNodeOf(container) ?? "")) void this.#remove(container, "a removed node");
     }
   }
 
   /** No events tell of these containers, so a waiting task asks for lists. */
-  lookSoon(): void {
+  requestRefresh(): void {
     const nowMs = this.#modules.clock.monotonic();
-    if (nowMs - this.#listedAtMs < lookMs) return;
+    if (nowMs - this.#listedAtMs < refreshIntervalMs) return;
     this.#listedAtMs = nowMs;
     this.#modules.refresh();
   }
@@ -112,8 +113,8 @@ export class OtherContainers {
     );
   }
 
-  #isLookedAfter(container: ContainerSummary): boolean {
-    return this.#ready.has(this.#otherNodeOf(container) ?? "");
+  #isManagedElsewhere(container: ContainerSummary): boolean {
+    return this.#readyNodes.has(this.#otherNodeOf(container) ?? "");
   }
 
   #hasTask(container: ContainerSummary): boolean {
@@ -121,27 +122,27 @@ export class OtherContainers {
   }
 
   #otherNodeOf({ labels }: ContainerSummary): string | undefined {
-    const { nodeId, clusterId } = nodeOf(labels);
+    const { nodeId, clusterId } = nodeFromLabels(labels);
     return clusterId === this.#node.clusterId && nodeId !== this.#node.nodeId ? nodeId : undefined;
   }
 
   /** Never rejects: the next list leads to another try. */
   async #remove({ id, name }: ContainerSummary, owner: "no task" | "a removed node"): Promise<void> {
-    if (this.#going.has(id)) return;
-    this.#going.add(id);
-    const { log, life } = this.#modules;
-    const isFirst = !this.#stays.has(id);
+    if (this.#removing.has(id)) return;
+    this.#removing.add(id);
+    const { log, abortFanOut } = this.#modules;
+    const isFirst = !this.#removalFailed.has(id);
     if (isFirst) log.info(`container of ${owner} is removed`, { container: name });
     try {
-      await life.lend((signal) => this.#stopAndRemove(id, signal));
-      this.#stays.delete(id);
+      await abortFanOut.withSignal((signal) => this.#stopAndRemove(id, signal));
+      this.#removalFailed.delete(id);
     } catch (error) {
-      if (life.hasEnded) return;
-      this.#stays.add(id);
+      if (abortFanOut.hasEnded) return;
+      this.#removalFailed.add(id);
       const fields = { container: name, error: messageOf(error) };
       log[isFirst ? "warn" : "debug"]("removing a leftover container failed", fields);
     } finally {
-      this.#going.delete(id);
+      this.#removing.delete(id);
     }
   }
 

@@ -13,23 +13,23 @@ const reportBytesMax = 60_000;
  * A step on the way to RUNNING waits this long for the next one. Nobody acts on such a step, and a report costs the
  * leader as much as a hundred statuses in it.
  */
-export const stepsMs = 500;
+export const batchDelayMs = 500;
 
 export type SendReport = (report: StatusReport) => void;
 
 export class Reporter {
   readonly #clock: Clock | undefined;
   /** All statuses of this node. A new session reports them all, because the leader's data may be older. */
-  readonly #known = new Map<string, TaskStatus>();
+  readonly #statuses = new Map<string, TaskStatus>();
   readonly #pending = new Set<string>();
   #send: SendReport | undefined;
-  #number = 0;
+  #sequence = 0;
   #isInFlight = false;
   #isScheduled = false;
   /** Runs while only steps on the way to RUNNING wait to be reported. */
-  #steps: Timer | undefined;
+  #batchTimer: Timer | undefined;
   /** Whether a status waits that must be reported at once. */
-  #isPressing = false;
+  #isUrgent = false;
 
   /** Without a clock the statuses of each turn are sent at once. */
   constructor(clock?: Clock) {
@@ -40,7 +40,7 @@ export class Reporter {
   attach(send: SendReport): void {
     this.#send = send;
     this.#isInFlight = false;
-    for (const taskId of this.#known.keys()) this.#pending.add(taskId);
+    for (const taskId of this.#statuses.keys()) this.#pending.add(taskId);
     this.#schedule();
   }
 
@@ -51,25 +51,25 @@ export class Reporter {
 
   /** `isMoreToCome`: other tasks are waiting to start. Then RUNNING also waits, to share a report with them. */
   report(taskId: string, status: TaskStatus, isMoreToCome = false): void {
-    this.#known.set(taskId, status);
+    this.#statuses.set(taskId, status);
     this.#pending.add(taskId);
     const mayWait = status.state < TaskState.RUNNING || (status.state === TaskState.RUNNING && isMoreToCome);
-    if (mayWait && this.#clock) return this.#scheduleSteps(this.#clock);
-    this.#isPressing = true;
+    if (mayWait && this.#clock) return this.#scheduleDelayed(this.#clock);
+    this.#isUrgent = true;
     this.#schedule();
   }
 
   /** The task is gone, and its status is no longer reported. */
   forget(taskId: string): void {
-    this.#known.delete(taskId);
+    this.#statuses.delete(taskId);
     this.#pending.delete(taskId);
   }
 
   /** The leader has committed report `number`. */
   acknowledge(number: number): void {
-    if (number !== this.#number) return;
+    if (number !== this.#sequence) return;
     this.#isInFlight = false;
-    if (this.#isPressing || !this.#steps) this.#flush();
+    if (this.#isUrgent || !this.#batchTimer) this.#flush();
   }
 
   /** Puts all statuses of the same turn of the event loop into one report. */
@@ -82,9 +82,9 @@ export class Reporter {
     });
   }
 
-  #scheduleSteps(clock: Clock): void {
-    this.#steps ??= clock.after(stepsMs, () => {
-      this.#steps = undefined;
+  #scheduleDelayed(clock: Clock): void {
+    this.#batchTimer ??= clock.after(batchDelayMs, () => {
+      this.#batchTimer = undefined;
       this.#schedule();
     });
   }
@@ -92,18 +92,18 @@ export class Reporter {
   #flush(): void {
     if (!this.#send || this.#isInFlight || this.#pending.size === 0) return;
     this.#isInFlight = true;
-    this.#number += 1;
-    this.#steps?.cancel();
-    this.#steps = undefined;
-    this.#send({ number: this.#number, tasks: this.#take() });
-    this.#isPressing = this.#pending.size > 0;
+    this.#sequence += 1;
+    this.#batchTimer?.cancel();
+    this.#batchTimer = undefined;
+    this.#send({ number: this.#sequence, tasks: this.#takeBatch() });
+    this.#isUrgent = this.#pending.size > 0;
   }
 
-  #take(): TaskStatusReport[] {
+  #takeBatch(): TaskStatusReport[] {
     const tasks: TaskStatusReport[] = [];
     let bytesTotal = 0;
     for (const taskId of this.#pending) {
-      const status = this.#known.get(taskId);
+      const status = this.#statuses.get(taskId);
       if (!status) continue;
       const report = { taskId, status };
       bytesTotal += TaskStatusReportCodec.encode(report).finish().length;

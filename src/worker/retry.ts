@@ -12,34 +12,34 @@ import { backoffMs, type Random } from "../base/index.js";
 /**
  * A new leader gives a node 5 s before its tasks are replaced. The wait and the handshake have to fit into that time.
  */
-const failed = { firstMs: 100, maxMs: 3_000 };
+const failureBackoff = { firstMs: 100, maxMs: 3_000 };
 /**
  * A manager answered and knows no leader. An election takes a moment; if it takes longer, there is no reason to hurry.
  */
-const leaderless = { firstMs: 100, maxMs: 3_000, factor: 1.5 };
+const leaderlessBackoff = { firstMs: 100, maxMs: 3_000, factor: 1.5 };
 /** An agent that is sent on to another manager goes there at once, up to this many times in a row. */
 const redirectsMax = 3;
 /** A session that lasted this long counts as a good one. It is longer than the silence after which a node is lost. */
-const steadyMs = 5_000;
+const stableSessionMs = 5_000;
 /**
  * The maximum number of failures remembered after a short session. With these the next waits are 0.8 s and 1.6 s, which
  * is still less than that silence.
  */
 const keptFailures = 3;
 /** After a failed try the next one waits this many times as long for an answer. */
-const patienceMax = 2;
+const timeoutFactorMax = 2;
 
-/** "sent on": to another manager; "leaderless": a manager answered, but knows no leader; "failed": everything else. */
-export type SessionEnd = "sent on" | "leaderless" | "failed";
+/** "redirected": to another manager; "leaderless": a manager answered, but knows no leader; "failed": everything else. */
+export type SessionEnd = "redirected" | "leaderless" | "failed";
 
-export class Retry {
+export class ReconnectPolicy {
   #redirects = 0;
   #leaderless = 0;
   #failures = 0;
 
   /** The factor by which the next try may take longer than a first one. */
-  get patience(): number {
-    return this.#failures === 0 ? 1 : patienceMax;
+  get timeoutFactor(): number {
+    return this.#failures === 0 ? 1 : timeoutFactorMax;
   }
 
   /**
@@ -47,18 +47,18 @@ export class Retry {
    * accepted.
    */
   after(end: SessionEnd, livedMs: number, random: Random): number {
-    if (livedMs >= steadyMs) this.#reset();
+    if (livedMs >= stableSessionMs) this.#reset();
     else if (livedMs > 0) this.#failures = Math.min(this.#failures, keptFailures);
     switch (end) {
-      case "sent on":
+      case "redirected":
         this.#redirects += 1;
         return this.#redirects <= redirectsMax ? 0 : this.after("failed", 0, random);
       case "leaderless":
         this.#leaderless += 1;
-        return backoffMs(leaderless, this.#leaderless, random);
+        return backoffMs(leaderlessBackoff, this.#leaderless, random);
       case "failed":
         this.#failures += 1;
-        return backoffMs(failed, this.#failures, random);
+        return backoffMs(failureBackoff, this.#failures, random);
       default:
         return end satisfies never;
     }

@@ -1,14 +1,14 @@
 // Bounds how many calls run at once. The oldest task goes first, and a cancelled one gives up its place.
 
-interface Waiting {
+interface Waiter {
   readonly order: number;
   enter(): void;
 }
 
 export class Semaphore {
   readonly #max: () => number;
-  readonly #waiting: Waiting[] = [];
-  #inside = 0;
+  readonly #waiting: Waiter[] = [];
+  #active = 0;
 
   /** At most `max()` calls run at once. It is evaluated for each call that wants to start. */
   constructor(max: () => number) {
@@ -22,18 +22,18 @@ export class Semaphore {
 
   /** Runs `fn` when there is room; the lowest `order` goes first. `signal` ends only the wait, not a running call. */
   async run<T>(order: number, fn: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    await this.#enter(order, signal);
+    await this.#acquire(order, signal);
     try {
       return await fn();
     } finally {
-      this.#leave();
+      this.#release();
     }
   }
 
-  #enter(order: number, signal: AbortSignal): Promise<void> {
+  #acquire(order: number, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return Promise.reject(signal.reason as Error);
-    if (this.#inside < this.#max()) {
-      this.#inside += 1;
+    if (this.#active < this.#max()) {
+      this.#active += 1;
       return Promise.resolve();
     }
     return new Promise((resolve, reject) => {
@@ -41,7 +41,7 @@ export class Semaphore {
         this.#waiting.splice(this.#waiting.indexOf(entry), 1);
         reject(signal.reason as Error);
       };
-      const entry: Waiting = {
+      const entry: Waiter = {
         order,
         enter: () => {
           signal.removeEventListener("abort", onAbort);
@@ -49,19 +49,19 @@ export class Semaphore {
         },
       };
       signal.addEventListener("abort", onAbort, { once: true });
-      this.#queue(entry);
+      this.#enqueue(entry);
     });
   }
 
-  #queue(entry: Waiting): void {
+  #enqueue(entry: Waiter): void {
     const at = this.#waiting.findIndex((other) => other.order > entry.order);
     this.#waiting.splice(at < 0 ? this.#waiting.length : at, 0, entry);
   }
 
   /** Passes the place on to the next call, so that it is never free in between. */
-  #leave(): void {
+  #release(): void {
     const next = this.#waiting.shift();
     if (next) next.enter();
-    else this.#inside -= 1;
+    else this.#active -= 1;
   }
 }

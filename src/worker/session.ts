@@ -22,13 +22,13 @@ import type { AttachExec } from "./exec.js";
 import type { OpenPipe } from "./transfer/files.js";
 
 /** The leader's first message must come within this time. */
-const welcomeMs = 5_000;
+const welcomeTimeoutMs = 5_000;
 /** After this many beats without a message of the manager, the session ends before the next beat. */
-const unansweredMax = 2;
+const missedHeartbeatsMax = 2;
 /** Before the session ends, the agent has this much time to read messages that arrived during a stall. */
-const lastLookMs = 100;
+const stallGraceMs = 100;
 /** When nothing more can be sent, the manager's last message is awaited for this long. */
-const lastWordMs = 1_000;
+const closeGraceMs = 1_000;
 /** The heartbeat period until the leader sets one. */
 const defaultPeriodMs = 1_000;
 
@@ -51,25 +51,25 @@ export interface Connection {
   close(): void;
 }
 
-export type AgentSays = NonNullable<AgentMessage["message"]>;
+export type AgentMessageBody = NonNullable<AgentMessage["message"]>;
 
 /** How the agent handles the leader's messages. */
 export interface SessionEvents {
   /** Any message but a refusal came. */
-  readonly heard?: () => void;
-  readonly welcomed: (welcome: Welcome) => void;
+  readonly onMessage?: () => void;
+  readonly onWelcome: (welcome: Welcome) => void;
   /** Throws when the session has to end because of the change. */
   readonly networksChanged: (change: NetworkChange) => void;
   readonly attachmentsRefused: (refusals: AttachmentRefusals) => void;
   readonly assigned: (assignments: Assignments) => void;
   readonly acknowledged: (reportNumber: number) => void;
   readonly stateChanged: (state: SessionState) => void;
-  readonly pruneAsked: (request: VolumePrune) => void;
-  readonly copiesAsked: (request: CopiesRequest) => void;
-  readonly nodesTold: (standings: NodeStandings) => void;
-  readonly execOffered: (execId: string) => void;
-  readonly transferOrdered: (order: TransferOrder) => void;
-  readonly logsWanted: (wanted: LogSubscriptions) => void;
+  readonly onPruneRequest: (request: VolumePrune) => void;
+  readonly onCopiesRequest: (request: CopiesRequest) => void;
+  readonly onNodeStatuses: (standings: NodeStandings) => void;
+  readonly onExecRequest: (execId: string) => void;
+  readonly onTransferOrder: (order: TransferOrder) => void;
+  readonly onLogSubscriptions: (wanted: LogSubscriptions) => void;
 }
 
 /** A manager refused the session. */
@@ -86,13 +86,13 @@ export class AgentSession {
   readonly #connection: Connection;
   readonly #clock: Clock;
   readonly #events: SessionEvents;
-  readonly #broken = deferred<never>();
+  readonly #failure = deferred<never>();
   #timer: Timer | undefined;
-  #lastWord: Timer | undefined;
+  #closeTimer: Timer | undefined;
   #periodMs = defaultPeriodMs;
-  #beat = 0;
+  #heartbeatNumber = 0;
   /** Beats sent since the manager's last message: every message shows that it lives. */
-  #unanswered = 0;
+  #missedHeartbeats = 0;
   #assignmentsNumber = 0;
   /** The parts of a network change whose last message has not come yet. */
   readonly #networkParts: NetworkPart[] = [];
@@ -107,72 +107,72 @@ export class AgentSession {
    * Queues a message. If the connection cannot take it, the session ends. The manager's last message is read first: a
    * refusal explains the end better.
    */
-  say(message: AgentSays): void {
+  send(message: AgentMessageBody): void {
     this.#connection.send({ message }).catch((error: unknown) => {
-      this.#lastWord ??= this.#clock.after(lastWordMs, () => this.#broken.reject(error));
+      this.#closeTimer ??= this.#clock.after(closeGraceMs, () => this.#failure.reject(error));
     });
   }
 
   /** Sends a heartbeat, which the leader answers at once. */
   probe(): void {
-    this.#beat += 1;
-    this.say({ $case: "heartbeat", value: { number: this.#beat } });
+    this.#heartbeatNumber += 1;
+    this.send({ $case: "heartbeat", value: { number: this.#heartbeatNumber } });
   }
 
   /**
-   * Runs the session to its end, and always rejects with the reason. The welcome may take `patience` times its bound.
+   * Runs the session to its end, and always rejects with the reason. The welcome may take `timeoutFactor` times its bound.
    */
   async run(
-    open: AgentSays,
-    { patience, signal }: { readonly patience: number; readonly signal: AbortSignal },
+    open: AgentMessageBody,
+    { timeoutFactor, signal }: { readonly timeoutFactor: number; readonly signal: AbortSignal },
   ): Promise<never> {
-    const unlisten = onAbort(signal, () => this.#broken.reject(signal.reason));
+    const unlisten = onAbort(signal, () => this.#failure.reject(signal.reason));
     try {
-      const lateMs = patience * welcomeMs;
-      this.#timer = this.#clock.after(lateMs, () =>
-        this.#broken.reject(silent("the manager did not accept the session", lateMs)),
+      const timeoutMs = timeoutFactor * welcomeTimeoutMs;
+      this.#timer = this.#clock.after(timeoutMs, () =>
+        this.#failure.reject(timeoutError("the manager did not accept the session", timeoutMs)),
       );
-      this.say(open);
-      return await Promise.race([this.#broken.promise, this.#read()]);
+      this.send(open);
+      return await Promise.race([this.#failure.promise, this.#read()]);
     } finally {
       unlisten();
       this.#timer?.cancel();
-      this.#lastWord?.cancel();
+      this.#closeTimer?.cancel();
       this.#connection.close();
     }
   }
 
   async #read(): Promise<never> {
-    for await (const { message } of this.#connection.messages) if (message) this.#hear(message);
+    for await (const { message } of this.#connection.messages) if (message) this.#handleMessage(message);
     throw new SwarmError("Unavailable", "the manager ended the session");
   }
 
-  #hear(message: NonNullable<ManagerMessage["message"]>): void {
-    this.#unanswered = 0;
-    if (message.$case !== "refusal") this.#events.heard?.();
+  #handleMessage(message: NonNullable<ManagerMessage["message"]>): void {
+    this.#missedHeartbeats = 0;
+    if (message.$case !== "refusal") this.#events.onMessage?.();
     switch (message.$case) {
       case "welcome":
-        return this.#welcome(message.value);
+        return this.#handleWelcome(message.value);
       case "assignments":
-        return this.#assign(message.value);
+        return this.#handleAssignments(message.value);
       case "heartbeat":
         return;
       case "statuses":
         return this.#events.acknowledged(message.value.number);
       case "state":
-        return this.#learn(message.value);
+        return this.#applyState(message.value);
       case "pruneVolumes":
-        return this.#events.pruneAsked(message.value);
+        return this.#events.onPruneRequest(message.value);
       case "listCopies":
-        return this.#events.copiesAsked(message.value);
+        return this.#events.onCopiesRequest(message.value);
       case "nodes":
-        return this.#events.nodesTold(message.value);
+        return this.#events.onNodeStatuses(message.value);
       case "exec":
-        return this.#events.execOffered(message.value.execId);
+        return this.#events.onExecRequest(message.value.execId);
       case "transfer":
-        return this.#events.transferOrdered(message.value);
+        return this.#events.onTransferOrder(message.value);
       case "logs":
-        return this.#events.logsWanted(message.value);
+        return this.#events.onLogSubscriptions(message.value);
       case "attachments":
         return this.#events.attachmentsRefused(message.value);
       case "networks":
@@ -190,14 +190,14 @@ export class AgentSession {
     if (!change.isContinued) this.#events.networksChanged({ ...change, parts: this.#networkParts.splice(0) });
   }
 
-  #welcome(welcome: Welcome): void {
+  #handleWelcome(welcome: Welcome): void {
     this.#timer?.cancel();
-    this.#events.welcomed(welcome);
-    if (welcome.state) this.#learn(welcome.state);
-    this.#keepBeating();
+    this.#events.onWelcome(welcome);
+    if (welcome.state) this.#applyState(welcome.state);
+    this.#heartbeatLoop();
   }
 
-  #learn(state: SessionState): void {
+  #applyState(state: SessionState): void {
     const periodMs = millis(state.heartbeatPeriod);
     if (periodMs > 0) this.#periodMs = periodMs;
     this.#events.stateChanged(state);
@@ -207,7 +207,7 @@ export class AgentSession {
    * If a part is missing, the set would stay wrong forever. So the session ends, and the next one starts from the tasks
    * the node has.
    */
-  #assign(assignments: Assignments): void {
+  #handleAssignments(assignments: Assignments): void {
     if (assignments.number !== this.#assignmentsNumber + 1) {
       throw new SwarmError(
         "Aborted",
@@ -218,22 +218,23 @@ export class AgentSession {
     this.#events.assigned(assignments);
   }
 
-  #keepBeating(): void {
-    if (this.#unanswered >= unansweredMax) {
-      this.#timer = this.#clock.after(lastLookMs, () => this.#lookAgain());
+  #heartbeatLoop(): void {
+    if (this.#missedHeartbeats >= missedHeartbeatsMax) {
+      this.#timer = this.#clock.after(stallGraceMs, () => this.#checkHeartbeatTimeout());
       return;
     }
-    this.#unanswered += 1;
+    this.#missedHeartbeats += 1;
     this.probe();
-    this.#timer = this.#clock.after(this.#periodMs, () => this.#keepBeating());
+    this.#timer = this.#clock.after(this.#periodMs, () => this.#heartbeatLoop());
   }
 
-  #lookAgain(): void {
-    if (this.#unanswered < unansweredMax) this.#keepBeating();
-    else this.#broken.reject(silent("the manager did not answer heartbeats", unansweredMax * this.#periodMs));
+  #checkHeartbeatTimeout(): void {
+    if (this.#missedHeartbeats < missedHeartbeatsMax) this.#heartbeatLoop();
+    else
+      this.#failure.reject(timeoutError("the manager did not answer heartbeats", missedHeartbeatsMax * this.#periodMs));
   }
 }
 
-function silent(what: string, waitedMs: number): SwarmError {
+function timeoutError(what: string, waitedMs: number): SwarmError {
   return new SwarmError("Unavailable", `${what} within ${waitedMs} ms`);
 }

@@ -5,13 +5,13 @@ import type { Container, ContainerState } from "../engine/index.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
 
 /** What is known of a task's container. `unknown`: it was not checked yet, or the knowledge may be out of date. */
-export type Observed = { readonly kind: "unknown" } | { readonly kind: "absent" } | Container;
+export type ObservedContainer = { readonly kind: "unknown" } | { readonly kind: "absent" } | Container;
 
 export interface StepInput {
   readonly desired: TaskState;
   /** The last status this node gave the task. */
   readonly status: TaskStatus;
-  readonly container: Observed;
+  readonly container: ObservedContainer;
   /** Whether a leader has assigned the task since this process started. Nothing new is started before that. */
   readonly isConfirmed: boolean;
   /** Whether the machine or its engine restarted while the container ran. Then the task is started again, once. */
@@ -50,7 +50,7 @@ export type Step =
   | { readonly kind: "forget" };
 
 const wait: Step = { kind: "wait" };
-const look: Step = { kind: "look" };
+const inspect: Step = { kind: "look" };
 const stop: Step = { kind: "stop", isUnhealthy: false };
 
 /** Docker's messages for the states that a node sets. */
@@ -69,7 +69,7 @@ export function nextStep(input: StepInput): Step {
   const { desired, status } = input;
   if (desired >= TaskState.SHUTDOWN) return shutdownStep(input);
   // A task that ended keeps its container for the logs, but a running one is stopped.
-  if (status.state > TaskState.RUNNING) return doesRun(input.container) ? stop : wait;
+  if (status.state > TaskState.RUNNING) return isRunning(input.container) ? stop : wait;
   if (input.hasStaleSocket) return { kind: "interrupt" };
   switch (status.state) {
     case TaskState.PREPARING:
@@ -79,7 +79,7 @@ export function nextStep(input: StepInput): Step {
     case TaskState.RUNNING:
       return runningStep(input);
     default:
-      return desired > status.state && input.isConfirmed ? report(following(status.state)) : wait;
+      return desired > status.state && input.isConfirmed ? report(nextState(status.state)) : wait;
   }
 }
 
@@ -87,18 +87,18 @@ export function nextStep(input: StepInput): Step {
  * The status of a task whose step failed for good: REJECTED below STARTING, FAILED from there on. The message stays
  * that of the last state, and `err` has the reason.
  */
-export function failure(status: TaskStatus, err: string): Report {
+export function failureReport(status: TaskStatus, err: string): Report {
   const state = status.state < TaskState.STARTING ? TaskState.REJECTED : TaskState.FAILED;
   return { state, message: status.message, err };
 }
 
-export function doesRun(container: Observed): boolean {
-  const kind = stateOf(container)?.kind;
+export function isRunning(container: ObservedContainer): boolean {
+  const kind = containerState(container)?.kind;
   return kind === "running" || kind === "paused" || kind === "restarting";
 }
 
-export function hasEnded(container: Observed): boolean {
-  const kind = stateOf(container)?.kind;
+export function hasEnded(container: ObservedContainer): boolean {
+  const kind = containerState(container)?.kind;
   return kind === "exited" || kind === "dead";
 }
 
@@ -106,44 +106,44 @@ export function hasEnded(container: Observed): boolean {
  * Whether a task that the leader may count as running cannot take connections. Undefined: the container's state is not
  * known.
  */
-export function isIdle(status: TaskStatus, container: Observed, isInterrupted: boolean): boolean | undefined {
+export function isIdle(status: TaskStatus, container: ObservedContainer, isInterrupted: boolean): boolean | undefined {
   if (isInterrupted || status.state > TaskState.RUNNING) return true;
   if (status.state < TaskState.RUNNING) return false;
   if (isUnknown(container)) return undefined;
-  const state = stateOf(container);
+  const state = containerState(container);
   if (state?.kind !== "running" && state?.kind !== "paused") return true;
   return state.health === "starting" || state.health === "unhealthy";
 }
 
 /** Whether the container runs, or might run without this node's knowledge. */
-export function mayRun(status: TaskStatus, container: Observed, isWanted: boolean): boolean {
-  if (doesRun(container)) return true;
+export function mayRun(status: TaskStatus, container: ObservedContainer, isWanted: boolean): boolean {
+  if (isRunning(container)) return true;
   if (status.state < TaskState.STARTING || status.state > TaskState.RUNNING) return false;
-  return isUnknown(container) || (!isWanted && stateOf(container)?.kind === "created");
+  return isUnknown(container) || (!isWanted && containerState(container)?.kind === "created");
 }
 
 /** ST6: stops the container of a removed task, then removes it. */
-function removalStep(container: Observed): Step {
-  if (isUnknown(container)) return look;
+function removalStep(container: ObservedContainer): Step {
+  if (isUnknown(container)) return inspect;
   if (isAbsent(container)) return { kind: "forget" };
-  return doesRun(container) ? stop : { kind: "remove" };
+  return isRunning(container) ? stop : { kind: "remove" };
 }
 
 /** ST1: stops the running container, then reports it. */
 function shutdownStep({ desired, status, container, writesData }: StepInput): Step {
-  if (doesRun(container)) return stop;
+  if (isRunning(container)) return stop;
   if (status.state >= TaskState.COMPLETE) return leftoverStep(desired, container);
   // Below PREPARING no container was ever created.
-  if (isUnknown(container) && status.state >= TaskState.PREPARING) return look;
+  if (isUnknown(container) && status.state >= TaskState.PREPARING) return inspect;
   // The engine may still carry out a start that was given up. That would be a second writer beside the next task.
-  if (writesData && status.state === TaskState.STARTING && stateOf(container)?.kind === "created")
+  if (writesData && status.state === TaskState.STARTING && containerState(container)?.kind === "created")
     return { kind: "remove" };
   return report(TaskState.SHUTDOWN);
 }
 
 /** ST1: a stopped container stays for its logs, unless its task is to be deleted. */
-function leftoverStep(desired: TaskState, container: Observed): Step {
-  return desired === TaskState.REMOVE && stateOf(container) ? { kind: "remove" } : wait;
+function leftoverStep(desired: TaskState, container: ObservedContainer): Step {
+  return desired === TaskState.REMOVE && containerState(container) ? { kind: "remove" } : wait;
 }
 
 /**
@@ -151,15 +151,15 @@ function leftoverStep(desired: TaskState, container: Observed): Step {
  * before.
  */
 function preparingStep({ container, isConfirmed }: StepInput): Step {
-  if (stateOf(container)) return report(TaskState.READY);
+  if (containerState(container)) return report(TaskState.READY);
   return isConfirmed ? { kind: "prepare" } : wait;
 }
 
 /** ST3, ST5: STARTING → RUNNING once the container runs. With a healthcheck it must be healthy, too. */
 function startingStep(input: StepInput): Step {
   const { container, status } = input;
-  if (isUnknown(container)) return look;
-  if (isAbsent(container)) return gone(status);
+  if (isUnknown(container)) return inspect;
+  if (isAbsent(container)) return destroyedStep(status);
   const { state } = container;
   switch (state.kind) {
     case "created":
@@ -175,7 +175,7 @@ function startingStep(input: StepInput): Step {
     case "dead":
       if (input.isInterrupted) return { kind: "start" };
       // The container did start: the next step reports its end.
-      return hasFailed(input, state) ? failed(input, state) : report(TaskState.RUNNING);
+      return hasFailed(input, state) ? failedStep(input, state) : report(TaskState.RUNNING);
     default:
       return state satisfies never;
   }
@@ -184,8 +184,8 @@ function startingStep(input: StepInput): Step {
 /** ST3, ST4: RUNNING → COMPLETE or FAILED when the container ends. */
 function runningStep(input: StepInput): Step {
   const { container, status } = input;
-  if (isUnknown(container)) return look;
-  if (isAbsent(container)) return gone(status);
+  if (isUnknown(container)) return inspect;
+  if (isAbsent(container)) return destroyedStep(status);
   const { state } = container;
   switch (state.kind) {
     case "running":
@@ -196,36 +196,36 @@ function runningStep(input: StepInput): Step {
       return wait;
     case "created":
       if (input.isInterrupted) return { kind: "start" };
-      return { kind: "report", report: failure(status, "task: the container was not started") };
+      return { kind: "report", report: failureReport(status, "task: the container was not started") };
     case "exited":
     case "dead":
       if (input.isInterrupted) return { kind: "start" };
-      return hasFailed(input, state) ? failed(input, state) : report(TaskState.COMPLETE);
+      return hasFailed(input, state) ? failedStep(input, state) : report(TaskState.COMPLETE);
     default:
       return state satisfies never;
   }
 }
 
-type Ended = Extract<ContainerState, { kind: "exited" | "dead" }>;
+type ExitedState = Extract<ContainerState, { kind: "exited" | "dead" }>;
 
-function hasFailed(input: StepInput, state: Ended): boolean {
+function hasFailed(input: StepInput, state: ExitedState): boolean {
   return state.exitCode !== 0 || input.wasUnhealthy;
 }
 
-function failed(input: StepInput, state: Ended): Step {
-  return { kind: "report", report: failure(input.status, exitText(state, input.wasUnhealthy)) };
+function failedStep(input: StepInput, state: ExitedState): Step {
+  return { kind: "report", report: failureReport(input.status, exitText(state, input.wasUnhealthy)) };
 }
 
 /** Docker's text: `task: non-zero exit (137): <cause>`. An unknown cause is left out. */
-function exitText(state: Ended, wasUnhealthy: boolean): string {
+function exitText(state: ExitedState, wasUnhealthy: boolean): string {
   const cause = wasUnhealthy ? "dockerexec: unhealthy container" : state.error || (state.oomKilled ? "OOM killed" : "");
   if (state.exitCode === 0) return cause;
   return cause === "" ? `task: non-zero exit (${state.exitCode})` : `task: non-zero exit (${state.exitCode}): ${cause}`;
 }
 
 /** Somebody else removed the container. */
-function gone(status: TaskStatus): Step {
-  return { kind: "report", report: failure(status, "dockerexec: container destroyed") };
+function destroyedStep(status: TaskStatus): Step {
+  return { kind: "report", report: failureReport(status, "dockerexec: container destroyed") };
 }
 
 function report(state: keyof typeof messages): Step {
@@ -233,19 +233,19 @@ function report(state: keyof typeof messages): Step {
 }
 
 /** ST4: states that need no work, so the task only reports them. */
-function following(state: TaskState): TaskState & keyof typeof messages {
+function nextState(state: TaskState): TaskState & keyof typeof messages {
   if (state <= TaskState.ASSIGNED) return TaskState.ACCEPTED;
   return state === TaskState.ACCEPTED ? TaskState.PREPARING : TaskState.STARTING;
 }
 
-function isUnknown(container: Observed): container is { readonly kind: "unknown" } {
+function isUnknown(container: ObservedContainer): container is { readonly kind: "unknown" } {
   return "kind" in container && container.kind === "unknown";
 }
 
-function isAbsent(container: Observed): container is { readonly kind: "absent" } {
+function isAbsent(container: ObservedContainer): container is { readonly kind: "absent" } {
   return "kind" in container && container.kind === "absent";
 }
 
-function stateOf(container: Observed): ContainerState | undefined {
+function containerState(container: ObservedContainer): ContainerState | undefined {
   return "kind" in container ? undefined : container.state;
 }

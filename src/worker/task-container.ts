@@ -4,16 +4,16 @@ import { isKind, SwarmError } from "../base/index.js";
 import type { Container, ContainerSummary, CreateContainer } from "../engine/index.js";
 import { taskLabel } from "./container/names.js";
 import { macOf } from "./network/index.js";
-import type { Observed } from "./step.js";
+import type { ObservedContainer } from "./step.js";
 import type { TaskModules } from "./task-modules.js";
 
-const unknown: Observed = { kind: "unknown" };
-const absent: Observed = { kind: "absent" };
+const unknown: ObservedContainer = { kind: "unknown" };
+const absent: ObservedContainer = { kind: "absent" };
 /** Lists and events say only that a container runs, without details. */
-const runningSomehow: Container["state"] = { kind: "running", pid: 0, startedAt: "", health: "none" };
+const runningWithoutDetails: Container["state"] = { kind: "running", pid: 0, startedAt: "", health: "none" };
 
 /** The part of a container that lists and events describe. */
-export type Sighting = Pick<ContainerSummary, "id" | "name" | "labels">;
+export type ContainerIdentity = Pick<ContainerSummary, "id" | "name" | "labels">;
 
 export interface TaskContainerOptions {
   readonly taskId: string;
@@ -27,9 +27,9 @@ export class TaskContainer {
   readonly #options: TaskContainerOptions;
   readonly #modules: TaskModules;
   #id: string | undefined;
-  #observed: Observed = unknown;
+  #observed: ObservedContainer = unknown;
   /** Counts hints of changes: an answer that is older than the last hint is not used. */
-  #hints = 0;
+  #generation = 0;
 
   constructor(options: TaskContainerOptions, modules: TaskModules) {
     this.#options = options;
@@ -37,20 +37,20 @@ export class TaskContainer {
     this.#modules = modules;
   }
 
-  get observed(): Observed {
+  get observed(): ObservedContainer {
     return this.#observed;
   }
 
   /** The known state may be out of date. */
-  doubt(): void {
-    this.#hints += 1;
+  invalidate(): void {
+    this.#generation += 1;
     this.#observed = unknown;
   }
 
   /** A list or an event showed the container running, without details. */
-  seenRunning({ id, name, labels }: Sighting): void {
+  markRunning({ id, name, labels }: ContainerIdentity): void {
     this.#id ??= id;
-    this.#observed = { id, name, image: "", labels, ports: [], endpoints: [], state: runningSomehow };
+    this.#observed = { id, name, image: "", labels, ports: [], endpoints: [], state: runningWithoutDetails };
   }
 
   /** Whether a list contradicts the known state. Undefined: the list does not have the container. */
@@ -60,10 +60,10 @@ export class TaskContainer {
     return summary?.state !== this.#observed.state.kind;
   }
 
-  async look(signal: AbortSignal): Promise<void> {
-    const hints = this.#hints;
+  async inspect(signal: AbortSignal): Promise<void> {
+    const generation = this.#generation;
     const found = await this.#modules.engine.inspect(this.#ref, signal);
-    if (hints === this.#hints) this.#observed = this.#isOurs(found) ? found : absent;
+    if (generation === this.#generation) this.#observed = this.#isOurs(found) ? found : absent;
   }
 
   /**
@@ -80,7 +80,7 @@ export class TaskContainer {
   }
 
   /** Other hosts derive the MAC address from the IP address. A container with another one would receive nothing. */
-  refuseLostPlace(): void {
+  checkMacAddresses(): void {
     if ("kind" in this.#observed) return;
     for (const { ip, mac } of this.#observed.endpoints) {
       if (mac === "" || mac === macOf(ip)) continue;

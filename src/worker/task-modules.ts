@@ -24,7 +24,7 @@ export interface TaskModules {
   /** Undefined: a task that mounts Docker's socket gets the engine's socket. */
   readonly apiSocket: ApiSocket | undefined;
   /** Undefined: a leader always hears this node. */
-  readonly contact: Pick<LeaderContact, "answers"> | undefined;
+  readonly contact: Pick<LeaderContact, "isReachable"> | undefined;
   /** Takes the task out of this node's balancer and names, or puts it back. */
   readonly setIdle: (task: TaskAssignment, isIdle: boolean) => void;
   /** Stores and counts a restart without a leader. The assignment has the new restart record. */
@@ -45,5 +45,5 @@ export interface TaskModules {
   /** Stores whether a task's container must be started again, in case this daemon ends first. */
   readonly remember: (taskId: string, kind: "interrupted" | "resumed") => void;
   /** Called when the engine gave no answer. */
-  readonly engineSilent: () => void;
+  readonly onEngineUnresponsive: () => void;
 }

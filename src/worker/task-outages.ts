@@ -6,7 +6,7 @@ import type { Engine } from "../engine/index.js";
  * An engine that dies this soon after a task's start may have been crashed by that task: a healthcheck first runs after
  * 30 s.
  */
-const suspectMs = 60_000;
+const crashWindowMs = 60_000;
 
 /** `killedEngine`: the engine died shortly after the task's start for the second time in a row. */
 export type EndCause = "itself" | "engine" | "killedEngine";
@@ -16,7 +16,7 @@ export class TaskOutages {
   #isPossible: boolean;
   /** Whether this process noticed that the engine went away. */
   #wasSeen = false;
-  #deaths = 0;
+  #crashCount = 0;
 
   constructor(isPossible: boolean) {
     this.#isPossible = isPossible;
@@ -27,7 +27,7 @@ export class TaskOutages {
   }
 
   /** The engine's stream of events broke. The engine may be stopping, which ends its containers. */
-  engineAway(): void {
+  onEngineDisconnect(): void {
     this.#isPossible = true;
     this.#wasSeen = true;
   }
@@ -42,7 +42,7 @@ export class TaskOutages {
     // If the engine cannot tell, and it was away, its own end is the likelier cause.
     const outage = (await engine.outageOf(containerId, signal)) ?? (this.#wasSeen ? "stopped" : "none");
     if (outage === "none") return "itself";
-    if (outage === "crashed") this.#deaths = sinceStartMs < suspectMs ? this.#deaths + 1 : 0;
-    return outage === "crashed" && this.#deaths >= 2 ? "killedEngine" : "engine";
+    if (outage === "crashed") this.#crashCount = sinceStartMs < crashWindowMs ? this.#crashCount + 1 : 0;
+    return outage === "crashed" && this.#crashCount >= 2 ? "killedEngine" : "engine";
   }
 }

@@ -6,30 +6,40 @@ import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
 import { deepEqual, engineDiedTwice, isTerminal, stateText, withoutPayloads } from "../model/index.js";
 import { hasStaleSocket, withApiSocket } from "./container/api-socket.js";
-import { containerConfig, graceSecondsOf } from "./container/config.js";
+import { containerConfig, stopGraceSeconds } from "./container/config.js";
 import { slotName, taskName } from "./container/names.js";
 import { hasOverlayHostPorts } from "./container/ports.js";
 import { drain } from "./drain/drain.js";
 import { localRestartOf } from "./local-restart.js";
-import type { Given } from "./payloads/files.js";
+import type { PayloadsById } from "./payloads/files.js";
 import type { TaskPayloads } from "./payloads/task-payloads.js";
-import { type Fate, writesData } from "./rivals.js";
-import type { WantedTask } from "./standing.js";
-import { doesRun, failure, hasEnded, isIdle, mayRun, messages, nextStep, type Report, type Step } from "./step.js";
-import { type Sighting, TaskContainer } from "./task-container.js";
+import {
+  failureReport,
+  hasEnded,
+  isIdle,
+  isRunning,
+  mayRun,
+  messages,
+  nextStep,
+  type Report,
+  type Step,
+} from "./step.js";
+import { type ContainerIdentity, TaskContainer } from "./task-container.js";
 import type { TaskModules } from "./task-modules.js";
 import { TaskOutages } from "./task-outages.js";
-import { PullReports, statusOf } from "./task-status.js";
-import type { Hold } from "./write-gate.js";
+import { buildTaskStatus, PullProgressThrottle } from "./task-status.js";
+import type { DesiredTask } from "./task-summary.js";
+import { type WriterState, writesData } from "./write-conflicts.js";
+import type { StartBlocker } from "./write-gate.js";
 
 /**
  * Time between two tries of a step that must succeed in the end, such as a refused stop, or any with a silent engine.
  */
-const retry = { firstMs: 200, maxMs: 5_000 };
+const retryBackoff = { firstMs: 200, maxMs: 5_000 };
 /** When the task is told to stop, a create or start under way may still take this long. */
-const patienceMs = 2_000;
+const abortGraceMs = 2_000;
 /** Time between two checks whether a rival still writes the task's data. */
-const rivalMs = 200;
+const conflictPollMs = 200;
 
 export interface TaskRunOptions {
   readonly assignment: TaskAssignment;
@@ -51,12 +61,12 @@ export class TaskRun {
   readonly #payloads: TaskPayloads | undefined;
   readonly #outages: TaskOutages;
   readonly #wake = new Wake();
-  readonly #pullReports = new PullReports();
+  readonly #pullReports = new PullProgressThrottle();
   /** Aborted when the task is told to stop: ends its waits for an image or a place. */
-  readonly #waits = new AbortController();
+  readonly #waitAbort = new AbortController();
   /** Aborted a little later: ends creates and starts that hang. */
-  readonly #calls = new AbortController();
-  #patience: Timer | undefined;
+  readonly #callAbort = new AbortController();
+  #abortTimer: Timer | undefined;
   #assignment: TaskAssignment;
   #status: TaskStatus;
   #isConfirmed: boolean;
@@ -69,7 +79,7 @@ export class TaskRun {
   #isIdle = false;
   #isStarting = false;
   /** The reason why the task may not start beside another container, as it was last reported. */
-  #hold: Hold | undefined;
+  #blocker: StartBlocker | undefined;
   /** Whether the container has ended, and the node will start it again unless a leader answers first. */
   #isRestartDue = false;
 
@@ -88,7 +98,7 @@ export class TaskRun {
     const id = status.container?.containerId || undefined;
     this.#container = new TaskContainer({ taskId: assignment.id, name, id, order }, modules);
     this.#setInterrupted(options.isInterrupted);
-    this.#noteIdle();
+    this.#updateIdle();
   }
 
   get assignment(): TaskAssignment {
@@ -110,24 +120,25 @@ export class TaskRun {
   }
 
   /** The task as `system status` names it. Undefined: its container should not run. */
-  get asWanted(): WantedTask | undefined {
+  get asDesiredTask(): DesiredTask | undefined {
     const { state } = this.#status;
     const task = this.#assignment;
-    if (!this.#isWanted || (task.desiredState === TaskState.COMPLETE && state === TaskState.COMPLETE)) return undefined;
+    if (!this.#isDesired || (task.desiredState === TaskState.COMPLETE && state === TaskState.COMPLETE))
+      return undefined;
     const name = `${task.serviceName}.${slotName(task, this.#modules.nodeId)}`;
     return { id: this.id, name, reason: this.#whyNotRunning };
   }
 
-  get fateIfWriting(): Fate | undefined {
-    if (!this.#isStarting && !mayRun(this.#status, this.#container.observed, this.#isWanted)) return undefined;
+  get writerState(): WriterState | undefined {
+    if (!this.#isStarting && !mayRun(this.#status, this.#container.observed, this.#isDesired)) return undefined;
     if (this.#isRemoved || this.#assignment.desiredState === TaskState.REMOVE) return "removed";
-    return this.#isWanted ? "wanted" : "stopping";
+    return this.#isDesired ? "wanted" : "stopping";
   }
 
   get #whyNotRunning(): string {
     const { state } = this.#status;
     if (isTerminal(state)) return "has ended";
-    if (this.#hold) return `is ${this.#hold.message}`;
+    if (this.#blocker) return `is ${this.#blocker.message}`;
     if (this.#payloads?.areMissing(state)) return "waits for a manager to send its secrets and configs";
     return this.#isInterrupted || this.#isRestartDue ? "starts again soon" : "waits for a manager";
   }
@@ -138,7 +149,7 @@ export class TaskRun {
   }
 
   /** Offers the secrets and configs that came with the assignment. */
-  offer(delivered: Given): void {
+  offerPayloads(delivered: PayloadsById): void {
     if (this.#payloads?.areMissing(this.#status.state)) this.#payloads.take(delivered);
   }
 
@@ -146,7 +157,7 @@ export class TaskRun {
   update(assignment: TaskAssignment): void {
     if (assignment.desiredState <= this.#assignment.desiredState) return;
     this.#assignment = assignment;
-    if (assignment.desiredState >= TaskState.SHUTDOWN) this.#endWaits();
+    if (assignment.desiredState >= TaskState.SHUTDOWN) this.#abortWaits();
     this.#wake.notify();
   }
 
@@ -159,17 +170,17 @@ export class TaskRun {
   /** The assignment is gone: `run` ends when nothing of the task is left. */
   remove(): void {
     this.#isRemoved = true;
-    this.#endWaits();
+    this.#abortWaits();
     this.#wake.notify();
   }
 
   /** Something happened to the container. A task that is told to stop ignores this, because a look follows its stop. */
-  heard(): void {
-    if (this.#isWanted) this.#lookAgain();
+  onContainerEvent(): void {
+    if (this.#isDesired) this.#invalidate();
   }
 
-  #lookAgain(): void {
-    this.#container.doubt();
+  #invalidate(): void {
+    this.#container.invalidate();
     this.#wake.notify();
   }
 
@@ -177,24 +188,24 @@ export class TaskRun {
    * The container was started, by this daemon or by somebody else. A task that ended is no longer driven, but its
    * container must not run.
    */
-  started(sighting: Sighting): void {
+  started(container: ContainerIdentity): void {
     const { state } = this.#status;
     if (state > TaskState.RUNNING) {
-      this.#container.seenRunning(sighting);
+      this.#container.markRunning(container);
       this.#wake.notify();
     } else if (state < TaskState.STARTING || !this.#isConfirmed) {
       // A look follows each start by this process. This start may be a user's, or the last call of a killed daemon.
-      this.#lookAgain();
+      this.#invalidate();
     }
   }
 
   /** The engine's stream of events broke. */
-  engineAway(): void {
-    this.#outages.engineAway();
+  onEngineDisconnect(): void {
+    this.#outages.onEngineDisconnect();
   }
 
   /** The engine is back: waiting steps are tried again. */
-  tryAgain(): void {
+  retryNow(): void {
     this.#wake.notify();
   }
 
@@ -206,53 +217,57 @@ export class TaskRun {
     }
     // Lists do not contain the health, and an event about it may have been lost.
     const isStarting = this.#status.state === TaskState.STARTING || (this.#isIdle && summary?.state === "running");
-    if (this.#container.isContradictedBy(summary) || isStarting) this.#lookAgain();
+    if (this.#container.isContradictedBy(summary) || isStarting) this.#invalidate();
   }
 
   /** Drives the task. Resolves when it was removed and nothing of it is left; rejects with the signal's reason. */
   async run(signal: AbortSignal): Promise<void> {
     const unlisten = onAbort(signal, (reason) => {
-      this.#waits.abort(reason);
-      this.#calls.abort(reason);
+      this.#waitAbort.abort(reason);
+      this.#callAbort.abort(reason);
     });
     try {
-      await this.#drive(signal);
+      await this.#reconcileLoop(signal);
     } finally {
       unlisten();
-      this.#patience?.cancel();
+      this.#abortTimer?.cancel();
     }
   }
 
-  async #drive(signal: AbortSignal): Promise<void> {
+  async #reconcileLoop(signal: AbortSignal): Promise<void> {
     for (let failures = 0; ; ) {
       if (this.#payloads && isTerminal(this.#status.state)) await this.#payloads.release();
-      this.#noteIdle();
-      const step = this.#next();
+      this.#updateIdle();
+      const step = this.#nextStep();
       if (step.kind === "forget") return this.#payloads?.release();
       if (step.kind === "wait") {
         await this.#wake.wait(signal);
         continue;
       }
       try {
-        await this.#do(step, signal);
+        await this.#runStep(step, signal);
         failures = 0;
       } catch (error) {
         signal.throwIfAborted();
-        if (this.#settles(step, error)) continue;
+        if (this.#handleStepError(step, error)) continue;
         failures += 1;
-        await this.#wake.waitAtMost(this.#modules.clock, backoffMs(retry, failures, this.#modules.random), signal);
+        await this.#wake.waitAtMost(
+          this.#modules.clock,
+          backoffMs(retryBackoff, failures, this.#modules.random),
+          signal,
+        );
       }
     }
   }
 
-  #noteIdle(): void {
+  #updateIdle(): void {
     const idle = isIdle(this.#status, this.#container.observed, this.#isInterrupted) ?? this.#isIdle;
     if (idle === this.#isIdle) return;
     this.#isIdle = idle;
     this.#modules.setIdle(this.#assignment, idle);
   }
 
-  #next(): Step {
+  #nextStep(): Step {
     return nextStep({
       desired: this.#assignment.desiredState,
       status: this.#status,
@@ -262,7 +277,7 @@ export class TaskRun {
       hasStaleSocket: this.#hasStaleSocket,
       wasUnhealthy: this.#wasUnhealthy,
       isRemoved: this.#isRemoved,
-      writesData: !this.#isWanted && writesData(this.#assignment),
+      writesData: !this.#isDesired && writesData(this.#assignment),
     });
   }
 
@@ -272,16 +287,16 @@ export class TaskRun {
     return this.#startedMs === undefined && !("kind" in observed) && hasStaleSocket(observed, this.#modules.apiSocket);
   }
 
-  #do(step: Exclude<Step, { readonly kind: "wait" | "forget" }>, signal: AbortSignal): Promise<void> | void {
+  #runStep(step: Exclude<Step, { readonly kind: "wait" | "forget" }>, signal: AbortSignal): Promise<void> | void {
     switch (step.kind) {
       case "look":
-        return this.#look(signal);
+        return this.#inspect(signal);
       case "report":
-        return this.#isEnd(step.report) ? this.#end(step.report) : this.#report(step.report);
+        return this.#isContainerExit(step.report) ? this.#handleExit(step.report) : this.#report(step.report);
       case "prepare":
         return this.#prepare();
       case "start":
-        return this.#startUnlessHeld(signal);
+        return this.#startUnlessBlocked(signal);
       case "stop":
         return this.#stop(step.isUnhealthy, signal);
       case "interrupt":
@@ -294,15 +309,15 @@ export class TaskRun {
   }
 
   /** Checks the container. If it ended because its engine did, it did not end by itself. */
-  async #look(signal: AbortSignal): Promise<void> {
-    await this.#container.look(signal);
+  async #inspect(signal: AbortSignal): Promise<void> {
+    await this.#container.inspect(signal);
     const { observed } = this.#container;
-    if (doesRun(observed)) this.#setInterrupted(false);
+    if (isRunning(observed)) this.#setInterrupted(false);
     if (!this.#outages.isPossible || "kind" in observed) return;
-    if (hasEnded(observed) && this.#isToRun) {
+    if (hasEnded(observed) && this.#shouldBeRunning) {
       const cause = await this.#outages.causeOf(observed.id, this.sinceStartMs, this.#modules.engine, signal);
       this.#setInterrupted(cause !== "itself");
-      if (cause === "killedEngine") return this.#report(failure(this.#status, engineDiedTwice));
+      if (cause === "killedEngine") return this.#report(failureReport(this.#status, engineDiedTwice));
       if (cause === "engine") this.#modules.log.info("task ended because the engine stopped", { task: this.#name });
     }
     this.#outages.settle();
@@ -314,15 +329,15 @@ export class TaskRun {
     if (!this.#isRemoved) this.#modules.remember(this.id, isInterrupted ? "interrupted" : "resumed");
   }
 
-  get #isWanted(): boolean {
+  get #isDesired(): boolean {
     return !this.#isRemoved && this.#assignment.desiredState < TaskState.SHUTDOWN;
   }
 
   /** Whether the task was started and should run, and is not about to be restarted anyway. */
-  get #isToRun(): boolean {
+  get #shouldBeRunning(): boolean {
     const { state } = this.#status;
     return (
-      this.#isWanted &&
+      this.#isDesired &&
       !this.#isInterrupted &&
       !this.#wasUnhealthy &&
       state >= TaskState.STARTING &&
@@ -330,22 +345,22 @@ export class TaskRun {
     );
   }
 
-  #isEnd({ state }: Report): boolean {
-    return this.#isWanted && isTerminal(state) && hasEnded(this.#container.observed);
+  #isContainerExit({ state }: Report): boolean {
+    return this.#isDesired && isTerminal(state) && hasEnded(this.#container.observed);
   }
 
   /**
    * Reports the container's end once a leader answers. Without a leader, the container starts again and the end is never
    * reported. A reported end would free the task's slot and addresses, so no restart may follow it.
    */
-  async #end(report: Report): Promise<void> {
+  async #handleExit(report: Report): Promise<void> {
     const { contact, log } = this.#modules;
-    const status = this.#statusOf(report);
+    const status = this.#buildStatus(report);
     const restart = localRestartOf(this.#assignment, status, this.sinceStartMs);
     if (!contact || !restart) return this.#report(report, status);
     this.#isRestartDue = true;
     try {
-      if (await contact.answers(restart.delayMs, this.#waits.signal)) return this.#report(report, status);
+      if (await contact.isReachable(restart.delayMs, this.#waitAbort.signal)) return this.#report(report, status);
     } finally {
       this.#isRestartDue = false;
     }
@@ -356,11 +371,11 @@ export class TaskRun {
     this.#setInterrupted(true);
   }
 
-  #statusOf(report: Report): TaskStatus {
-    return statusOf(report, this.#status, this.#container.observed, this.#modules.clock.now());
+  #buildStatus(report: Report): TaskStatus {
+    return buildTaskStatus(report, this.#status, this.#container.observed, this.#modules.clock.now());
   }
 
-  #report(report: Report, status = this.#statusOf(report)): void {
+  #report(report: Report, status = this.#buildStatus(report)): void {
     this.#status = status;
     const fields = { task: this.#name, state: stateText(report.state) };
     if (report.err === undefined) this.#modules.log.debug("task state changed", fields);
@@ -374,7 +389,7 @@ export class TaskRun {
   }
 
   async #prepare(): Promise<void> {
-    const waits = this.#waits.signal;
+    const waits = this.#waitAbort.signal;
     const joining = await this.#modules.joining(this.#assignment, waits);
     const config = containerConfig(this.#assignment, this.#modules.node(), joining);
     const onProgress = (progress: PullProgress): void => {
@@ -384,25 +399,25 @@ export class TaskRun {
     await this.#modules.images.use(
       { task: this.#assignment, order: this.#order, onProgress, signal: waits },
       async () => {
-        const whole = this.#payloads ? await this.#payloads.mountedIn(config, waits) : config;
-        await this.#container.create(withApiSocket(whole, this.#modules.apiSocket), waits, this.#calls.signal);
+        const fullConfig = this.#payloads ? await this.#payloads.mountedIn(config, waits) : config;
+        await this.#container.create(withApiSocket(fullConfig, this.#modules.apiSocket), waits, this.#callAbort.signal);
       },
     );
   }
 
-  async #startUnlessHeld(signal: AbortSignal): Promise<void> {
+  async #startUnlessBlocked(signal: AbortSignal): Promise<void> {
     const { gate, clock, log } = this.#modules;
-    const hold = gate.holdOf(this);
-    if (!deepEqual(hold, this.#hold)) {
-      if (hold)
+    const blocker = gate.blockerFor(this);
+    if (!deepEqual(blocker, this.#blocker)) {
+      if (blocker)
         log.info("task is waiting for another writer of its volume to stop", {
           task: this.#name,
-          reason: hold.err || hold.message,
+          reason: blocker.err || blocker.message,
         });
-      if (!this.#isRemoved) this.#modules.report(this.id, { ...this.#status, ...hold });
+      if (!this.#isRemoved) this.#modules.report(this.id, { ...this.#status, ...blocker });
     }
-    this.#hold = hold;
-    if (hold) return this.#wake.waitAtMost(clock, rivalMs, signal);
+    this.#blocker = blocker;
+    if (blocker) return this.#wake.waitAtMost(clock, conflictPollMs, signal);
     this.#isStarting = true;
     await this.#start(signal).finally(() => {
       this.#isStarting = false;
@@ -420,8 +435,8 @@ export class TaskRun {
     this.#setInterrupted(false);
     this.#startedMs = this.#modules.clock.monotonic();
     await this.#publishPorts(signal);
-    await this.#look(signal);
-    this.#container.refuseLostPlace();
+    await this.#inspect(signal);
+    this.#container.checkMacAddresses();
     if (this.#status.state !== TaskState.RUNNING) return;
     // For users the task was RUNNING all the time, although its process is new.
     this.#report({ state: TaskState.RUNNING, message: messages[TaskState.RUNNING] });
@@ -429,10 +444,10 @@ export class TaskRun {
 
   async #startContainer(): Promise<void> {
     // After a reboot the kernel has none of the networks' entries yet.
-    await this.#modules.joining(this.#assignment, this.#waits.signal);
-    if (this.#payloads) await this.#payloads.beforeStart(this.#waits.signal);
-    await this.#publishPorts(this.#waits.signal);
-    await this.#container.start(this.#waits.signal, this.#calls.signal);
+    await this.#modules.joining(this.#assignment, this.#waitAbort.signal);
+    if (this.#payloads) await this.#payloads.beforeStart(this.#waitAbort.signal);
+    await this.#publishPorts(this.#waitAbort.signal);
+    await this.#container.start(this.#waitAbort.signal, this.#callAbort.signal);
   }
 
   async #publishPorts(signal: AbortSignal): Promise<void> {
@@ -442,15 +457,15 @@ export class TaskRun {
   async #stop(isUnhealthy: boolean, signal: AbortSignal): Promise<void> {
     this.#wasUnhealthy ||= isUnhealthy;
     if (this.#mayHaveClients) await this.#drain(signal);
-    await this.#container.stop(graceSecondsOf(this.#assignment), signal);
-    await this.#container.look(signal);
+    await this.#container.stop(stopGraceSeconds(this.#assignment), signal);
+    await this.#container.inspect(signal);
   }
 
   async #interrupt(signal: AbortSignal): Promise<void> {
     this.#modules.log.info("restarting task with the new API socket", { task: this.#name });
     this.#setInterrupted(true);
-    await this.#container.stop(graceSecondsOf(this.#assignment), signal);
-    await this.#container.look(signal);
+    await this.#container.stop(stopGraceSeconds(this.#assignment), signal);
+    await this.#container.inspect(signal);
   }
 
   /** Whether the task served in an overlay network until it was told to stop. */
@@ -473,27 +488,27 @@ export class TaskRun {
   }
 
   /** Handles a failed step. True when nothing is left to try: the task got a status, or it must stop anyway. */
-  #settles(step: Step, error: unknown): boolean {
-    if (error === this.#waits.signal.reason || error === this.#calls.signal.reason) {
-      this.#container.doubt();
+  #handleStepError(step: Step, error: unknown): boolean {
+    if (error === this.#waitAbort.signal.reason || error === this.#callAbort.signal.reason) {
+      this.#container.invalidate();
       return true;
     }
-    const isSilent = error instanceof SwarmError && error.kind === "Unavailable";
-    if (!isSilent && (step.kind === "prepare" || step.kind === "start")) {
+    const isUnresponsive = error instanceof SwarmError && error.kind === "Unavailable";
+    if (!isUnresponsive && (step.kind === "prepare" || step.kind === "start")) {
       const text = messageOf(error);
-      this.#report(failure(this.#status, step.kind === "start" ? `starting container failed: ${text}` : text));
+      this.#report(failureReport(this.#status, step.kind === "start" ? `starting container failed: ${text}` : text));
       return true;
     }
-    if (isSilent) this.#modules.engineSilent();
+    if (isUnresponsive) this.#modules.onEngineUnresponsive();
     else
       this.#modules.log.warn("engine request failed", { task: this.#name, step: step.kind, error: messageOf(error) });
-    this.#container.doubt();
+    this.#container.invalidate();
     return false;
   }
 
-  #endWaits(): void {
+  #abortWaits(): void {
     const reason = new SwarmError("Aborted", "the task is being stopped");
-    this.#waits.abort(reason);
-    this.#patience ??= this.#modules.clock.after(patienceMs, () => this.#calls.abort(reason));
+    this.#waitAbort.abort(reason);
+    this.#abortTimer ??= this.#modules.clock.after(abortGraceMs, () => this.#callAbort.abort(reason));
   }
 }

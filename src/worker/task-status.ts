@@ -4,12 +4,17 @@ import { wallTime } from "../base/index.js";
 import type { Container, PullProgress } from "../engine/index.js";
 import { type ContainerStatus, TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
 import { portStatus } from "./container/ports.js";
-import type { Observed, Report } from "./step.js";
+import type { ObservedContainer, Report } from "./step.js";
 
 /** Time between two reports of a pull's progress. */
 const progressMs = 5_000;
 
-export function statusOf(report: Report, previous: TaskStatus, container: Observed, nowMs: number): TaskStatus {
+export function buildTaskStatus(
+  report: Report,
+  previous: TaskStatus,
+  container: ObservedContainer,
+  nowMs: number,
+): TaskStatus {
   return {
     timestamp: wallTime(nowMs),
     state: report.state,
@@ -22,19 +27,19 @@ export function statusOf(report: Report, previous: TaskStatus, container: Observ
 }
 
 /** Chooses the steps of one task's pull that are reported. */
-export class PullReports {
+export class PullProgressThrottle {
   #atMs: number | undefined;
   /** The last message that was reported. The same message again is no progress. */
-  #told = "";
+  #lastMessage = "";
 
   /** Undefined: nothing is reported now. */
   next(status: TaskStatus, image: string, progress: PullProgress, nowMs: number): TaskStatus | undefined {
     this.#atMs ??= nowMs;
     if (status.state !== TaskState.PREPARING || nowMs - this.#atMs < progressMs) return undefined;
     const next = withProgress(status, image, progress);
-    if (next.message === this.#told) return undefined;
+    if (next.message === this.#lastMessage) return undefined;
     this.#atMs = nowMs;
-    this.#told = next.message;
+    this.#lastMessage = next.message;
     return next;
   }
 }
@@ -54,7 +59,7 @@ function megabytes(bytes: number): string {
   return (bytes / 1e6).toFixed(1);
 }
 
-function containerStatus(container: Observed): ContainerStatus | undefined {
+function containerStatus(container: ObservedContainer): ContainerStatus | undefined {
   if ("kind" in container) return undefined;
   const { id, state } = container;
   return { containerId: id, ...pidAndExitCode(state) };

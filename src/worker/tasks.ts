@@ -21,15 +21,15 @@ import type { EngineWatch } from "./engine-watch.js";
 import { Images } from "./images.js";
 import { Journal } from "./journal.js";
 import { OtherContainers, type OtherContainersModules } from "./other-containers.js";
-import type { Given } from "./payloads/files.js";
+import type { PayloadsById } from "./payloads/files.js";
 import { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 import { NodePayloads } from "./payloads/node-payloads.js";
 import type { Reporter } from "./reporter.js";
 import { Semaphore } from "./semaphore.js";
-import { type Standing, standingOf } from "./standing.js";
 import type { LocalContent, LocalState, LocalTask } from "./state.js";
 import type { TaskModules } from "./task-modules.js";
 import { TaskRun } from "./task-run.js";
+import { summarizeTasks, type TaskSummary } from "./task-summary.js";
 import type { RunningTask } from "./usage/sampler.js";
 import { WriteGate } from "./write-gate.js";
 
@@ -84,18 +84,18 @@ export class Tasks {
   readonly others: OtherContainers;
   readonly #containers: ContainerWatch;
   readonly #runs = new Map<string, TaskRun>();
-  readonly #count: Gauge;
+  readonly #taskGauge: Gauge;
   /** Ends when the daemon does. */
   readonly #abortFanOut = new AbortFanOut();
   /** Rejects after a fatal error. */
-  readonly #broken = deferred<never>();
+  readonly #fatalError = deferred<never>();
   #order = 0;
   #hasFirstSet = false;
   /**
    * Set when everything is removed. A leader that does not know it yet may still assign tasks, and they are not
    * started.
    */
-  #isGoing = false;
+  #isLeaving = false;
   /**
    * Tasks from the node's memory that wait for a leader, or for `rebootWaitMs`, before their containers are started
    * again.
@@ -106,12 +106,12 @@ export class Tasks {
     this.#options = options;
     this.#modules = modules;
 
-    this.journal = new Journal({ ...modules, onBug: (error) => this.#broken.reject(error) });
+    this.journal = new Journal({ ...modules, onBug: (error) => this.#fatalError.reject(error) });
     const stops = new Semaphore(() => stopsMax);
     this.others = new OtherContainers(options, {
       ...modules,
       stops,
-      life: this.#abortFanOut,
+      abortFanOut: this.#abortFanOut,
       hasTask: (taskId) => this.#runs.has(taskId),
       refresh: () => this.#containers.refresh(),
       askNodes: modules.askNodes ?? (() => {}),
@@ -121,15 +121,15 @@ export class Tasks {
     this.#containers = new ContainerWatch(ownLabels(options), {
       ...modules,
       listedLabels: { [clusterLabel]: "" },
-      onEvent: (event) => this.#heard(event),
-      onList: (containers) => this.#listed(containers),
-      onSilence: () => modules.engineWatch.suspect(),
-      isSilent: () => modules.engineWatch.isSilent,
-      onBreak: () => {
-        for (const run of this.#runs.values()) run.engineAway();
+      onEvent: (event) => this.#onContainerEvent(event),
+      onList: (containers) => this.#onContainerList(containers),
+      onUnresponsive: () => modules.engineWatch.checkNow(),
+      isUnresponsive: () => modules.engineWatch.isUnresponsive,
+      onDisconnect: () => {
+        for (const run of this.#runs.values()) run.onEngineDisconnect();
       },
     });
-    this.#count = modules.metrics.gauge("skep_worker_tasks", "Tasks this node holds.");
+    this.#taskGauge = modules.metrics.gauge("skep_worker_tasks", "Tasks this node holds.");
   }
 
   /** The tasks that this node has, for a new session. */
@@ -154,16 +154,16 @@ export class Tasks {
   }
 
   /** Asks the engine which of the tasks run. */
-  async standing(signal: AbortSignal): Promise<Standing> {
+  async taskSummary(signal: AbortSignal): Promise<TaskSummary> {
     const containers = await this.#modules.engine.list(ownLabels(this.#options), signal);
-    const wanted = [...this.#runs.values()].flatMap((run) => run.asWanted ?? []);
-    return standingOf(wanted, containers);
+    const wanted = [...this.#runs.values()].flatMap((run) => run.asDesiredTask ?? []);
+    return summarizeTasks(wanted, containers);
   }
 
   /** Loads what the node remembers. Call it before anything else. */
   recall({ bootId, tasks }: LocalContent): void {
     const isRebooted = Boolean(bootId) && this.#options.bootId !== "" && bootId !== this.#options.bootId;
-    for (const task of tasks) this.#recall(task, isRebooted);
+    for (const task of tasks) this.#restoreTask(task, isRebooted);
     // The same batch marks the tasks that the reboot interrupted.
     if (this.#options.bootId !== "") this.journal.write({ kind: "boot", bootId: this.#options.bootId });
   }
@@ -171,7 +171,7 @@ export class Tasks {
   /** Looks after the tasks until the signal is aborted. Aborting stops nothing, so containers keep running. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      await Promise.all([this.#broken.promise, this.#containers.run(signal), this.#resumeWithoutLeader(signal)]);
+      await Promise.all([this.#fatalError.promise, this.#containers.run(signal), this.#resumeWithoutLeader(signal)]);
     } finally {
       this.#abortFanOut.end(signal.reason);
       this.journal.end();
@@ -181,16 +181,16 @@ export class Tasks {
   /** Takes in a part of the assigned set. After the last part of the first set, the node knows all its tasks. */
   apply(assignments: Assignments): void {
     const delivered = this.payloads.receive(assignments.delivery);
-    if (!this.#isGoing) for (const assignment of assignments.update) this.#assign(assignment, delivered);
+    if (!this.#isLeaving) for (const assignment of assignments.update) this.#assign(assignment, delivered);
     for (const taskId of assignments.remove) this.#remove(taskId);
     if (assignments.firstSetComplete) this.#confirm();
-    this.#count.set(this.#runs.size);
+    this.#taskGauge.set(this.#runs.size);
   }
 
   /** The engine is back. */
   engineBack(): void {
     this.#containers.refresh();
-    for (const run of this.#runs.values()) run.tryAgain();
+    for (const run of this.#runs.values()) run.retryNow();
   }
 
   /**
@@ -199,7 +199,7 @@ export class Tasks {
    */
   async removeAll(signal: AbortSignal): Promise<void> {
     this.#hasFirstSet = true;
-    this.#isGoing = true;
+    this.#isLeaving = true;
     for (const run of [...this.#runs.values()]) {
       this.#modules.reporter.forget(run.id);
       run.remove();
@@ -233,7 +233,7 @@ export class Tasks {
         this.journal.write({ kind: "assignment", assignment });
       },
       images: new Images(this.#abortFanOut, { engine, clock, log }),
-      starts: new Semaphore(() => this.#options.startsMax ?? startsFor(engineWatch.info)),
+      starts: new Semaphore(() => this.#options.startsMax ?? startConcurrency(engineWatch.info)),
       stops,
       gate: new WriteGate(this.others, () => this.#taskModules.node()),
       clock,
@@ -248,7 +248,7 @@ export class Tasks {
       },
       report: (taskId, status) => this.#report(taskId, status),
       remember: (taskId, kind) => this.journal.write({ kind, taskId }),
-      engineSilent: () => engineWatch.suspect(),
+      onEngineUnresponsive: () => engineWatch.checkNow(),
     };
   }
 
@@ -260,33 +260,33 @@ export class Tasks {
     });
   }
 
-  #recall(task: LocalTask, isRebooted: boolean): void {
+  #restoreTask(task: LocalTask, isRebooted: boolean): void {
     const { assignment, status = assignment.status ?? noStatus } = task;
     const wasStarted = status.state >= TaskState.STARTING && status.state <= TaskState.RUNNING;
     const isInterrupted = wasStarted && (isRebooted || task.isInterrupted === true);
-    const run = this.#make(assignment, status, { isConfirmed: false, isInterrupted });
+    const run = this.#createRun(assignment, status, { isConfirmed: false, isInterrupted });
     if (isInterrupted) this.#interrupted.push(run);
-    else this.#drive(run);
+    else this.#startRun(run);
     this.#modules.reporter.report(run.id, status);
   }
 
-  #assign(assignment: TaskAssignment, delivered: Given): void {
+  #assign(assignment: TaskAssignment, delivered: PayloadsById): void {
     const run = this.#runs.get(assignment.id);
     if (run?.isRemoved) return;
     this.journal.write({ kind: "assignment", assignment });
     if (run) {
-      run.offer(delivered);
+      run.offerPayloads(delivered);
       run.update(assignment);
       run.confirm();
       return;
     }
     const status = assignment.status ?? noStatus;
-    const made = this.#make(assignment, status, { isConfirmed: true, isInterrupted: false });
-    made.offer(delivered);
-    this.#drive(made);
+    const newRun = this.#createRun(assignment, status, { isConfirmed: true, isInterrupted: false });
+    newRun.offerPayloads(delivered);
+    this.#startRun(newRun);
   }
 
-  #make(
+  #createRun(
     assignment: TaskAssignment,
     status: TaskStatus,
     flags: { readonly isConfirmed: boolean; readonly isInterrupted: boolean },
@@ -299,18 +299,18 @@ export class Tasks {
     return run;
   }
 
-  #drive(run: TaskRun): void {
+  #startRun(run: TaskRun): void {
     this.#abortFanOut
-      .lend((signal) => run.run(signal))
+      .withSignal((signal) => run.run(signal))
       .then(
         () => {
           this.#runs.delete(run.id);
           this.#taskModules.gate.delete(run);
           this.#taskModules.setIdle(run.assignment, false);
-          this.#count.set(this.#runs.size);
+          this.#taskGauge.set(this.#runs.size);
         },
         (error: unknown) => {
-          if (!this.#abortFanOut.hasEnded) this.#broken.reject(error);
+          if (!this.#abortFanOut.hasEnded) this.#fatalError.reject(error);
         },
       );
   }
@@ -340,11 +340,11 @@ export class Tasks {
   }
 
   #resume(): void {
-    for (const run of this.#interrupted.splice(0)) this.#drive(run);
+    for (const run of this.#interrupted.splice(0)) this.#startRun(run);
   }
 
   /** Events of this daemon's own creates and starts bring nothing new. */
-  #heard({ action, containerId, labels }: ContainerEvent): void {
+  #onContainerEvent({ action, containerId, labels }: ContainerEvent): void {
     const run = this.#runs.get(labels[taskLabel] ?? "");
     switch (action) {
       case "create":
@@ -356,13 +356,13 @@ export class Tasks {
       case "destroy":
       case "oom":
       case "health":
-        return run?.heard();
+        return run?.onContainerEvent();
       default:
         return action satisfies never;
     }
   }
 
-  #listed(containers: readonly ContainerSummary[]): void {
+  #onContainerList(containers: readonly ContainerSummary[]): void {
     const own = containers.filter((container) => this.others.isOwn(container));
     const byTask = new Map(own.map((container) => [container.labels[taskLabel] ?? "", container]));
     for (const run of this.#runs.values()) run.listed(byTask.get(run.id));
@@ -370,7 +370,7 @@ export class Tasks {
   }
 }
 
-function startsFor(engine: EngineInfo | undefined): number {
+function startConcurrency(engine: EngineInfo | undefined): number {
   return Math.max(startsMin, Math.floor((engine?.nanoCpus ?? 0) / 1e9));
 }
 

@@ -3,7 +3,7 @@
 import { type Clock, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import type { VolumePrune, VolumesPruned } from "../gen/skep/v1/dispatcher.js";
-import { userOf } from "./copies.js";
+import { toCopyUser } from "./copies.js";
 
 /** The container of a task that has just ended holds its volumes until it is removed. */
 const inUseWaitMs = 10_000;
@@ -25,28 +25,32 @@ export async function pruneVolumes(
 ): Promise<VolumesPruned> {
   const { clock, log } = modules;
   const answer = { number: request.number, removed: [] as string[], errors: [] as string[] };
-  const note = (error: unknown): undefined => void answer.errors.push(messageOf(error));
+  const recordError = (error: unknown): undefined => void answer.errors.push(messageOf(error));
   const untilMs = clock.monotonic() + inUseWaitMs;
-  const names = (await prepare(request, modules, signal).catch(note)) ?? [];
+  const names = (await resolveVolumes(request, modules, signal).catch(recordError)) ?? [];
   if (names.length > prunedVolumesMax) answer.errors.push(`one request removes at most ${prunedVolumesMax} volumes`);
   for (const name of names.toSorted().slice(0, prunedVolumesMax)) {
     await removeWhenFree(name, untilMs, modules, signal).then(() => {
       answer.removed.push(name);
       log.info("volume removed", { name });
-    }, note);
+    }, recordError);
   }
   return answer;
 }
 
 /** Returns the names of the volumes that the request means, and that exist. */
-async function prepare(request: VolumePrune, { engine }: Modules, signal: AbortSignal): Promise<readonly string[]> {
+async function resolveVolumes(
+  request: VolumePrune,
+  { engine }: Modules,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
   const { label, value, names } = request;
   // For the engine, an empty value matches every value.
   if (value !== "") return engine.volumes({ [label]: value }, signal);
   const wanted = new Set(names);
   const volumes = (await engine.describeVolumes(signal)).filter(({ name }) => wanted.has(name));
   // The containers of ended tasks stay for their logs, and would hold the volume for as long as the history does.
-  const free = volumes.filter(({ containers }) => containers.every((each) => userOf(each).hasEnded));
+  const free = volumes.filter(({ containers }) => containers.every((each) => toCopyUser(each).hasEnded));
   for (const id of new Set(free.flatMap(({ containers }) => containers.map(({ id }) => id))))
     await engine.remove(id, signal);
   return volumes.map(({ name }) => name);

@@ -13,7 +13,7 @@ import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
 import { LeaderContact } from "./leader-contact.js";
-import { LogReadings } from "./logs/index.js";
+import { LogReaders } from "./logs/index.js";
 import type { ContainerHost, DataPath, Kernel, NameHost } from "./network/index.js";
 import {
   Attachments,
@@ -28,8 +28,8 @@ import type { Leftover } from "./other-containers.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import { Reporter } from "./reporter.js";
 import type { Connection } from "./session.js";
-import type { Standing } from "./standing.js";
 import type { LocalState } from "./state.js";
+import type { TaskSummary } from "./task-summary.js";
 import { Tasks, type TasksOptions } from "./tasks.js";
 import type { VolumeFiles } from "./transfer/files.js";
 import { TransferJobs } from "./transfer/jobs.js";
@@ -70,7 +70,7 @@ export interface WorkerModules {
   /**
    * Opens a stream to the manager that most likely leads; rejects with a clear error. Ends when the signal is aborted.
    */
-  readonly connect: (signal: AbortSignal, patience: number) => Promise<Connection>;
+  readonly connect: (signal: AbortSignal, timeoutFactor: number) => Promise<Connection>;
   /** The daemon's part of the node's description, read for every session. */
   readonly daemonFacts: () => DaemonFacts;
   /** The cluster's state from the leader: this node's row, the managers, the root certificate. */
@@ -91,11 +91,11 @@ export class Worker {
   readonly #warnings: Warnings;
   readonly #listeners: PortListeners;
   readonly #attachments: Attachments;
-  readonly #logs: LogReadings;
+  readonly #logs: LogReaders;
   readonly #transfers: TransferJobs;
   readonly #agent: Agent;
   readonly #usage: UsageSampler;
-  #life: AbortSignal | undefined;
+  #runSignal: AbortSignal | undefined;
   #removal: Promise<void> = Promise.resolve();
 
   constructor(options: WorkerOptions, modules: WorkerModules) {
@@ -138,28 +138,28 @@ export class Worker {
       rowsChanged: () => this.#listeners.rowsChanged(),
     });
     this.#nodeLocal = new NodeLocalNetworks({ ...modules, tasks: () => this.#tasks.assignments });
-    this.#listeners = new PortListeners(this.#watching);
+    this.#listeners = new PortListeners(this.#networkWatcherModules);
     this.#attachments = new Attachments(options, {
       ...modules,
       networks: this.#networks,
-      reportChanged: () => this.#agent.tellAttachments(),
+      reportChanged: () => this.#agent.reportAttachments(),
     });
-    this.#logs = new LogReadings(options, modules);
+    this.#logs = new LogReaders(options, modules);
     this.#transfers = new TransferJobs(modules);
     this.#agent = new Agent(options, {
       ...modules,
       contact,
-      nodesTold: (standings) => this.#tasks.others.learned(standings),
+      onNodeStatuses: (standings) => this.#tasks.others.applyNodeStatuses(standings),
       logs: this.#logs,
       transfers: this.#transfers,
       pruneVolumes: (request, answer) => {
-        if (this.#life) void pruneVolumes(request, modules, this.#life).then(answer);
+        if (this.#runSignal) void pruneVolumes(request, modules, this.#runSignal).then(answer);
       },
       listCopies: (request, answer) => {
-        if (this.#life) void listCopies(request, modules, this.#life).then(answer);
+        if (this.#runSignal) void listCopies(request, modules, this.#runSignal).then(answer);
       },
       exec: (execId, attach) => {
-        if (this.#life) void new ExecRun(execId, modules).run(attach, this.#life);
+        if (this.#runSignal) void new ExecRun(execId, modules).run(attach, this.#runSignal);
       },
       reporter: this.#reporter,
       held: () => this.#tasks.held,
@@ -179,8 +179,8 @@ export class Worker {
     });
     this.#usage = new UsageSampler({
       ...modules,
-      running: () => (this.#engineWatch.isSilent ? [] : this.#tasks.running),
-      report: (report) => this.#agent.tellUsage(report),
+      running: () => (this.#engineWatch.isUnresponsive ? [] : this.#tasks.running),
+      report: (report) => this.#agent.reportUsage(report),
     });
     exposeUsage(modules.metrics, this.#usage, () => name ?? this.#engineWatch.info?.hostname ?? "");
   }
@@ -206,13 +206,13 @@ export class Worker {
   }
 
   /** Asks the engine which of this node's tasks run. */
-  standing(signal: AbortSignal): Promise<Standing> {
-    return this.#tasks.standing(signal);
+  taskSummary(signal: AbortSignal): Promise<TaskSummary> {
+    return this.#tasks.taskSummary(signal);
   }
 
   /** The result of `daemonFacts` changed, for example by a new certificate. The leader is told. */
   factsChanged(): void {
-    this.#agent.tellEngine();
+    this.#agent.reportEngine();
   }
 
   /**
@@ -220,7 +220,7 @@ export class Worker {
    * ended it.
    */
   async run(signal: AbortSignal): Promise<void> {
-    this.#life = signal;
+    this.#runSignal = signal;
     await this.#tasks.payloads.recall();
     const content = await this.#modules.state.load();
     this.#networks.recall(content.networks);
@@ -268,16 +268,16 @@ export class Worker {
 
   /** A session needs the engine's description, so this waits for the engine's first check. */
   async #serve(signal: AbortSignal): Promise<void> {
-    await this.#engineWatch.judged;
+    await this.#engineWatch.firstCheck;
     await this.#networks.probed;
     // Without the list of its bridges this node would count as old, and all nodes would hide the clients' addresses.
-    if (!this.#engineWatch.isSilent) await this.#networks.listed;
+    if (!this.#engineWatch.isUnresponsive) await this.#networks.listed;
     signal.throwIfAborted();
     await this.#agent.run(signal);
   }
 
   /** The modules of the parts that follow the networks' rows and raise warnings. */
-  get #watching() {
+  get #networkWatcherModules() {
     return { ...this.#modules, networks: () => this.#networks.rows.values(), warnings: this.#warnings };
   }
 
@@ -288,18 +288,18 @@ export class Worker {
   }
 
   #engineChanged(): void {
-    if (!this.#engineWatch.isSilent) {
+    if (!this.#engineWatch.isUnresponsive) {
       this.#tasks.engineBack();
       this.#networks.engineBack();
     }
-    this.#agent.tellEngine();
+    this.#agent.reportEngine();
   }
 
   /** member → removed: this node's work must stop. */
   #removed(message: string): void {
     const { log, removed } = this.#modules;
     log.error("node removed from the cluster: stopping its containers", { reason: message });
-    const signal = this.#life;
+    const signal = this.#runSignal;
     if (!signal) return;
     this.#removal = this.removeAll(signal).then(
       () => removed(message),

@@ -4,27 +4,27 @@
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { NodeFacts } from "./container/facts.js";
 import type { OtherContainers } from "./other-containers.js";
-import { contestedData, type Fate, type Writer, writerOfTask, writesData } from "./rivals.js";
+import { conflictingData, type Writer, type WriterState, writerOfTask, writesData } from "./write-conflicts.js";
 
 export interface GatedTask {
   readonly assignment: TaskAssignment;
   /** Undefined: its container does not run, and no start is under way. */
-  readonly fateIfWriting: Fate | undefined;
+  readonly writerState: WriterState | undefined;
 }
 
 /** The reason why a task may not start yet. `err` is set when only a user can end the wait. */
-export interface Hold {
+export interface StartBlocker {
   readonly message: string;
   readonly err: string;
 }
 
 export class WriteGate {
-  readonly #others: Pick<OtherContainers, "writers" | "lookSoon">;
+  readonly #others: Pick<OtherContainers, "writers" | "requestRefresh">;
   readonly #node: () => NodeFacts;
   /** The tasks that keep data. Their writers are computed at the first need, because templates need the engine. */
   readonly #tasks = new Map<GatedTask, Writer | undefined>();
 
-  constructor(others: Pick<OtherContainers, "writers" | "lookSoon">, node: () => NodeFacts) {
+  constructor(others: Pick<OtherContainers, "writers" | "requestRefresh">, node: () => NodeFacts) {
     this.#others = others;
     this.#node = node;
   }
@@ -38,25 +38,25 @@ export class WriteGate {
   }
 
   /** Undefined: the task may start. The caller must count as writing before it awaits anything. */
-  holdOf(task: GatedTask): Hold | undefined {
+  blockerFor(task: GatedTask): StartBlocker | undefined {
     if (!this.#tasks.has(task)) return undefined;
     const own = this.#writerOf(task);
     for (const other of this.#tasks.keys()) {
-      const fate = other === task ? undefined : other.fateIfWriting;
-      const hold = fate && holdFor(task.assignment, own, this.#writerOf(other), fate);
-      if (hold) return hold;
+      const writerState = other === task ? undefined : other.writerState;
+      const blocker = writerState && conflictBlocker(task.assignment, own, this.#writerOf(other), writerState);
+      if (blocker) return blocker;
     }
-    const hold = this.#holdByOthers(task.assignment, own);
-    if (hold) this.#others.lookSoon();
-    return hold;
+    const blocker = this.#externalBlocker(task.assignment, own);
+    if (blocker) this.#others.requestRefresh();
+    return blocker;
   }
 
-  #holdByOthers(task: TaskAssignment, own: Writer): Hold | undefined {
+  #externalBlocker(task: TaskAssignment, own: Writer): StartBlocker | undefined {
     const { writers } = this.#others;
     if (!writers) return { message: "waiting for the engine's list of containers", err: "" };
-    for (const { writer, fate } of writers) {
-      const hold = holdFor(task, own, writer, fate);
-      if (hold) return hold;
+    for (const { writer, writerState: writerState } of writers) {
+      const blocker = conflictBlocker(task, own, writer, writerState);
+      if (blocker) return blocker;
     }
     return undefined;
   }
@@ -68,10 +68,15 @@ export class WriteGate {
   }
 }
 
-function holdFor(task: TaskAssignment, own: Writer, other: Writer, fate: Fate): Hold | undefined {
-  const data = contestedData(task, own, other, fate);
+function conflictBlocker(
+  task: TaskAssignment,
+  own: Writer,
+  other: Writer,
+  writerState: WriterState,
+): StartBlocker | undefined {
+  const data = conflictingData(task, own, other, writerState);
   if (data === undefined) return undefined;
   const message = `waiting for ${other.name} to stop, because it still writes to ${data}`;
   const err = `container ${other.name} of another node or swarm still writes to ${data}: stop it on this host`;
-  return { message, err: fate === "foreign" ? err : "" };
+  return { message, err: writerState === "foreign" ? err : "" };
 }

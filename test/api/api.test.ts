@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ApiResponse, ForwardedRequest } from "../../src/api/index.js";
-import { inOrder } from "../../src/api/list.js";
+import { sortedById } from "../../src/api/list.js";
 import { SwarmError } from "../../src/base/index.js";
 import { decodeService, forClient, parseJson, Reader } from "../../src/docker/index.js";
 import { TaskState, WaitStage } from "../../src/gen/skep/v1/objects.js";
@@ -187,7 +187,7 @@ describe("lists", () => {
       const ids = Array.from({ length: count }, (_, at) => ((at * 7_919) % 100_003).toString(36).padStart(25, "0"));
       const reversed = ids.map((id) => id.split("").reverse().join(""));
       const rows = reversed.map((id) => ({ id }));
-      expect([...inOrder(rows)].map(({ id }) => id)).toEqual([...reversed].sort());
+      expect([...sortedById(rows)].map(({ id }) => id)).toEqual([...reversed].sort());
     }
   });
 

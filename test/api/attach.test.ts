@@ -3,10 +3,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
-  addressRequestOf,
   containerWithAddresses,
-  endpointsOf,
   type ReservedAddress,
+  requestedEndpoints,
+  toAddressRequest,
 } from "../../src/api/attach/bodies.js";
 import { type JsonObject, parseJson, printJson } from "../../src/docker/index.js";
 
@@ -55,7 +55,7 @@ test("large numbers keep their digits, and any JSON keeps its text", () => {
 });
 
 test.each(["default", "host", "container:db", 7])("the network mode %s needs no manager", (NetworkMode) => {
-  expect(endpointsOf(read({ HostConfig: { NetworkMode } })).size).toBe(0);
+  expect(requestedEndpoints(read({ HostConfig: { NetworkMode } })).size).toBe(0);
 });
 
 test.each([
@@ -64,7 +64,7 @@ test.each([
   [{ Aliases: "db" }, "Aliases"],
   [{ Aliases: ["a".repeat(10_000)] }, "exceed the limit of 1000"],
 ])("a wrong endpoint is refused: %#", (endpoint, text) => {
-  expect(() => addressRequestOf("app", read(endpoint))).toThrow(text);
+  expect(() => toAddressRequest("app", read(endpoint))).toThrow(text);
 });
 
 test("a chosen MAC address is refused", () => {

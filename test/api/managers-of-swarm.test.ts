@@ -3,7 +3,7 @@
 import { request as httpRequest } from "node:http";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { InitOptions, RestoreOptions } from "../../src/api/index.js";
-import { managerLeaves } from "../../src/api/texts.js";
+import { managerLeaveError } from "../../src/api/texts.js";
 import { SwarmError } from "../../src/base/index.js";
 import type { Quorum } from "../../src/model/index.js";
 import { apiFixture, type Fixture, managerId } from "./fixture.js";
@@ -33,11 +33,11 @@ describe("leaving as a manager", () => {
     [4, 5, restore],
     [3, 5, left(2, 5) + restore],
   ])("with %d of %d reachable", (reachable, total, text) => {
-    expect(managerLeaves({ reachable, total })).toBe(leaving + text);
+    expect(managerLeaveError({ reachable, total })).toBe(leaving + text);
   });
 
   test("when no other manager answers", () => {
-    expect(managerLeaves(undefined)).toBe(`${leaving}Doing so may lose the consensus of your cluster. ${restore}`);
+    expect(managerLeaveError(undefined)).toBe(`${leaving}Doing so may lose the consensus of your cluster. ${restore}`);
   });
 
   const quorum = (...reachable: readonly boolean[]): Quorum => ({

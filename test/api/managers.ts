@@ -131,7 +131,7 @@ export class Managers {
       "the answer",
     );
     const response = await answer;
-    if ("passOn" in response) throw new Error("passed on");
+    if ("passToEngine" in response) throw new Error("passed on");
     const text = response.body.kind === "bytes" ? Buffer.from(response.body.bytes).toString() : "";
     const { status, headers } = response;
     return { status, headers, text, body: response.body, tookMs: this.clock.monotonic() - startedAtMs };

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { Rows } from "../../src/api/rows.js";
+import { RowJsonCache } from "../../src/api/rows.js";
 import { aNode, aTask, memoryStore } from "../support/memory.js";
 
 test("a waiting task is encoded again only when its reason changes", async () => {
   const { store, writer } = memoryStore();
   const task = aTask({ nodeId: "n1", state: "ASSIGNED" });
-  const rows = new Rows();
+  const rows = new RowJsonCache();
   const first = rows.task(store, task);
   expect(Buffer.concat(first).toString()).toContain("its node n1 is gone");
   expect(rows.task(store, task)[0]).toBe(first[0]);

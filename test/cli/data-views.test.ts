@@ -1,6 +1,6 @@
 // What plans, explanations and the board say about data, on whole clusters in memory.
 import { describe, expect, test } from "vitest";
-import { eventOf } from "../../src/api/events/swarm.js";
+import { toSwarmEvent } from "../../src/api/events/swarm.js";
 import { type Collect, silentMetrics, wallTime } from "../../src/base/index.js";
 import { statusText } from "../../src/cli/commands/system/status.js";
 import type { SystemStatus } from "../../src/docker/index.js";
@@ -271,7 +271,7 @@ test("a volume has events for its home and its failures, and none for other chan
   const previous = row();
   const eventFor = (fields: object | undefined) => {
     const change = { table: "volume", id: "data", previous, row: fields && { ...previous, ...fields } };
-    return eventOf(change as Parameters<typeof eventOf>[0], cluster.store, { seconds: 1, nanos: 0 });
+    return toSwarmEvent(change as Parameters<typeof toSwarmEvent>[0], cluster.store, { seconds: 1, nanos: 0 });
   };
   expect(eventFor({ home: idOf("w2") })).toMatchObject({
     action: "update",

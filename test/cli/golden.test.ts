@@ -1,7 +1,7 @@
 // Compares skep with recordings of docker 28.2.2: it must make the same calls to an engine, and print the same.
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { ownFlags } from "../../src/cli/commands/service/container-fields.js";
+import { skepFlags } from "../../src/cli/commands/service/container-fields.js";
 import { accessCreateFlags, accessUpdateFlags } from "../../src/cli/commands/service/host-access.js";
 import { swapFlags } from "../../src/cli/commands/service/swap.js";
 import { specFlags } from "../../src/cli/commands/swarm/spec.js";
@@ -120,11 +120,11 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   ],
   "service create": [
     "--plan Show what would happen, without doing it",
-    ...linesOf({ ...ownFlags, ...swapFlags, ...accessCreateFlags }),
+    ...linesOf({ ...skepFlags, ...swapFlags, ...accessCreateFlags }),
   ],
   "swarm init": linesOf({ "data-policy": specFlags["data-policy"] }),
   "swarm update": linesOf({ "data-policy": specFlags["data-policy"] }),
-  "service update": linesOf({ ...ownFlags, ...swapFlags, ...accessUpdateFlags }),
+  "service update": linesOf({ ...skepFlags, ...swapFlags, ...accessUpdateFlags }),
   "service rollback": [
     "--to uint Revision to roll back to, see 'skep service history' (default the previous revision)",
   ],

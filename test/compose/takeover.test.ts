@@ -1,6 +1,6 @@
 // The values that a deploy changes because the stock CLI read the same files differently.
 import { describe, expect, test } from "vitest";
-import { loadProject, stackOf, takeoverOf, Warnings } from "../../src/compose/index.js";
+import { analyzeTakeover, convertStack, loadProject, Warnings } from "../../src/compose/index.js";
 import { load } from "./support.js";
 
 const web = (keys: string, rest = ""): string => `services: {web: {image: a, ${keys}}}\n${rest}`;
@@ -16,7 +16,7 @@ async function warningsOf(stock: string, file: string, others: Record<string, st
   };
   const options = { paths, workingFolder: "/app", env: { SHELL: "sh" } };
   const project = await loadProject(options, { read, warnings: new Warnings() });
-  return (await takeoverOf(project, await stackOf(project, "demo"), present)).warnings;
+  return (await analyzeTakeover(project, await convertStack(project, "demo"), present)).warnings;
 }
 
 const check = "healthcheck: {test: 'curl http://web'}";
@@ -98,10 +98,12 @@ test.each([
   const sizes: number[] = [];
   const reload: typeof project.reload = async (rereading) => {
     const again = await project.reload(rereading);
-    sizes.push((await stackOf(again, "demo")).services[0]?.spec.EndpointSpec?.Ports?.length ?? 0);
+    sizes.push((await convertStack(again, "demo")).services[0]?.spec.EndpointSpec?.Ports?.length ?? 0);
     return again;
   };
   const specs = present.map(({ spec }) => spec);
-  expect((await takeoverOf({ ...project, reload }, await stackOf(project, "demo"), specs)).warnings).toHaveLength(1);
+  expect(
+    (await analyzeTakeover({ ...project, reload }, await convertStack(project, "demo"), specs)).warnings,
+  ).toHaveLength(1);
   expect(sizes.filter((size) => size > 4)).toHaveLength(count);
 });

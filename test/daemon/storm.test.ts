@@ -10,7 +10,7 @@ import { NotTheLeader, type SessionStream } from "../../src/rpc/index.js";
 import { Handshakes } from "../../src/rpc/server/handshakes.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { SessionRefused } from "../../src/worker/index.js";
-import { Retry } from "../../src/worker/retry.js";
+import { ReconnectPolicy } from "../../src/worker/retry.js";
 
 const agentsCount = 1_000;
 const credentials = { root: "", certificate: "", key: "", nodeId: "n", clusterId: "c", role: NodeRole.WORKER };
@@ -111,11 +111,11 @@ function aStorm(perSecond: number, addressOf: (agent: number) => string) {
       own: () => ({ addr: "", leaderAddr: "" }),
       open: ({ addr }, { signal }) => open(addr, agent, signal),
     });
-    const retry = new Retry();
+    const retry = new ReconnectPolicy();
     await sleep(clock, retry.after("failed", 0, random));
     for (;;) {
       try {
-        await connector.connect(new AbortController().signal, retry.patience);
+        await connector.connect(new AbortController().signal, retry.timeoutFactor);
         backAtMs.push(clock.monotonic());
         return;
       } catch (error) {

@@ -46,7 +46,7 @@ class Life {
       ...world,
       engine: this.#engine,
       onChange: () => {
-        if (!engineWatch.isSilent) this.#tasks.engineBack();
+        if (!engineWatch.isUnresponsive) this.#tasks.engineBack();
       },
     });
     this.#tasks = new Tasks(

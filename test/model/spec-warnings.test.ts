@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { specWarnings } from "../../src/model/index.js";
-import { type ServiceWish, serviceSpec } from "../../src/sim/cluster/spec.js";
+import { type SimServiceOptions, serviceSpec } from "../../src/sim/cluster/spec.js";
 
-test.each<[string, Partial<ServiceWish>, string | undefined]>([
+test.each<[string, Partial<SimServiceOptions>, string | undefined]>([
   ["an only copy", {}, "data"],
   ["a volume for each slot", { volume: "data{{.Task.Slot}}", replicas: 3 }, "data1"],
   ["a volume that replicas share on purpose", { replicas: 3 }, undefined],

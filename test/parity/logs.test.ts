@@ -4,13 +4,13 @@
 import { afterEach, describe, expect, test } from "vitest";
 import { decodeLogQuery } from "../../src/api/decode/log-query.js";
 import { Query } from "../../src/api/decode/query.js";
-import { encodeLogLine, encodeTrouble } from "../../src/api/encode/log-lines.js";
+import { encodeErrorFrame, encodeLogLine } from "../../src/api/encode/log-lines.js";
 import { SwarmError, silentLog } from "../../src/base/index.js";
 import { EmbeddedEngine, type Engine } from "../../src/engine/index.js";
 import type { LogBatch, LogReadOptions } from "../../src/gen/skep/v1/logs.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { ownLabels } from "../../src/worker/container/names.js";
-import { LogReadings } from "../../src/worker/logs/index.js";
+import { LogReaders } from "../../src/worker/logs/index.js";
 import { LogSwarm } from "../manager/logs/support.js";
 import { aNode, aTask } from "../support/memory.js";
 
@@ -50,7 +50,7 @@ describe("missing logs", () => {
     await reader.over;
     expect(reader.said).toEqual(["b 1", missing("node a is not available, node b disconnected unexpectedly")]);
     const [frame, bare] = [true, false].map((framed) =>
-      encodeTrouble("rpc error: …", { framed, timestamps: true, details: true }),
+      encodeErrorFrame("rpc error: …", { framed, timestamps: true, details: true }),
     );
     expect(frame?.[0]).toBe(3);
     expect(Buffer.from(bare ?? []).toString()).toBe("Error grabbing logs: rpc error: …\r\n");
@@ -222,13 +222,13 @@ describe("a node reads logs", () => {
 
   async function read(engine: Engine, clock: VirtualClock, options: Partial<LogReadOptions>): Promise<LogBatch[]> {
     const batches: LogBatch[] = [];
-    const readings = new LogReadings(
+    const readings = new LogReaders(
       { nodeId: "n1", clusterId: "c1" },
       { engine, clock, random: new SeededRandom(2), log: silentLog },
     );
     const all = { follow: false, since: "", stdout: true, stderr: true, ...options };
     const done = new Promise<void>((resolve) => {
-      readings.want([{ id: "s", serviceId: "web", taskId: "", options: all }], async (published) => {
+      readings.setSubscriptions([{ id: "s", serviceId: "web", taskId: "", options: all }], async (published) => {
         for await (const batch of published) batches.push(batch);
         resolve();
       });

@@ -2,10 +2,10 @@
 
 import { describe, expect, test } from "vitest";
 import { SimCluster } from "../../src/sim/cluster/index.js";
-import type { ServiceWish } from "../../src/sim/cluster/spec.js";
+import type { SimServiceOptions } from "../../src/sim/cluster/spec.js";
 
 /** One task on w1 with a published port, for which w2 balances, too. */
-async function serving(wish: Partial<ServiceWish> = {}): Promise<SimCluster> {
+async function serving(wish: Partial<SimServiceOptions> = {}): Promise<SimCluster> {
   const cluster = await SimCluster.start({ hosts: 2, isSilent: true });
   await cluster.do(cluster.user.createNetwork("back"));
   await cluster.do(cluster.user.create({ name: "web", ports: [8080], constraints: ["node.hostname==w1"], ...wish }));
@@ -24,7 +24,7 @@ const busy = (cluster: SimCluster): void => {
 };
 
 describe("a task that should stop (R-1122, R-1123)", () => {
-  test.each<readonly [string, number, Partial<ServiceWish>, (cluster: SimCluster) => void]>([
+  test.each<readonly [string, number, Partial<SimServiceOptions>, (cluster: SimCluster) => void]>([
     ["all nodes answer", 0, {}, calm],
     ["a node is silent", 2_000, {}, (cluster) => cluster.host("w2").pauseDaemon()],
     ["a node has no session", 2_000, {}, (cluster) => cluster.host("w2").killDaemon()],

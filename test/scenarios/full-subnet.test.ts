@@ -6,14 +6,17 @@ import { NetworkSpec, UpdateFailureAction } from "../../src/gen/skep/v1/specs.js
 import { findService } from "../../src/manager/control/index.js";
 import { plan } from "../../src/manager/insight/index.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
-import type { ServiceWish } from "../../src/sim/cluster/spec.js";
+import type { SimServiceOptions } from "../../src/sim/cluster/spec.js";
 import { specOf } from "../../src/store/index.js";
 
 const nowhere = ["node.labels.missing==yes"];
 const networks = ["small"];
 
 /** A /28 with `db`, and then more replicas of `web` than it has addresses. */
-async function fullSwarm(db: Partial<ServiceWish> = {}, web: Partial<ServiceWish> = {}): Promise<SimCluster> {
+async function fullSwarm(
+  db: Partial<SimServiceOptions> = {},
+  web: Partial<SimServiceOptions> = {},
+): Promise<SimCluster> {
   const cluster = await SimCluster.start({ hosts: 3 });
   const { user } = cluster;
   await cluster.do(user.createNetwork("small", "10.9.0.0/28"));
@@ -49,7 +52,7 @@ async function crashAndReturn(cluster: SimCluster, withinMs: number, meanwhile =
 }
 
 describe("R-1113 replicas that find no node", () => {
-  test.each<[string, Partial<ServiceWish>, Partial<ServiceWish>]>([
+  test.each<[string, Partial<SimServiceOptions>, Partial<SimServiceOptions>]>([
     ["a replica", {}, {}],
     ["a global task", { mode: "global" }, {}],
     ["a task in two networks", { networks: ["other", "small"] }, { networks: ["small", "other"] }],
@@ -96,7 +99,7 @@ describe("R-1113 replicas that find no node", () => {
 });
 
 describe("R-1113 a replacement gets the address of its slot before waiting replicas", () => {
-  test.each<[string, Partial<ServiceWish>, Partial<ServiceWish>]>([
+  test.each<[string, Partial<SimServiceOptions>, Partial<SimServiceOptions>]>([
     ["in a replicated service", {}, {}],
     ["in a global service", { mode: "global" }, {}],
     ["in two networks", { networks: ["other", "small"] }, { networks: ["small", "other"] }],
@@ -141,7 +144,7 @@ describe("R-1113 a replacement gets the address of its slot before waiting repli
 });
 
 describe("R-417 an update in a full network", () => {
-  test.each<Partial<ServiceWish>>([
+  test.each<Partial<SimServiceOptions>>([
     { replicas: 3 },
     { replicas: 3, parallelism: 0 },
     { replicas: 3, order: "START_FIRST" },

@@ -4,10 +4,10 @@ import { describe, expect, test } from "vitest";
 import { NetworkSpec, UpdateFailureAction } from "../../src/gen/skep/v1/specs.js";
 import { findService } from "../../src/manager/control/index.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
-import { type ServiceWish, serviceSpec } from "../../src/sim/cluster/spec.js";
+import { type SimServiceOptions, serviceSpec } from "../../src/sim/cluster/spec.js";
 import { ingressOf } from "../../src/store/index.js";
 
-async function create(cluster: SimCluster, wish: ServiceWish): Promise<void> {
+async function create(cluster: SimCluster, wish: SimServiceOptions): Promise<void> {
   await cluster.do(cluster.user.create(wish));
   await cluster.eventually(`${wish.name} runs`, () => cluster.running(wish.name).length === 1);
 }

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
-import { type ServiceWish, SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 
 /**
  * The time from a decision to a running container on the default embedded engine. It includes pull, create, start and
@@ -12,7 +12,10 @@ const placingMs = 500;
 /** A node counts as lost after this silence. */
 const nodeLossMs = 3_000;
 
-async function withService(wish: Partial<ServiceWish> = {}, options: SimClusterOptions = {}): Promise<SimCluster> {
+async function withService(
+  wish: Partial<SimServiceOptions> = {},
+  options: SimClusterOptions = {},
+): Promise<SimCluster> {
   const cluster = await SimCluster.start(options);
   const { replicas = 3 } = wish;
   await cluster.do(cluster.user.create({ name: "web", replicas, stopGraceMs: 1_000, ...wish }));

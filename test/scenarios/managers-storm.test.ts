@@ -20,7 +20,7 @@ test.each(Array.from({ length: Number(process.env["SKEP_STORMS"] ?? 3) }, (_, at
       await swarm.advance(storm.random.int(600));
       await storm.tend();
     }
-    await storm.calm();
+    await storm.stabilize();
     await swarm
       .eventually("the managers that are wanted", () => storm.isAsWanted, 30_000)
       .catch((error: unknown) => {
@@ -86,7 +86,7 @@ class Storm {
   }
 
   /** Brings all machines and links back, and lets each daemon do its part. */
-  async calm(): Promise<void> {
+  async stabilize(): Promise<void> {
     this.told.push("calm");
     this.#cut?.heal();
     this.#cut = undefined;

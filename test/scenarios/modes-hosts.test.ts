@@ -2,9 +2,9 @@
 
 import { describe, expect, test } from "vitest";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
-import { type ServiceWish, SimCluster } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 
-async function withService(wish: Partial<ServiceWish>): Promise<SimCluster> {
+async function withService(wish: Partial<SimServiceOptions>): Promise<SimCluster> {
   const cluster = await SimCluster.start();
   await cluster.do(cluster.user.create({ name: "web", stopGraceMs: 1_000, ...wish }));
   return cluster;
@@ -68,7 +68,12 @@ describe("a global service", () => {
 
 describe("jobs", () => {
   test("a replicated job reaches its completions and keeps its concurrency limit, whichever node dies", async () => {
-    const wish: Partial<ServiceWish> = { mode: "replicated-job", replicas: 12, maxConcurrent: 3, sim: "exit=0@2s" };
+    const wish: Partial<SimServiceOptions> = {
+      mode: "replicated-job",
+      replicas: 12,
+      maxConcurrent: 3,
+      sim: "exit=0@2s",
+    };
     const cluster = await withService(wish);
     await cluster.eventually("three are done", () => completed(cluster) >= 3);
     await cluster.restartManager();
@@ -80,7 +85,12 @@ describe("jobs", () => {
   });
 
   test("a replicated job runs three at a time", async () => {
-    const wish: Partial<ServiceWish> = { mode: "replicated-job", replicas: 9, maxConcurrent: 3, sim: "exit=0@2s" };
+    const wish: Partial<SimServiceOptions> = {
+      mode: "replicated-job",
+      replicas: 9,
+      maxConcurrent: 3,
+      sim: "exit=0@2s",
+    };
     const cluster = await withService(wish);
     await cluster.throughout("at most three", () => cluster.running("web").length <= 3, 20_000);
     expect(completed(cluster)).toBe(9);
@@ -97,7 +107,7 @@ describe("jobs", () => {
   });
 
   test("a failing job is retried up to its limit of attempts", async () => {
-    const failing: Partial<ServiceWish> = { sim: "exit=1@1s", maxAttempts: 2, restartDelayMs: 0 };
+    const failing: Partial<SimServiceOptions> = { sim: "exit=1@1s", maxAttempts: 2, restartDelayMs: 0 };
     const cluster = await withService({ mode: "replicated-job", replicas: 2, maxConcurrent: 2, ...failing });
     await cluster.advance(60_000);
     expect(cluster.tasks("web")).toHaveLength(6);

@@ -7,10 +7,10 @@ import { Mount, MountType, type ServiceSpec, UpdateFailureAction } from "../../s
 import { MovePhase } from "../../src/gen/skep/v1/volume.js";
 import { findService } from "../../src/manager/control/index.js";
 import type { Leading } from "../../src/manager/leading.js";
-import { type ServiceWish, SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 
 /** A cluster in which the service `db` runs on the volume `data`. */
-async function database(wish: Partial<ServiceWish> = {}, options: SimClusterOptions = {}) {
+async function database(wish: Partial<SimServiceOptions> = {}, options: SimClusterOptions = {}) {
   const cluster = await SimCluster.start(options);
   const created = {
     name: "db",

@@ -2,17 +2,17 @@
 // ignores this.
 
 import { afterEach, expect, test, vi } from "vitest";
-import { type ServiceWish, SimCluster } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { WriteGate } from "../../src/worker/write-gate.js";
 import { commandLineOf } from "../cli/support/cluster.js";
 
 /** Creates db on w1, with the volume data. Its containers take 25 s to stop. */
-async function create(cluster: SimCluster, wish: Partial<ServiceWish> = {}): Promise<void> {
+async function create(cluster: SimCluster, wish: Partial<SimServiceOptions> = {}): Promise<void> {
   const db = { name: "db", image: "db:1", constraints: ["node.hostname==w1"], stopGraceMs: 25_000, sim: "hang=stop" };
   await cluster.do(cluster.user.create({ ...db, volume: "data", ...wish }));
 }
 
-async function start(wish: Partial<ServiceWish> = {}) {
+async function start(wish: Partial<SimServiceOptions> = {}) {
   const cluster = await SimCluster.start({ hosts: 2 });
   await create(cluster, wish);
   await cluster.eventually("db runs", () => cluster.running("db").length === 1);
@@ -84,7 +84,7 @@ test.each<[string, Story]>([
 });
 
 test.each(unknownToLeader)("the check finds a node that holds nothing back: %s", async (_, story) => {
-  vi.spyOn(WriteGate.prototype, "holdOf").mockReturnValue(undefined);
+  vi.spyOn(WriteGate.prototype, "blockerFor").mockReturnValue(undefined);
   await expect(play(story)).rejects.toThrow(
     /an only copy has one writer: db\.1\.\w+ and db\.1\.\w+ write to data on w1/,
   );

@@ -5,14 +5,14 @@ import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { countTasks, findService } from "../../src/manager/control/index.js";
 import { taskOverview } from "../../src/manager/insight/overview-rows.js";
 import { isWanted, stateOf } from "../../src/model/index.js";
-import { type ServiceWish, SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 
 const pinned = { constraints: ["node.hostname==w1"] };
 /** Its replacement needs longer to start than the outages of these tests last. */
 const slow = { sim: "start=20s" };
 
 /** A cluster in which the service `app` runs, with the ids of its containers and the host of the first. */
-async function running(wish: Partial<ServiceWish>, options: SimClusterOptions = {}) {
+async function running(wish: Partial<SimServiceOptions>, options: SimClusterOptions = {}) {
   const cluster = await SimCluster.start(options);
   await cluster.do(cluster.user.create({ name: "app", stopGraceMs: 1_000, ...wish }));
   const runs = (): boolean =>
@@ -32,7 +32,7 @@ async function running(wish: Partial<ServiceWish>, options: SimClusterOptions = 
 }
 
 describe("R-207 a node that returns keeps each task whose replacement does not run yet", () => {
-  test.each<[string, Partial<ServiceWish>, string]>([
+  test.each<[string, Partial<SimServiceOptions>, string]>([
     ["with no other node", pinned, "0/1"],
     ["that is never restarted", { ...pinned, restart: "NONE" }, "0/1"],
     ["with a slow replacement", slow, "0/1"],
@@ -190,7 +190,7 @@ describe("R-207 the task of a silent node stops", () => {
     expect(cluster.running("app")).toEqual([]);
   });
 
-  test.each<Partial<ServiceWish>>([pinned, { mode: "global", ...pinned }])(
+  test.each<Partial<SimServiceOptions>>([pinned, { mode: "global", ...pinned }])(
     "when the node is drained: %j",
     async (wish) => {
       const { cluster, host, untilDown } = await running(wish);
@@ -202,7 +202,7 @@ describe("R-207 the task of a silent node stops", () => {
     },
   );
 
-  test.each<Partial<ServiceWish>>([{}, { order: "START_FIRST" }, { mode: "global" }])(
+  test.each<Partial<SimServiceOptions>>([{}, { order: "START_FIRST" }, { mode: "global" }])(
     "when an update reaches it after the node's return: %j",
     async (wish) => {
       const { cluster, host, ids, before, untilDown } = await running({ ...pinned, ...wish });
@@ -232,7 +232,7 @@ test("R-412 an update that waits ten minutes for the silent node pauses, and the
   expect(ids()).toEqual(before);
 });
 
-test.each<Partial<ServiceWish>>([{}, { mode: "global" }, { mode: "replicated-job" }, { mode: "global-job" }])(
+test.each<Partial<SimServiceOptions>>([{}, { mode: "global" }, { mode: "replicated-job" }, { mode: "global-job" }])(
   "R-309 a task that a power cut ended starts again at once, whatever its restart policy says: %j",
   async (wish) => {
     const { cluster, host, ids, untilDown } = await running({ ...pinned, restart: "NONE", ...wish });

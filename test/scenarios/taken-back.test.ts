@@ -2,12 +2,12 @@
 
 import { expect, test } from "vitest";
 import { isWanted } from "../../src/model/index.js";
-import { type ServiceWish, SimCluster } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { specOf } from "../../src/store/index.js";
 
 test("start-first: of two waiting tasks, the task with the restored spec stays although it starts last", async () => {
   const cluster = await SimCluster.start();
-  const web: ServiceWish = {
+  const web: SimServiceOptions = {
     name: "web",
     replicas: 1,
     image: "nginx:1",
@@ -19,7 +19,7 @@ test("start-first: of two waiting tasks, the task with the restored spec stays a
   await cluster.advance(100);
   const [service] = cluster.store.table("service").all();
   const first = service && specOf(cluster.store, service);
-  await cluster.do(cluster.user.calm("web", "nginx:2"));
+  await cluster.do(cluster.user.stabilize("web", "nginx:2"));
   await cluster.advance(100);
   expect(cluster.tasks("web").filter(isWanted)).toHaveLength(2);
   await cluster.do(cluster.user.update("web", (spec) => ({ ...spec, task: first?.task })));

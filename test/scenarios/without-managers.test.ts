@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
-import { type ServiceWish, SimCluster } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 
-async function started(wish: Partial<ServiceWish>): Promise<SimCluster> {
+async function started(wish: Partial<SimServiceOptions>): Promise<SimCluster> {
   const cluster = await SimCluster.start({ hosts: 1 });
   await cluster.do(cluster.user.create({ name: "web", ...wish }));
   await cluster.eventually("web runs", () => runs(cluster) === (wish.replicas ?? 1));
@@ -44,7 +44,7 @@ test("R-1019 a crashed container starts again with its secret, and a returning m
   expect(states(cluster)).toEqual([TaskState.RUNNING]);
 });
 
-test.each<[what: string, wish: Partial<ServiceWish>, seconds: (number | undefined)[]]>([
+test.each<[what: string, wish: Partial<SimServiceOptions>, seconds: (number | undefined)[]]>([
   ["doubles the delay", { restartDelayMs: 2_000 }, [2, 4, 8]],
   ["waits at least a second", { restartDelayMs: 0 }, [1, 1, 2]],
   ["stops at max_attempts", { restartDelayMs: 2_000, maxAttempts: 2 }, [2, 2, undefined]],

@@ -7,14 +7,14 @@ import { checkSameRows } from "../../src/sim/cluster/checks/same.js";
 import {
   drawPlan,
   type SeedResult,
-  type ServiceWish,
   SimCluster,
   type SimClusterOptions,
+  type SimServiceOptions,
 } from "../../src/sim/cluster/index.js";
 import { Model } from "../../src/sim/cluster/model.js";
-import { actual, unsettled } from "../../src/sim/cluster/settled.js";
-import { shrink, wayOf } from "../../src/sim/cluster/shrink.js";
-import { wantedOf } from "../../src/sim/cluster/wishes.js";
+import { toDesiredService } from "../../src/sim/cluster/service-options.js";
+import { convergenceProblem, resolveCandidate } from "../../src/sim/cluster/settled.js";
+import { failureSignature, shrink } from "../../src/sim/cluster/shrink.js";
 import type { Rows, TableName, Transaction } from "../../src/store/index.js";
 
 /** An orchestrator whose tasks are changed by `bend`. `more` adds fields to each new task. */
@@ -45,7 +45,7 @@ const same = (row: Task): Task => row;
 const hurried = (row: Task): Task => ({ ...row, desiredState: TaskState.RUNNING });
 const twinId = (id: string): string => `twin${id.slice(4)}`;
 
-async function found(options: SimClusterOptions, wish: ServiceWish, ms = 10_000): Promise<string> {
+async function found(options: SimClusterOptions, wish: SimServiceOptions, ms = 10_000): Promise<string> {
   const cluster = await SimCluster.start(options);
   const run = async (): Promise<void> => {
     await cluster.do(cluster.user.create({ stopGraceMs: 1_000, ...wish }));
@@ -141,31 +141,31 @@ describe("the final checks find", () => {
     const cluster = await SimCluster.start({ hosts: 1, areManagersHosts: true });
     const model = new Model();
     const wish = { name: "web", replicas: 1, image: "app:1" };
-    await model.becomes("web", wantedOf(wish), Promise.resolve());
-    expect(unsettled(cluster, model)).toBe("web is not there, although it was acknowledged");
+    await model.becomes("web", toDesiredService(wish), Promise.resolve());
+    expect(convergenceProblem(cluster, model)).toBe("web is not there, although it was acknowledged");
     await cluster.do(cluster.user.create(wish));
-    await cluster.eventually("all is well", () => unsettled(cluster, model) === undefined);
-    expect(actual("web", [undefined, wantedOf(wish)], cluster)).toEqual(wantedOf(wish));
-    expect(() => actual("web", [undefined, wantedOf({ ...wish, replicas: 2 })], cluster)).toThrow(
+    await cluster.eventually("all is well", () => convergenceProblem(cluster, model) === undefined);
+    expect(resolveCandidate("web", [undefined, toDesiredService(wish)], cluster)).toEqual(toDesiredService(wish));
+    expect(() => resolveCandidate("web", [undefined, toDesiredService({ ...wish, replicas: 2 })], cluster)).toThrow(
       "nobody ever asked for that",
     );
-    expect(() => actual("db", [wantedOf(wish)], cluster)).toThrow("is gone");
+    expect(() => resolveCandidate("db", [toDesiredService(wish)], cluster)).toThrow("is gone");
   });
 
   test("a service with too few tasks, a wrong image or a task that is still stopping", async () => {
     const cluster = await SimCluster.start({ hosts: 1, areManagersHosts: true });
     const model = new Model();
     const wish = { name: "web", replicas: 2, image: "app:1", sim: "hang=stop", stopGraceMs: 2_000 };
-    await model.becomes("web", wantedOf({ ...wish, replicas: 3 }), cluster.do(cluster.user.create(wish)));
+    await model.becomes("web", toDesiredService({ ...wish, replicas: 3 }), cluster.do(cluster.user.create(wish)));
     await cluster.eventually("two run", () => cluster.running("web").length === 2);
-    expect(unsettled(cluster, model)).toBe("web runs 2 of 3");
-    model.set("web", { ...wantedOf(wish), image: "app:2" });
+    expect(convergenceProblem(cluster, model)).toBe("web runs 2 of 3");
+    model.set("web", { ...toDesiredService(wish), image: "app:2" });
     await cluster.advance(1_000);
-    expect(unsettled(cluster, model)).toBe("web runs 2 of another image than app:2");
+    expect(convergenceProblem(cluster, model)).toBe("web runs 2 of another image than app:2");
     await cluster.do(cluster.user.scale("web", 1));
     await cluster.advance(100);
-    model.set("web", { ...wantedOf(wish), replicas: 2 });
-    expect(unsettled(cluster, model)).toBe("web has tasks that still stop");
+    model.set("web", { ...toDesiredService(wish), replicas: 2 });
+    expect(convergenceProblem(cluster, model)).toBe("web has tasks that still stop");
   });
 });
 
@@ -182,7 +182,7 @@ describe("a failing plan is shrunk", () => {
     const shrunk = await shrink(plan, run);
     expect(shrunk?.plan.steps.map(({ detail }) => detail)).toEqual(needed);
     expect(shrunk?.plan).toMatchObject({ managers: 1, hosts: 0 });
-    expect(wayOf(shrunk?.failure ?? "")).toBe("a rule");
+    expect(failureSignature(shrunk?.failure ?? "")).toBe("a rule");
   });
 
   test("the time of a dropped step goes to the next", async () => {
@@ -209,8 +209,8 @@ test("tasks of a job that completed are not taken for tasks that run", async () 
     restart: "ON_FAILURE",
   } as const;
   const model = new Model();
-  await model.becomes("job", wantedOf(wish), cluster.do(cluster.user.create(wish)));
-  expect(unsettled(cluster, model)).toContain("job");
-  await cluster.eventually("both are complete", () => unsettled(cluster, model) === undefined);
+  await model.becomes("job", toDesiredService(wish), cluster.do(cluster.user.create(wish)));
+  expect(convergenceProblem(cluster, model)).toContain("job");
+  await cluster.eventually("both are complete", () => convergenceProblem(cluster, model) === undefined);
   expect(cluster.tasks("job").filter(({ status }) => status?.state === TaskState.COMPLETE)).toHaveLength(2);
 });

@@ -3,9 +3,9 @@
 
 import { describe, expect, test } from "vitest";
 import { type Node, NodeState, Service, type Task, TaskState, WaitStage } from "../../src/gen/skep/v1/objects.js";
-import { backwardMoves } from "../../src/sim/cluster/checks/forward.js";
+import { backwardTransitions } from "../../src/sim/cluster/checks/forward.js";
 import { foreignWrites } from "../../src/sim/cluster/checks/ownership.js";
-import { type ServiceWish, SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import type { RowChange, Rows, TableName, Transaction } from "../../src/store/index.js";
 import { aNode, aService, aTask } from "../support/memory.js";
 
@@ -78,7 +78,7 @@ describe("task states only move forward", () => {
     ["no node any more", put("task", placed, { ...placed, nodeId: "" }), true],
     ["the first node", put("task", task, { ...task, nodeId: "n1" }), false],
   ])("%s", (_what, change, isBackward) => {
-    expect(backwardMoves(change).length > 0).toBe(isBackward);
+    expect(backwardTransitions(change).length > 0).toBe(isBackward);
   });
 });
 
@@ -115,7 +115,7 @@ function bent(guilty: string, bend: Bend): Pick<SimClusterOptions, "plant"> {
 /** Creates a service in a swarm with a planted bug, runs the events, and returns the messages of the checks. */
 async function found(
   options: SimClusterOptions,
-  wish: Partial<ServiceWish>,
+  wish: Partial<SimServiceOptions>,
   happens: (cluster: SimCluster) => Promise<unknown> = (cluster) => cluster.advance(10_000),
 ): Promise<string> {
   const cluster = await SimCluster.start(options);

@@ -86,10 +86,10 @@ describe("a log may be lost only while the others can do without it", () => {
     const cluster = await three();
     const manager = managerOf(cluster, "m2");
     manager.wipe();
-    expect(cluster.managers.areAllThere).toBe(false);
+    expect(cluster.managers.areAllAccountedFor).toBe(false);
     await cluster.do(manager.restart());
     await cluster.eventually("it is another", () => areVoting(cluster), 10_000);
-    expect(cluster.managers.areAllThere).toBe(true);
+    expect(cluster.managers.areAllAccountedFor).toBe(true);
   });
 });
 
@@ -119,7 +119,7 @@ test("a machine with a slow clock stays a member", async () => {
     cluster.disturb();
     cluster.host("m1").skew(rate);
     await cluster.advance(8_000);
-    expect([rate, cluster.host("m1").clock.isRight]).toEqual([rate, rate === 1]);
+    expect([rate, cluster.host("m1").clock.isAccurate]).toEqual([rate, rate === 1]);
   }
   await cluster.eventually("all lead and run", () => areVoting(cluster) && cluster.running("web").length === 3);
 });

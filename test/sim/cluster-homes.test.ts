@@ -3,10 +3,10 @@
 import { describe, expect, test } from "vitest";
 import type { Task } from "../../src/gen/skep/v1/objects.js";
 import type { Volume } from "../../src/gen/skep/v1/volume.js";
-import { type ServiceWish, SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import type { Transaction } from "../../src/store/index.js";
 
-const db: ServiceWish = { name: "db", volume: "data", stopGraceMs: 100, restartDelayMs: 0 };
+const db: SimServiceOptions = { name: "db", volume: "data", stopGraceMs: 100, restartDelayMs: 0 };
 
 const hostsOf = (cluster: SimCluster, name = "db") =>
   cluster
@@ -21,7 +21,7 @@ async function after(cluster: SimCluster, request: Promise<unknown>): Promise<vo
   await cluster.advance(8_000);
 }
 
-async function started(wish: Partial<ServiceWish> = {}, options: SimClusterOptions = {}) {
+async function started(wish: Partial<SimServiceOptions> = {}, options: SimClusterOptions = {}) {
   const cluster = await SimCluster.start({ hosts: 3, ...options });
   await after(cluster, cluster.user.create({ ...db, ...wish }));
   return cluster;

@@ -3,9 +3,9 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import type { Address } from "../../src/gen/skep/v1/objects.js";
 import { Detach } from "../../src/manager/dispatcher/networks/detach.js";
-import { unequalDigests } from "../../src/sim/cluster/checks/network.js";
-import { unequalTables } from "../../src/sim/cluster/checks/network-tables.js";
-import { strayPacket } from "../../src/sim/cluster/checks/packets.js";
+import { digestMismatch } from "../../src/sim/cluster/checks/network.js";
+import { tableMismatch } from "../../src/sim/cluster/checks/network-tables.js";
+import { misroutedPacket } from "../../src/sim/cluster/checks/packets.js";
 import { SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
 import { SimKernel } from "../../src/sim/cluster/kernel.js";
 import { SimProgram } from "../../src/sim/cluster/program.js";
@@ -31,7 +31,7 @@ async function networked(options: SimClusterOptions = {}): Promise<SimCluster> {
 }
 
 function problems(cluster: SimCluster): readonly string[] {
-  return cluster.hosts.flatMap((host) => unequalTables(host, cluster.store) ?? []);
+  return cluster.hosts.flatMap((host) => tableMismatch(host, cluster.store) ?? []);
 }
 
 /** Lets the daemon of a host change the kernel. */
@@ -83,7 +83,7 @@ test("a node that is cut off keeps connections on its own tasks without a leader
 describe("a bug in overlay networks is found", () => {
   test("the checks find nothing without a planted bug", async () => {
     const cluster = await published();
-    expect(strayPacket(cluster.hosts, cluster.store)).toBeUndefined();
+    expect(misroutedPacket(cluster.hosts, cluster.store)).toBeUndefined();
     const [one, two] = cluster.running("web");
     expect(one?.places).toEqual([{ vni: 4097, ip: expect.stringMatching(/^10\.200\.0\./) }]);
     expect(
@@ -93,7 +93,7 @@ describe("a bug in overlay networks is found", () => {
         ?.remote.has(two?.places[0]?.ip ?? ""),
     ).toBe(true);
     expect(problems(cluster)).toEqual([]);
-    for (const host of cluster.hosts) expect(await unequalDigests(host, cluster.store)).toBeUndefined();
+    for (const host of cluster.hosts) expect(await digestMismatch(host, cluster.store)).toBeUndefined();
   });
 
   test("an address that two containers use", async () => {
@@ -205,7 +205,7 @@ describe("a bug in overlay networks is found", () => {
     plantInKernels(dropping(kind));
     const cluster = await published();
     expect(problems(cluster)[0]).toMatch(tables);
-    expect(strayPacket(cluster.hosts, cluster.store)).toMatch(packets);
+    expect(misroutedPacket(cluster.hosts, cluster.store)).toMatch(packets);
   });
 
   test("a node's stored state that lacks a row", async () => {
@@ -217,7 +217,7 @@ describe("a bug in overlay networks is found", () => {
       return original.write.call(this, kept);
     });
     const cluster = await networked();
-    expect(await unequalDigests(cluster.host("w1"), cluster.store)).toMatch(
+    expect(await digestMismatch(cluster.host("w1"), cluster.store)).toMatch(
       /^w1 comes to \d+ for network \w+, its leader/,
     );
   });

@@ -27,7 +27,7 @@ describe("a clock at another speed", () => {
     own.skew(rate);
     wait(600);
     await clock.advance(3_000);
-    expect([came, own.monotonic(), own.gainedMs, own.isRight]).toEqual([[comesAt], shows, gained, rate === 1]);
+    expect([came, own.monotonic(), own.gainedMs, own.isAccurate]).toEqual([[comesAt], shows, gained, rate === 1]);
   });
 
   test("fires a timer at its own time, whenever the speed changes", async () => {

@@ -189,8 +189,8 @@ export class ManagersSwarm {
         onBroken: (error) => {
           throw error;
         },
-        agentSaid: () => undefined,
-        managerSaid: (message) => {
+        onAgentMessage: () => undefined,
+        onManagerMessage: (message) => {
           if (message.$case === "state") this.told.set(name, message.value);
           if (message.$case === "welcome" && message.value.state) this.told.set(name, message.value.state);
         },

@@ -6,7 +6,7 @@ import type { Message } from "../../src/gen/skep/raft/v1/messages.js";
 import { ConfChangeKind } from "../../src/gen/skep/raft/v1/raft.js";
 import { openSealer, RaftMember, type RaftOptions, type Transport } from "../../src/raft/index.js";
 import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
-import { Life } from "../../src/sim/raft/life.js";
+import { SimProcess } from "../../src/sim/raft/process.js";
 import { Lines, line } from "./raft-member.js";
 
 export interface SwarmSetting extends Partial<RaftOptions> {
@@ -38,7 +38,7 @@ export function aSwarm({
   const machines = new Map<number, Lines>();
   const disks = new Map<number, SimDisk>();
   /** The processes. A test can stop and continue them (SIGSTOP, SIGCONT). */
-  const lives = new Map<number, Life>();
+  const lives = new Map<number, SimProcess>();
   const failures = new Map<number, Error>();
   const down = new Set<number>();
   const snapshots: number[] = [];
@@ -81,7 +81,7 @@ export function aSwarm({
   const begin = (id: number, { disk = disks.get(id) ?? new SimDisk({ clock }), ...options }: MemberChange = {}) => {
     const lines = machine?.(id) ?? new Lines(5);
     lives.get(id)?.end();
-    const life = new Life(clock);
+    const life = new SimProcess(clock);
     const member = new RaftMember(
       {
         id,

@@ -59,7 +59,7 @@ export class Bench {
     const engineWatch: EngineWatch = new EngineWatch({
       ...modules,
       onChange: () => {
-        if (!engineWatch.isSilent) this.tasks.engineBack();
+        if (!engineWatch.isUnresponsive) this.tasks.engineBack();
       },
     });
     this.tasks = new Tasks(

@@ -7,7 +7,7 @@ import { ContainerWatch } from "../../src/worker/container-watch.js";
 test.each([
   ["off: that is said already", true, []],
   ["on and gives no events", false, ["engine event stream interrupted"]],
-])("an hour without events of an engine that is %s", async (_title, isSilent, expected) => {
+])("an hour without events of an engine that is %s", async (_title, isUnresponsive, expected) => {
   const clock = new VirtualClock();
   const lines: string[] = [];
   const engine = {
@@ -23,8 +23,8 @@ test.each([
       log: { ...silentLog, warn: (line) => void lines.push(line) },
       onEvent: () => {},
       onList: () => {},
-      onSilence: () => {},
-      isSilent: () => isSilent,
+      onUnresponsive: () => {},
+      isUnresponsive: () => isUnresponsive,
     },
   );
   const over = new AbortController();

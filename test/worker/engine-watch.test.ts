@@ -37,7 +37,7 @@ test("an engine that cannot read its host's size any more keeps the size it had"
 test("an engine's info is read every 20 s, and at once when it seems unhealthy", async () => {
   const { clock, fake, watch } = await watched();
   await clock.advance(20_000);
-  watch.suspect();
+  watch.checkNow();
   await clock.settle();
   expect(fake.calls).toEqual(["info", "ping", "ping", "ping", "info", "info"]);
 });
@@ -46,9 +46,9 @@ test("a ping detects a silent engine within 5 s, and a successful info ends the 
   const { clock, fake, watch } = await watched();
   fake.isOff = true;
   await clock.advance(5_000);
-  expect(watch.isSilent).toBe(true);
+  expect(watch.isUnresponsive).toBe(true);
   fake.isOff = false;
   await clock.advance(500);
-  expect(watch.isSilent).toBe(false);
+  expect(watch.isUnresponsive).toBe(false);
   expect(fake.calls).toEqual(["info", "ping", "info"]);
 });

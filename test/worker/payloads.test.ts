@@ -7,7 +7,7 @@ import { FileTarget } from "../../src/gen/skep/v1/specs.js";
 import { targetPath } from "../../src/model/index.js";
 import { containerConfig } from "../../src/worker/container/config.js";
 import { TmpfsFolder } from "../../src/worker/host/index.js";
-import { contentOf, withContent } from "../../src/worker/payloads/files.js";
+import { renderTaskContent, withContent } from "../../src/worker/payloads/files.js";
 
 const node = { nodeId: "n", clusterId: "c", hostname: "h1", architecture: "x86_64", os: "linux" };
 const aTask = (parts: DeepPartial<TaskAssignment>) => TaskAssignment.fromPartial(parts);
@@ -27,7 +27,7 @@ function expanded(template: string | Buffer, kind = "config"): string {
     given("t", template, true),
   ]);
   return Buffer.from(
-    contentOf(task, node, payloads).files.find(({ target }) => target === "/t")?.data ?? [],
+    renderTaskContent(task, node, payloads).files.find(({ target }) => target === "/t")?.data ?? [],
   ).toString();
 }
 
@@ -68,7 +68,7 @@ describe("a template", () => {
 
 test("a removed secret rejects the task", () => {
   const task = aTask({ spec: { container: { secrets: [use("key")] } } });
-  expect(() => contentOf(task, node, new Map())).toThrow("secret key not found");
+  expect(() => renderTaskContent(task, node, new Map())).toThrow("secret key not found");
 });
 
 test("a credential spec from a config goes to the engine as text, and becomes no file", () => {
@@ -76,7 +76,7 @@ test("a credential spec from a config goes to the engine as text, and becomes no
   const task = aTask({ spec: { container } });
   const { HostConfig } = withContent(
     containerConfig(task, node),
-    contentOf(task, node, new Map([given("c", "{}")])),
+    renderTaskContent(task, node, new Map([given("c", "{}")])),
     [],
   );
   expect(HostConfig).toMatchObject({ Mounts: [], SecurityOpt: ["credentialspec=raw://{}"] });

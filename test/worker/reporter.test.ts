@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { StatusReport } from "../../src/gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../../src/gen/skep/v1/objects.js";
 import { VirtualClock } from "../../src/sim/index.js";
-import { Reporter, stepsMs } from "../../src/worker/reporter.js";
+import { batchDelayMs, Reporter } from "../../src/worker/reporter.js";
 
 const { ACCEPTED, PREPARING, RUNNING } = TaskState;
 const status = (state: TaskState, err = ""): TaskStatus => TaskStatus.fromPartial({ state, err });
@@ -60,7 +60,7 @@ test("an intermediate state waits briefly for the next, and an urgent state is s
   reporter.attach((report) => sent.push(report));
   await clock.settle();
   reporter.report("t1", status(ACCEPTED));
-  await clock.advance(stepsMs - 1);
+  await clock.advance(batchDelayMs - 1);
   expect(sent).toEqual([]);
   reporter.report("t2", status(PREPARING));
   await clock.advance(1);
@@ -83,7 +83,7 @@ test("an intermediate state that arrives during a report waits for its own delay
   reporter.acknowledge(1);
   await clock.settle();
   expect(sent).toHaveLength(1);
-  await clock.advance(stepsMs);
+  await clock.advance(batchDelayMs);
   expect(contents(sent[1])).toEqual([`t2=${ACCEPTED}`]);
 });
 
@@ -94,7 +94,7 @@ test("while more tasks are starting, RUNNING is delayed like an intermediate sta
   reporter.attach((report) => sent.push(report));
   await clock.settle();
   reporter.report("t1", status(RUNNING), true);
-  await clock.advance(stepsMs - 1);
+  await clock.advance(batchDelayMs - 1);
   reporter.report("t2", status(RUNNING), true);
   await clock.advance(1);
   reporter.acknowledge(1);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { Retry, type SessionEnd } from "../../src/worker/retry.js";
+import { ReconnectPolicy, type SessionEnd } from "../../src/worker/retry.js";
 
 /** Random numbers that give the longest waits. */
 const latest = { next: () => 1, bytes: () => new Uint8Array() };
@@ -9,7 +9,7 @@ const earliest = { ...latest, next: () => 0 };
 type End = SessionEnd | readonly [SessionEnd, number];
 
 function waitsAfter(ends: readonly End[], random = latest): number[] {
-  const retry = new Retry();
+  const retry = new ReconnectPolicy();
   return ends.map((end) => {
     const [how, livedMs] = typeof end === "string" ? ([end, 0] as const) : end;
     return Math.round(retry.after(how, livedMs, random));
@@ -34,7 +34,7 @@ const table: readonly { title: string; ends: readonly End[]; waits: readonly num
   },
   {
     title: "a manager that names another is followed at once, three times",
-    ends: ["sent on", "sent on", "sent on", "sent on", "sent on"],
+    ends: ["redirected", "redirected", "redirected", "redirected", "redirected"],
     waits: [0, 0, 0, 100, 200],
   },
   {
@@ -49,7 +49,7 @@ const table: readonly { title: string; ends: readonly End[]; waits: readonly num
   },
   {
     title: "a session that lasted does",
-    ends: ["failed", "failed", "leaderless", "sent on", ["failed", 5_000], "failed", "leaderless"],
+    ends: ["failed", "failed", "leaderless", "redirected", ["failed", 5_000], "failed", "leaderless"],
     waits: [100, 200, 100, 0, 100, 200, 100],
   },
 ];
@@ -64,14 +64,14 @@ describe("an agent that reconnects", () => {
   });
 
   test("backs off after a failure, but not after an election", () => {
-    const retry = new Retry();
-    const patience = (end: SessionEnd, livedMs = 0): number => {
+    const retry = new ReconnectPolicy();
+    const timeoutFactor = (end: SessionEnd, livedMs = 0): number => {
       retry.after(end, livedMs, latest);
-      return retry.patience;
+      return retry.timeoutFactor;
     };
-    expect(retry.patience).toBe(1);
-    expect(patience("leaderless")).toBe(1);
-    expect(patience("failed")).toBe(2);
-    expect(patience("leaderless", 5_000)).toBe(1);
+    expect(retry.timeoutFactor).toBe(1);
+    expect(timeoutFactor("leaderless")).toBe(1);
+    expect(timeoutFactor("failed")).toBe(2);
+    expect(timeoutFactor("leaderless", 5_000)).toBe(1);
   });
 });

@@ -15,6 +15,6 @@ test("a network change in several messages is applied completely or not at all",
   const connection = { send: () => Promise.resolve(), messages: messages(), close: () => {} };
   const session = new AgentSession(connection, new VirtualClock(), { networksChanged } as unknown as SessionEvents);
   const open = { $case: "open", value: AgentOpen.fromPartial({}) } as const;
-  await expect(session.run(open, { patience: 1, signal: new AbortController().signal })).rejects.toThrow("ended");
+  await expect(session.run(open, { timeoutFactor: 1, signal: new AbortController().signal })).rejects.toThrow("ended");
   expect(networksChanged.mock.calls).toMatchObject([[{ number: 2, wantsAnswer: true, parts: parts.slice(0, 2) }]]);
 });

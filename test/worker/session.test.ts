@@ -9,17 +9,17 @@ const open = {
   value: { format: 1, tasks: [], advertiseAddr: "", description: undefined, engine: undefined, networks: [] },
 } as const;
 const silentEvents = {
-  welcomed: () => {},
+  onWelcome: () => {},
   networksChanged: () => {},
   assigned: () => {},
   acknowledged: () => {},
   stateChanged: () => {},
-  logsWanted: () => {},
-  copiesAsked: () => {},
-  pruneAsked: () => {},
-  nodesTold: () => {},
-  execOffered: () => {},
-  transferOrdered: () => {},
+  onLogSubscriptions: () => {},
+  onCopiesRequest: () => {},
+  onPruneRequest: () => {},
+  onNodeStatuses: () => {},
+  onExecRequest: () => {},
+  onTransferOrder: () => {},
   attachmentsRefused: () => {},
 };
 const removal: ManagerMessage = {
@@ -54,7 +54,7 @@ describe("unanswered heartbeats", () => {
   });
 
   test("count as answered by any message from the manager", async () => {
-    const { clock, say, endedAtMs } = aSession();
+    const { clock, send: say, endedAtMs } = aSession();
     for (let at = 0; at < 5; at += 1) {
       await clock.advance(1_500);
       say({ $case: "statuses", value: { number: at } });
@@ -65,7 +65,7 @@ describe("unanswered heartbeats", () => {
   });
 
   test("do not end the session if the final check finds data in the socket", async () => {
-    const { clock, say, beatsAtMs, endedAtMs } = aSession();
+    const { clock, send: say, beatsAtMs, endedAtMs } = aSession();
     await clock.advance(2_050);
     say({ $case: "heartbeat", value: { number: 2 } });
     await clock.advance(1_000);
@@ -91,10 +91,10 @@ function aSession() {
     endedAtMs = clock.monotonic();
   };
   const session = new AgentSession(connection, clock, silentEvents);
-  session.run(open, { patience: 1, signal: new AbortController().signal }).then(end, end);
+  session.run(open, { timeoutFactor: 1, signal: new AbortController().signal }).then(end, end);
   const say = (message: ManagerMessage["message"]): void => said.push({ message });
   say({ $case: "welcome", value: { sessionId: "s", clusterId: "c", state: undefined } });
-  return { clock, say, beatsAtMs, endedAtMs: () => endedAtMs };
+  return { clock, send: say, beatsAtMs, endedAtMs: () => endedAtMs };
 }
 
 function sessionThatHears(messages: () => AsyncGenerator<ManagerMessage>) {
@@ -105,7 +105,7 @@ function sessionThatHears(messages: () => AsyncGenerator<ManagerMessage>) {
     close: () => {},
   };
   const over = new AgentSession(connection, clock, silentEvents).run(open, {
-    patience: 1,
+    timeoutFactor: 1,
     signal: new AbortController().signal,
   });
   over.catch(() => undefined);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Container, ContainerState, Health } from "../../src/engine/index.js";
 import { TaskState, TaskStatus } from "../../src/gen/skep/v1/objects.js";
-import { failure, nextStep, type Observed, type Step, type StepInput } from "../../src/worker/step.js";
+import { failureReport, nextStep, type ObservedContainer, type Step, type StepInput } from "../../src/worker/step.js";
 
 const {
   ASSIGNED,
@@ -31,15 +31,15 @@ const messageOf: Partial<Record<TaskState, string>> = {
 function container(state: ContainerState): Container {
   return { id: "c1", name: "web.1.t1", image: "busybox", labels: {}, state, ports: [], endpoints: [] };
 }
-const running = (health: Health = "none"): Observed =>
+const running = (health: Health = "none"): ObservedContainer =>
   container({ kind: "running", pid: 7, startedAt: "2026-01-01T00:00:00Z", health });
-const exited = (exitCode: number, rest: { oomKilled?: boolean; error?: string } = {}): Observed =>
+const exited = (exitCode: number, rest: { oomKilled?: boolean; error?: string } = {}): ObservedContainer =>
   container({ kind: "exited", exitCode, oomKilled: false, error: "", finishedAt: "2026-01-01T00:00:00Z", ...rest });
 const dead = container({ kind: "dead", exitCode: 137, oomKilled: false, error: "", finishedAt: "" });
 const created = container({ kind: "created" });
 const paused = container({ kind: "paused", pid: 7, startedAt: "", health: "none" });
-const unknown: Observed = { kind: "unknown" };
-const absent: Observed = { kind: "absent" };
+const unknown: ObservedContainer = { kind: "unknown" };
+const absent: ObservedContainer = { kind: "absent" };
 
 const says = (state: TaskState): Step => ({ kind: "report", report: { state, message: messageOf[state] ?? "" } });
 const fails = (state: TaskState, message: string, err: string): Step => ({
@@ -54,7 +54,7 @@ interface Row {
   readonly rule: string;
   readonly desired: TaskState;
   readonly state: TaskState;
-  readonly container: Observed;
+  readonly container: ObservedContainer;
   readonly but?: Partial<StepInput>;
   readonly step: Step;
 }
@@ -326,7 +326,7 @@ describe("the next step of a task", () => {
     [STARTING, FAILED],
     [RUNNING, FAILED],
   ])("a step that fails at %s makes the task %s", (state, failed) => {
-    expect(failure(TaskStatus.fromPartial({ state, message: "m" }), "why")).toEqual({
+    expect(failureReport(TaskStatus.fromPartial({ state, message: "m" }), "why")).toEqual({
       state: failed,
       message: "m",
       err: "why",

@@ -16,15 +16,15 @@ export interface ReservedAddress extends Reservation {
 }
 
 /** The endpoints of a new container by the user's name for the network. The network of `NetworkMode` is first. */
-export function endpointsOf(body: JsonObject): ReadonlyMap<string, JsonObject> {
-  const endpoints = new Map([[modeOf(body), new JsonObject([])]]);
+export function requestedEndpoints(body: JsonObject): ReadonlyMap<string, JsonObject> {
+  const endpoints = new Map([[networkMode(body), new JsonObject([])]]);
   for (const [name, endpoint] of listedIn(body)) {
     endpoints.set(name, endpoint instanceof JsonObject ? endpoint : new JsonObject([]));
   }
   return new Map([...endpoints].filter(([name]) => !builtInMode.test(name)));
 }
 
-export function addressRequestOf(network: string, endpoint: JsonObject): AddressRequest {
+export function toAddressRequest(network: string, endpoint: JsonObject): AddressRequest {
   const fields = new Reader(endpoint, "EndpointSettings");
   const { length } = fields.texts("Aliases").join();
   if (length > aliasesLengthMax) {
@@ -48,18 +48,18 @@ export function endpointWithAddress(endpoint: JsonObject, address: ReservedAddre
   });
 }
 
-/** `addresses`: by the keys of `endpointsOf`. `hasOneMac`: the engine reads only the container's own `MacAddress`. */
+/** `addresses`: by the keys of `requestedEndpoints`. `hasOneMac`: the engine reads only the container's own `MacAddress`. */
 export function containerWithAddresses(
   body: JsonObject,
   addresses: ReadonlyMap<string, ReservedAddress>,
   hasOneMac: boolean,
 ): JsonObject {
   const endpoints = new Map(listedIn(body).filter(([name]) => !addresses.has(name)));
-  for (const [name, endpoint] of endpointsOf(body)) {
+  for (const [name, endpoint] of requestedEndpoints(body)) {
     const address = addresses.get(name);
     if (address) endpoints.set(address.bridge, endpointWithAddress(endpoint, address));
   }
-  const main = addresses.get(modeOf(body));
+  const main = addresses.get(networkMode(body));
   if (main) refuseOtherMac(body, main);
   const host = withDns(objectAt(body, "HostConfig"), [...addresses.values()]);
   return withFields(body, {
@@ -79,7 +79,7 @@ function withDns(host: JsonObject, [address]: readonly ReservedAddress[]): JsonO
   return withFields(host, { Dns: dns?.nameservers, DnsSearch: dns?.search, DnsOptions: dns?.options });
 }
 
-function modeOf(body: JsonObject): string {
+function networkMode(body: JsonObject): string {
   const mode = objectAt(body, "HostConfig").field("NetworkMode");
   return typeof mode === "string" ? mode : "";
 }

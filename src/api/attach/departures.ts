@@ -11,7 +11,7 @@ const reportMs = 10_000;
 const pollMs = 20;
 
 /** Waits until the store has no running container of this node that has left the bridge. */
-export async function untilDeparturesKnown({ shared, request }: Call, bridge: Network): Promise<void> {
+export async function waitForDetachReports({ shared, request }: Call, bridge: Network): Promise<void> {
   const { node, clock } = shared.modules;
   const state = node.state();
   const view = (node.control() ?? node.localControl())?.view;

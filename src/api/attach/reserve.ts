@@ -4,10 +4,10 @@ import { SwarmError } from "../../base/index.js";
 import type { JsonObject } from "../../docker/index.js";
 import { notAttachable } from "../../model/index.js";
 import type { Call } from "../call.js";
-import { bridgeOf, engineNetwork, namedBridge } from "../engine-networks.js";
+import { engineNetwork, findBridge, namedBridge } from "../engine-networks.js";
 import { overlayIdOf } from "../swarm-ids.js";
 import { swarmNetwork } from "../swarm-network.js";
-import { addressRequestOf, type ReservedAddress } from "./bodies.js";
+import { type ReservedAddress, toAddressRequest } from "./bodies.js";
 
 /** No network has a longer name. */
 const nameLengthMax = 255;
@@ -42,14 +42,14 @@ export async function reserveAddress(
     throw new SwarmError("Unavailable", `Could not attach to network ${input}: ${why}`);
   }
   const reserved = await attacher
-    .reserve(addressRequestOf(network, endpoint), call.request.closed())
+    .reserve(toAddressRequest(network, endpoint), call.request.closed())
     .catch((error: unknown) => {
       if (error instanceof SwarmError && error.kind === "NotFound") return undefined;
       throw error;
     });
   if (!reserved) return undefined;
   try {
-    const bridge = await bridgeOf(call, reserved.networkId);
+    const bridge = await findBridge(call, reserved.networkId);
     if (!bridge) throw new SwarmError("Unavailable", `network ${input} has no bridge yet`);
     return { ...reserved, bridge: bridge.Name };
   } catch (error) {

@@ -2,13 +2,13 @@
 
 import { SwarmError, within } from "../../base/index.js";
 import { earlier, JsonObject, type Network, objectAt, parseJson, printJson, withFields } from "../../docker/index.js";
-import { type Answer, type Call, passOn } from "../call.js";
+import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { collect } from "../collect.js";
 import { type EngineContainer, type EngineEndpoint, engineContainer, isTask } from "../engine-container.js";
 import { asSwarmNetwork, namedBridge, relayToEngine } from "../engine-networks.js";
 import { type ApiResponse, textBody } from "../http.js";
 import { delegating, type Route } from "../route.js";
-import { containerWithAddresses, endpointsOf, endpointWithAddress, type ReservedAddress } from "./bodies.js";
+import { containerWithAddresses, endpointWithAddress, type ReservedAddress, requestedEndpoints } from "./bodies.js";
 import { reserveAddress } from "./reserve.js";
 import { withoutInheritedPayloads } from "./volumes-from.js";
 
@@ -27,17 +27,17 @@ const prepareMs = 20_000;
 /** From this API version on, each endpoint has its own MAC address. */
 const endpointMacSince = "1.44";
 
-async function create(call: Call): Promise<Answer> {
-  const asked = bodyOf(call);
+async function create(call: Call): Promise<HandlerResult> {
+  const asked = parseBodyOrEmpty(call);
   const body = await withoutInheritedPayloads(call, asked);
   const addresses = new Map<string, ReservedAddress>();
   try {
-    for (const [name, endpoint] of endpointsOf(body)) {
+    for (const [name, endpoint] of requestedEndpoints(body)) {
       const address = await reserveAddress(call, name, endpoint);
       if (address) addresses.set(name, address);
     }
     if (addresses.size === 0) {
-      return body === asked ? passOn : await relayToEngine(call, "POST", "/containers/create", printJson(body));
+      return body === asked ? passToEngine : await relayToEngine(call, "POST", "/containers/create", printJson(body));
     }
     const { apiVersion } = await call.shared.probe.known();
     const hasOneMac = hasEndpointMac(apiVersion) && !hasEndpointMac(call.version);
@@ -48,8 +48,8 @@ async function create(call: Call): Promise<Answer> {
 }
 
 /** A container with published ports counts as started when the ports answer. */
-async function start(call: Call): Promise<Answer> {
-  if (!(await prepareStart(call))) return passOn;
+async function start(call: Call): Promise<HandlerResult> {
+  if (!(await prepareStart(call))) return passToEngine;
   const { clock, node } = call.shared.modules;
   const answer = await relayToEngine(call, "POST", `/containers/${encodeURIComponent(call.id)}/start`);
   await within(clock, prepareMs, async (signal) => node.attacher?.()?.refresh(call.id, signal)).catch(() => undefined);
@@ -57,9 +57,9 @@ async function start(call: Call): Promise<Answer> {
 }
 
 /** A stop may take any time, so the engine answers by itself. The ports follow its events. */
-async function restart(call: Call): Promise<Answer> {
+async function restart(call: Call): Promise<HandlerResult> {
   await prepareStart(call);
-  return passOn;
+  return passToEngine;
 }
 
 /** If the preparation fails, the engine's answer says what is wrong. */
@@ -68,8 +68,8 @@ function prepareStart({ shared, id }: Call): Promise<boolean | undefined> {
   return within(clock, prepareMs, async (signal) => node.attacher?.()?.prepareStart(id, signal)).catch(() => false);
 }
 
-async function connect(call: Call): Promise<Answer> {
-  const body = bodyOf(call);
+async function connect(call: Call): Promise<HandlerResult> {
+  const body = parseBodyOrEmpty(call);
   const name = containerIn(body);
   const container = await engineContainer(call, name);
   const bridge = container && (await namedBridge(call, call.id));
@@ -80,7 +80,7 @@ async function connect(call: Call): Promise<Answer> {
   }
   const endpoint = withAddressOf(before, objectAt(body, "EndpointConfig"));
   const address = await reserveAddress(call, call.id, endpoint);
-  if (!address) return passOn;
+  if (!address) return passToEngine;
   try {
     if (isTask(container)) {
       throw new SwarmError("PermissionDenied", `${name} belongs to a service: use service update --network-add`);
@@ -122,10 +122,10 @@ async function replaceEndpoint(
   return answer;
 }
 
-async function disconnect(call: Call): Promise<Answer> {
+async function disconnect(call: Call): Promise<HandlerResult> {
   const bridge = await namedBridge(call, call.id);
-  if (!bridge) return passOn;
-  const body = bodyOf(call);
+  if (!bridge) return passToEngine;
+  const body = parseBodyOrEmpty(call);
   const container = containerIn(body);
   if (isTask(await engineContainer(call, container))) {
     const stays = `containers of services stay in network ${asSwarmNetwork(bridge).Name}`;
@@ -149,7 +149,7 @@ async function send(call: Call, path: string, body: JsonObject, container?: stri
 }
 
 /** Empty for a malformed body, which the engine refuses in its own words. */
-function bodyOf({ request }: Call): JsonObject {
+function parseBodyOrEmpty({ request }: Call): JsonObject {
   try {
     const isJson = /^application\/json\b/i.test(request.headers["content-type"] ?? "");
     const body = isJson && parseJson(Buffer.from(request.body).toString());

@@ -36,10 +36,10 @@ export function withMountsOf(body: JsonObject, sources: readonly MountSource[]):
   const inherited = new Map<string, object>();
   for (const source of sources) {
     for (const point of source.container.Mounts ?? []) {
-      if (!isPayload(point)) inherited.set(cleaned(point.Destination), mountOf(point, source));
+      if (!isPayload(point)) inherited.set(cleanPath(point.Destination), toMount(point, source));
     }
   }
-  for (const target of targetsIn(host)) inherited.delete(cleaned(target));
+  for (const target of targetsIn(host)) inherited.delete(cleanPath(target));
   const own = host.field("Mounts");
   const added: Json[] = [...inherited.values()].map((mount) => parseJson(JSON.stringify(mount)));
   const Mounts = [...(Array.isArray(own) ? own : []), ...added];
@@ -52,9 +52,9 @@ function hostConfigOf(body: JsonObject): JsonObject {
   return body.field("HostConfig") ? objectAt(body, "HostConfig") : body;
 }
 
-function mountOf(point: MountPoint, { container, isReadOnly }: MountSource): object {
+function toMount(point: MountPoint, { container, isReadOnly }: MountSource): object {
   const { Type, Destination: Target, Propagation } = point;
-  const asked = container.HostConfig?.Mounts?.find((mount) => cleaned(mount.Target) === cleaned(Target));
+  const asked = container.HostConfig?.Mounts?.find((mount) => cleanPath(mount.Target) === cleanPath(Target));
   const mount = { ...asked, Type, Target, ReadOnly: isReadOnly || !point.RW };
   if (Type === "volume") {
     return { ...mount, Source: point.Name, VolumeOptions: { ...asked?.VolumeOptions, NoCopy: true } };
@@ -84,7 +84,7 @@ function isPayload({ Type, Source = "" }: MountPoint): boolean {
   return Type === "bind" && isPayloadFile(Source);
 }
 
-function cleaned(path: string): string {
+function cleanPath(path: string): string {
   return `/${path
     .split("/")
     .filter((part) => part !== "" && part !== ".")

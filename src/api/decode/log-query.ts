@@ -13,12 +13,12 @@ export interface LogQuery {
 export function decodeLogQuery(query: Query): LogQuery {
   const stdout = query.looseFlag("stdout");
   const stderr = query.looseFlag("stderr");
-  if (!stdout && !stderr) throw refusal("Bad parameters: you must choose at least one stream");
+  if (!stdout && !stderr) throw invalidArgument("Bad parameters: you must choose at least one stream");
   return {
     read: {
       follow: query.looseFlag("follow"),
-      tail: tailOf(query.get("tail")),
-      since: sinceOf(query.get("since")),
+      tail: parseTail(query.get("tail")),
+      since: parseSince(query.get("since")),
       stdout,
       stderr,
     },
@@ -27,22 +27,24 @@ export function decodeLogQuery(query: Query): LogQuery {
   };
 }
 
-function tailOf(text: string): number | undefined {
+function parseTail(text: string): number | undefined {
   if (text === "" || text === "all") return undefined;
-  if (/^-\d+$/.test(text)) throw refusal("negative tail values not supported");
-  if (!/^\+?\d+$/.test(text)) throw refusal('tail value must be a positive integer or "all"');
+  if (/^-\d+$/.test(text)) throw invalidArgument("negative tail values not supported");
+  if (!/^\+?\d+$/.test(text)) throw invalidArgument('tail value must be a positive integer or "all"');
   return Math.min(Number(text), Number.MAX_SAFE_INTEGER);
 }
 
 /** Seconds since 1970 with a fraction; "": from the beginning. */
-function sinceOf(text: string): string {
+function parseSince(text: string): string {
   if (/^-?0*(\.0*)?$/.test(text)) return "";
   if (!/^-?\d{1,18}(\.\d{1,9})?$/.test(text)) {
-    throw refusal(`could not parse since timestamp: ${JSON.stringify(text.slice(0, 100))} is not a number of seconds`);
+    throw invalidArgument(
+      `could not parse since timestamp: ${JSON.stringify(text.slice(0, 100))} is not a number of seconds`,
+    );
   }
   return text.startsWith("-") ? "" : text;
 }
 
-function refusal(text: string): SwarmError {
+function invalidArgument(text: string): SwarmError {
   return new SwarmError("Unknown", text);
 }

@@ -15,7 +15,7 @@ export function decodeLogin(body: Reader): AskedLogin {
   const [username, secret, helper] = [body.text("Username"), body.text("Password"), body.text("Helper")];
   if (helper !== "") {
     if (username !== "" || secret !== "") throw invalid("a login with a Helper has no Username or Password");
-    return { id, username, secret, helper, refreshMs: refreshMsOf(body) };
+    return { id, username, secret, helper, refreshMs: parseRefreshMs(body) };
   }
   if (body.has("Refresh")) throw invalid("Refresh needs a Helper");
   if (username === "" || secret === "") throw invalid("a login needs Username and Password, or a Helper");
@@ -24,7 +24,7 @@ export function decodeLogin(body: Reader): AskedLogin {
   return { id, username, secret, helper, refreshMs: 0 };
 }
 
-function refreshMsOf(body: Reader): number {
+function parseRefreshMs(body: Reader): number {
   const refresh = body.optionalDuration("Refresh");
   const refreshMs = refresh === undefined ? refreshDefaultMs : Number(nanosecondsOf(refresh) / 1_000_000n);
   if (refreshMs < refreshMinMs || refreshMs > refreshMaxMs) throw invalid("Refresh must be from 1s to 24h");

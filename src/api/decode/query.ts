@@ -26,7 +26,7 @@ export class Query {
   flag(name: string): boolean {
     const text = this.get(name);
     if (text === "") return false;
-    const value = strictWords.get(text);
+    const value = strictBooleans.get(text);
     if (value !== undefined) return value;
     const shown = printable(text);
     throw new SwarmError(
@@ -37,7 +37,7 @@ export class Query {
 
   /** A loose boolean: true for every text that does not mean no. */
   looseFlag(name: string): boolean {
-    return !looseNo.has(this.get(name).trim().toLowerCase());
+    return !falseValues.has(this.get(name).trim().toLowerCase());
   }
 
   /** The `?version=` of an update: the Version.Index that the client saw. */
@@ -52,11 +52,11 @@ export class Query {
   }
 }
 
-const strictWords = new Map<string, boolean>([
+const strictBooleans = new Map<string, boolean>([
   ...["1", "t", "T", "true", "TRUE", "True"].map((word) => [word, true] as const),
   ...["0", "f", "F", "false", "FALSE", "False"].map((word) => [word, false] as const),
 ]);
-const looseNo: ReadonlySet<string> = new Set(["", "0", "no", "false", "none"]);
+const falseValues: ReadonlySet<string> = new Set(["", "0", "no", "false", "none"]);
 
 function parse(text: string): ReadonlyMap<string, readonly string[]> {
   const values = new Map<string, string[]>();

@@ -4,7 +4,7 @@ import { millis, plainDurationMs, SwarmError } from "../../base/index.js";
 import type { Timestamp } from "../../gen/google/protobuf/timestamp.js";
 import { printable } from "./body.js";
 
-const timeForm = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:\d\d)?)?$/;
+const timePattern = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:\d\d)?)?$/;
 
 /** Whether an object was made by that time; true without a value. */
 export function isBefore(
@@ -14,15 +14,15 @@ export function isBefore(
   if (values === undefined) return () => true;
   const [value = "", ...more] = values;
   if (more.length > 0) throw new SwarmError("InvalidArgument", "more than one until filter specified");
-  const untilMs = timeOf(value, nowMs);
+  const untilMs = parseUntil(value, nowMs);
   return (createdAt) => millis(createdAt) <= untilMs;
 }
 
-function timeOf(text: string, nowMs: number): number {
+function parseUntil(text: string, nowMs: number): number {
   if (/^\d{1,12}(\.\d{1,9})?$/.test(text)) return Number(text) * 1_000;
   const agoMs = plainDurationMs(text);
   if (agoMs !== undefined) return nowMs - agoMs;
-  const timeMs = timeForm.test(text) ? Date.parse(text) : Number.NaN;
+  const timeMs = timePattern.test(text) ? Date.parse(text) : Number.NaN;
   if (!Number.isNaN(timeMs)) return timeMs;
   throw new SwarmError(
     "InvalidArgument",

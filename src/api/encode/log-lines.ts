@@ -26,12 +26,13 @@ export function encodeLogLine(
   context: LogContext,
   format: LogFormat,
 ): Uint8Array {
-  const before = (format.timestamps ? `${timestamp} ` : "") + (format.details ? `${detailsOf(context, details)} ` : "");
+  const before =
+    (format.timestamps ? `${timestamp} ` : "") + (format.details ? `${encodeDetails(context, details)} ` : "");
   return encodeText(isStderr ? 2 : 1, before, data, format);
 }
 
 /** An error of the daemon, sent as a frame of its own. */
-export function encodeTrouble(text: string, format: LogFormat): Uint8Array {
+export function encodeErrorFrame(text: string, format: LogFormat): Uint8Array {
   return encodeText(3, `Error grabbing logs: ${text}`, new Uint8Array(0), format);
 }
 
@@ -44,7 +45,7 @@ function encodeText(stream: LogStream, before: string, data: Uint8Array, { frame
  * `key=value,…` sorted by key, escaped as in a query. Every line has the keys of the context, because the CLI fails
  * without them.
  */
-function detailsOf({ nodeId, serviceId, taskId }: LogContext, others: string): string {
+function encodeDetails({ nodeId, serviceId, taskId }: LogContext, others: string): string {
   const own = [
     `com.docker.swarm.node.id=${nodeId}`,
     `com.docker.swarm.service.id=${serviceId}`,

@@ -14,7 +14,7 @@ import type { View } from "../../manager/control/index.js";
 import { ipv6Of, taskName } from "../../model/index.js";
 
 /** The rows behind the addresses of a task or service. While these rows are the same, its JSON is too. */
-export function placeRows(view: View, ownerId: string, networkIds?: readonly string[]): readonly object[] {
+export function addressRows(view: View, ownerId: string, networkIds?: readonly string[]): readonly object[] {
   if (networkIds?.length === 0) return [];
   const addresses = [...view.table("address").by("owner", ownerId)];
   const networks = networkIds ?? addresses.map(({ networkId }) => networkId);
@@ -22,7 +22,7 @@ export function placeRows(view: View, ownerId: string, networkIds?: readonly str
 }
 
 /** A task's networks in the order of its spec. Its addresses are shown until they may be given again. */
-export function attachedOf(view: View, { id, networkIds }: Task): readonly AttachedNetwork[] {
+export function taskAttachments(view: View, { id, networkIds }: Task): readonly AttachedNetwork[] {
   if (networkIds.length === 0) return [];
   const addresses = [...view.table("address").by("owner", id)];
   return networkIds.flatMap((networkId) => {
@@ -43,20 +43,20 @@ export function virtualIpsOf(view: View, { id }: Service): readonly VirtualIp[] 
 }
 
 /** `isVerbose`: includes the services in the network and their tasks. `nodeId`: the node that the client asked. */
-export function shownNetwork(
+export function encodeNetworkDetails(
   view: View,
   row: Network,
   { nodeId, isVerbose }: { readonly nodeId: string; readonly isVerbose: boolean },
 ): ShownNetwork {
   if (row.spec === undefined) return { row, containers: null };
   const addresses = [...view.table("address").by("network", row.id)].filter(({ endedAt }) => endedAt === undefined);
-  const peers = addresses.flatMap((address) => peerOf(view, address));
+  const peers = addresses.flatMap((address) => encodePeer(view, address));
   const own = addresses.find(({ owner }) => owner?.$case === "nodeId" && owner.value === nodeId);
   return {
     row,
-    containers: own === undefined ? null : { [`lb-${row.name}`]: balancerOf(row, own) },
+    containers: own === undefined ? null : { [`lb-${row.name}`]: encodeBalancer(row, own) },
     ...(peers.length > 0 && { peers }),
-    ...(isVerbose && { services: servicesOf(view, row, addresses) }),
+    ...(isVerbose && { services: encodeNetworkServices(view, row, addresses) }),
   };
 }
 
@@ -75,7 +75,7 @@ function ipOf({ id, networkId }: Address): string {
   return id.slice(networkId.length + 1);
 }
 
-function peerOf(view: View, { owner }: Address): readonly NetworkPeer[] {
+function encodePeer(view: View, { owner }: Address): readonly NetworkPeer[] {
   const node = owner?.$case === "nodeId" ? view.table("node").get(owner.value) : undefined;
   return node === undefined ? [] : [{ Name: node.id.slice(0, 12), IP: hostOf(view, node.id) }];
 }
@@ -85,7 +85,7 @@ function hostOf(view: View, nodeId: string): string {
   return node?.description?.overlay?.dataPathAddr || node?.status?.addr || "";
 }
 
-function balancerOf(row: Network, address: Address): NetworkContainer {
+function encodeBalancer(row: Network, address: Address): NetworkContainer {
   return {
     Name: `${row.name}-endpoint`,
     EndpointID: address.id,
@@ -102,7 +102,7 @@ function macOf(ip: string): string {
 }
 
 /** The services by name. The balancers are listed under "", as in Docker. */
-function servicesOf(
+function encodeNetworkServices(
   view: View,
   row: Network,
   addresses: readonly Address[],

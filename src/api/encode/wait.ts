@@ -6,7 +6,7 @@ import { type TaskWait as TaskWaitJson, timeText } from "../../docker/index.js";
 import { type Network, type Node, type Task, TaskState, WaitStage } from "../../gen/skep/v1/objects.js";
 import { type Held, heldBy, isWanted, type Predecessor, stateOf } from "../../model/index.js";
 
-const stageWords: Readonly<Record<number, string>> = {
+const stageNames: Readonly<Record<number, string>> = {
   [WaitStage.ALLOCATOR]: "allocator",
   [WaitStage.SCHEDULER]: "scheduler",
 };
@@ -15,7 +15,7 @@ const stageWords: Readonly<Record<number, string>> = {
  * Undefined for a task that runs, has ended, or should not run. `predecessor`: the task it replaces; `full`: as in
  * heldBy.
  */
-export function waitOf(
+export function encodeTaskWait(
   task: Task,
   node: Node | undefined,
   predecessor: () => Predecessor | undefined,
@@ -23,14 +23,14 @@ export function waitOf(
 ): TaskWaitJson | undefined {
   const state = stateOf(task);
   if (state >= TaskState.RUNNING || !isWanted(task)) return undefined;
-  if (state >= TaskState.ASSIGNED) return heldWait(task, heldBy(task, node, predecessor(), full()));
-  const stage = task.wait && stageWords[task.wait.stage];
+  if (state >= TaskState.ASSIGNED) return heldTaskWait(task, heldBy(task, node, predecessor(), full()));
+  const stage = task.wait && stageNames[task.wait.stage];
   return stage === undefined
     ? undefined
     : { Stage: stage, Reason: task.wait?.reason ?? "", Since: timeText(task.wait?.since) };
 }
 
-function heldWait(task: Task, { stage, reason, untilMs }: Held): TaskWaitJson {
+function heldTaskWait(task: Task, { stage, reason, untilMs }: Held): TaskWaitJson {
   return {
     Stage: stage,
     Reason: reason,

@@ -2,15 +2,15 @@
 
 import { type Clock, type Log, messageOf, onAbort, Wake, wallTime } from "../../base/index.js";
 import type { Control } from "../../manager/control/index.js";
-import { eventOf, type SwarmEvent } from "./swarm.js";
+import { type SwarmEvent, toSwarmEvent } from "./swarm.js";
 
 /** The number of events kept, as in Docker. */
-const keptMax = 256;
+const historyMax = 256;
 /** The maximum number of events that wait for a slow reader; then it loses the oldest. */
-const waitingMax = 10_000;
+const backlogMax = 10_000;
 
 export class SwarmEvents {
-  readonly #kept: SwarmEvent[] = [];
+  readonly #history: SwarmEvent[] = [];
   readonly #readers = new Set<Reader>();
   readonly #clock: Clock;
   /** Aborts when the manager or the leadership behind these events ends. */
@@ -27,7 +27,7 @@ export class SwarmEvents {
 
   /** Yields the kept events, then new ones until `signal` aborts. */
   async *read(signal: AbortSignal): AsyncGenerator<SwarmEvent, void, void> {
-    const reader = new Reader(this.#kept);
+    const reader = new Reader(this.#history);
     this.#readers.add(reader);
     const unlistens = [signal, this.signal].map((each) => onAbort(each, () => reader.end()));
     try {
@@ -40,9 +40,9 @@ export class SwarmEvents {
 
   async #follow(control: Control): Promise<void> {
     for await (const { changes, resync } of control.watch(control.signal)) {
-      if (resync) this.#missed();
+      if (resync) this.#handleGap();
       for (const change of changes) {
-        const event = eventOf(change, control.view, wallTime(this.#clock.now()));
+        const event = toSwarmEvent(change, control.view, wallTime(this.#clock.now()));
         if (event !== undefined) this.#push(event);
       }
     }
@@ -52,30 +52,30 @@ export class SwarmEvents {
    * A snapshot replaced changes that were not seen one by one. So readers end, and clients know that they must look
    * again.
    */
-  #missed(): void {
-    this.#kept.length = 0;
+  #handleGap(): void {
+    this.#history.length = 0;
     for (const reader of this.#readers) reader.end();
   }
 
   #push(event: SwarmEvent): void {
-    this.#kept.push(event);
-    if (this.#kept.length > keptMax) this.#kept.shift();
+    this.#history.push(event);
+    if (this.#history.length > historyMax) this.#history.shift();
     for (const reader of this.#readers) reader.push(event);
   }
 }
 
 class Reader {
-  readonly #waiting: SwarmEvent[];
+  readonly #backlog: SwarmEvent[];
   #ended = false;
   readonly #wake = new Wake();
 
   constructor(kept: readonly SwarmEvent[]) {
-    this.#waiting = [...kept];
+    this.#backlog = [...kept];
   }
 
   push(event: SwarmEvent): void {
-    this.#waiting.push(event);
-    if (this.#waiting.length > waitingMax) this.#waiting.shift();
+    this.#backlog.push(event);
+    if (this.#backlog.length > backlogMax) this.#backlog.shift();
     this.#wake.notify();
   }
 
@@ -86,7 +86,7 @@ class Reader {
 
   /** Undefined at the end. */
   async next(): Promise<SwarmEvent | undefined> {
-    while (this.#waiting.length === 0 && !this.#ended) await this.#wake.next();
-    return this.#waiting.shift();
+    while (this.#backlog.length === 0 && !this.#ended) await this.#wake.next();
+    return this.#backlog.shift();
   }
 }

@@ -13,25 +13,25 @@ export async function* merge<T>(
   signal: AbortSignal,
 ): AsyncGenerator<T, void, void> {
   const open = new Set(sources.map((source) => source[Symbol.asyncIterator]()));
-  const heard: Next<T>[] = [];
-  const bell = new Wake();
+  const ready: Next<T>[] = [];
+  const wake = new Wake();
 
-  const hear = (next: Next<T>): void => {
-    heard.push(next);
-    bell.notify();
+  const enqueue = (next: Next<T>): void => {
+    ready.push(next);
+    wake.notify();
   };
   const ask = (iterator: AsyncIterator<T>): void => {
     iterator.next().then(
-      (result) => hear({ iterator, result }),
-      (error: unknown) => hear({ error }),
+      (result) => enqueue({ iterator, result }),
+      (error: unknown) => enqueue({ error }),
     );
   };
-  const unlisten = onAbort(signal, () => bell.notify());
+  const unlisten = onAbort(signal, () => wake.notify());
   try {
     for (const iterator of open) ask(iterator);
     while (open.size > 0 && !signal.aborted) {
-      const next = heard.shift();
-      if (next === undefined) await bell.next();
+      const next = ready.shift();
+      if (next === undefined) await wake.next();
       else if ("error" in next) throw next.error;
       else if (next.result.done) open.delete(next.iterator);
       else {

@@ -36,14 +36,14 @@ export async function* withSwarmNetworkEvents(
       continue;
     }
     for (const line of text.split("\n").filter((each) => each !== "")) {
-      const shown = line.includes(networkEvent) ? await translated(line, aliases) : line;
+      const shown = line.includes(networkEvent) ? await translateEvent(line, aliases) : line;
       if (isSelected(shown, filters)) yield bytesOf(`${shown}\n`);
     }
   }
 }
 
 /** Replaces parts of the text, because `JSON.parse` would round `timeNano`. */
-async function translated(line: string, aliases: NetworkAliases): Promise<string> {
+async function translateEvent(line: string, aliases: NetworkAliases): Promise<string> {
   const { ID: engineId = "", Attributes: { name = "" } = {} } = actorIn(line);
   await aliases.learn([engineId]);
   const alias = aliases.get(engineId);

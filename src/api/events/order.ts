@@ -15,15 +15,15 @@ interface Line extends Stamped {
  * Sources must yield whole lines. The stream ends when all have ended or `signal` aborts. If one fails, it ends after
  * the events that came before.
  */
-export async function* byTime(
+export async function* mergeByTime(
   sources: readonly AsyncIterable<Uint8Array>[],
   clock: Clock,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, void> {
-  const merged = new MergedStream<Line>({ windowMs, expectMs: 0, bytesMax: heldBytesMax, bytesOf: sizeOf }, clock);
+  const merged = new MergedStream<Line>({ windowMs, expectMs: 0, bytesMax: heldBytesMax, bytesOf: lineBytes }, clock);
   let failure: { readonly error: unknown } | undefined;
   for (const [at, source] of sources.entries()) {
-    merged.attach(String(at), stamped(source)).catch((error: unknown) => {
+    merged.attach(String(at), withTimestamps(source)).catch((error: unknown) => {
       failure ??= { error };
     });
   }
@@ -36,7 +36,7 @@ export async function* byTime(
   if (failure !== undefined && !signal.aborted) throw failure.error;
 }
 
-async function* stamped(source: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Line[], void, void> {
+async function* withTimestamps(source: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Line[], void, void> {
   let timestamp = "";
   for await (const bytes of source) {
     const lines: Line[] = [];
@@ -44,7 +44,7 @@ async function* stamped(source: AsyncIterable<Uint8Array>): AsyncGenerator<reado
       .toString()
       .split(/(?<=\n)/)) {
       // An event without a time keeps its place.
-      timestamp = timeOf(text) ?? timestamp;
+      timestamp = eventTime(text) ?? timestamp;
       lines.push({ timestamp, bytes: Buffer.from(text) });
     }
     yield lines;
@@ -52,10 +52,10 @@ async function* stamped(source: AsyncIterable<Uint8Array>): AsyncGenerator<reado
 }
 
 /** Reads the last field of the event, because a label before it may contain any text. */
-function timeOf(line: string): string | undefined {
+function eventTime(line: string): string | undefined {
   return /"timeNano":(\d{1,19})\}\s*$/.exec(line)?.[1]?.padStart(19, "0");
 }
 
-function sizeOf({ bytes }: Line): number {
+function lineBytes({ bytes }: Line): number {
   return bytes.length;
 }

@@ -3,7 +3,7 @@
 import { type Clock, errorMessageIn, messageOf, within } from "../../base/index.js";
 import { isBelow, toJson } from "../../docker/index.js";
 import { openEngine } from "../ask-engine.js";
-import type { Answer, Call } from "../call.js";
+import type { Call, HandlerResult } from "../call.js";
 import { printable } from "../decode/body.js";
 import { Filters } from "../filters.js";
 import { bytesOf, errorResponse } from "../http.js";
@@ -12,7 +12,7 @@ import { byLine } from "./lines.js";
 import { eventResponse } from "./media-type.js";
 import { merge } from "./merge.js";
 import { withoutNetworkFilter, withSwarmNetworkEvents } from "./networks.js";
-import { byTime } from "./order.js";
+import { mergeByTime } from "./order.js";
 import { isWithin, type Period, readPeriod } from "./period.js";
 import type { SwarmEvent } from "./swarm.js";
 
@@ -38,7 +38,7 @@ const filterKeys = [
   "volume",
 ];
 
-export async function swarmEventStream(call: Call): Promise<Answer> {
+export async function swarmEventStream(call: Call): Promise<HandlerResult> {
   const { query, shared, request } = call;
   const { clock, node } = shared.modules;
   const filters = Filters.parse(query.get("filters"), filterKeys);
@@ -47,7 +47,7 @@ export async function swarmEventStream(call: Call): Promise<Answer> {
   const [over, end] = [new AbortController(), new AbortController()];
   const signal = AbortSignal.any([request.closed(), end.signal]);
   const engine = await engineEvents(call, filters, signal);
-  if (engine !== undefined && engine.status !== 200) return refused(engine);
+  if (engine !== undefined && engine.status !== 200) return engineError(engine);
   // A manager's own store has every change, whichever manager leads. So clients need not connect again when the leader
   // changes.
   const control = node.localControl() ?? node.control();
@@ -56,15 +56,15 @@ export async function swarmEventStream(call: Call): Promise<Answer> {
   endAt(clock, period.until, over, end, signal);
   const sources = [
     ...(engine ? [withSwarmNetworkEvents(byLine(engine.body), filters, shared.aliases)] : []),
-    ...(ours ? [endingAll(ours, clock, over.signal, end)] : []),
+    ...(ours ? [abortOnEnd(ours, clock, over.signal, end)] : []),
   ];
   const isHistory = period.since !== undefined || period.until !== undefined;
-  const stream = isHistory ? byTime(sources, clock, signal) : merge(sources, signal);
+  const stream = isHistory ? mergeByTime(sources, clock, signal) : merge(sources, signal);
   return eventResponse(stream, isBelow(call.version, "1.52") ? "" : request.headers["accept"]);
 }
 
 /** When the swarm's events end, the whole stream ends. So a client asks again, and does not miss events unknowingly. */
-async function* endingAll<T>(
+async function* abortOnEnd<T>(
   ours: AsyncIterable<T>,
   clock: Clock,
   over: AbortSignal,
@@ -115,7 +115,7 @@ async function engineEvents(call: Call, filters: Filters, signal: AbortSignal): 
   }
 }
 
-async function refused(engine: EngineResponse): Promise<Answer> {
+async function engineError(engine: EngineResponse): Promise<HandlerResult> {
   let text = "";
   for await (const chunk of engine.body) text += Buffer.from(chunk).toString();
   return errorResponse(engine.status, printable(errorMessageIn(text) ?? text));
@@ -128,11 +128,12 @@ async function* swarmLines(
   now: bigint,
 ): AsyncIterable<Uint8Array> {
   for await (const event of events) {
-    if (isWithin(timeOf(event), period, now) && matches(event, filters)) yield bytesOf(`${toJson(eventJson(event))}\n`);
+    if (isWithin(eventTime(event), period, now) && matches(event, filters))
+      yield bytesOf(`${toJson(eventJson(event))}\n`);
   }
 }
 
-function timeOf({ time }: Pick<SwarmEvent, "time">): bigint {
+function eventTime({ time }: Pick<SwarmEvent, "time">): bigint {
   return BigInt(time.seconds) * 1_000_000_000n + BigInt(time.nanos);
 }
 
@@ -143,7 +144,7 @@ function eventJson({ type, action, id, attributes, time }: SwarmEvent): object {
     Actor: { ID: id, Attributes: attributes },
     scope: "swarm",
     time: time.seconds,
-    timeNano: timeOf({ time }),
+    timeNano: eventTime({ time }),
   };
 }
 
@@ -155,10 +156,10 @@ function matches(event: SwarmEvent, filters: Filters): boolean {
     filters.some("type", (value) => value === event.type) &&
     filters.some("event", (value) => value === event.action) &&
     filters.labels("label", event.attributes) &&
-    ownKinds.every((kind) => filters.some(kind, (value) => event.type === kind && isNamed(value))) &&
-    othersKinds.every((kind) => filters.get(kind) === undefined)
+    swarmKinds.every((kind) => filters.some(kind, (value) => event.type === kind && isNamed(value))) &&
+    engineOnlyKinds.every((kind) => filters.get(kind) === undefined)
   );
 }
 
-const ownKinds = ["node", "service", "network", "secret", "config", "volume"];
-const othersKinds = ["container", "image", "plugin", "daemon"];
+const swarmKinds = ["node", "service", "network", "secret", "config", "volume"];
+const engineOnlyKinds = ["container", "image", "plugin", "daemon"];

@@ -25,7 +25,7 @@ export interface SwarmEvent {
 }
 
 /** Undefined for changes that have no event. `now`: the time of a removal. */
-export function eventOf(change: RowChange, view: View, now: SwarmEvent["time"]): SwarmEvent | undefined {
+export function toSwarmEvent(change: RowChange, view: View, now: SwarmEvent["time"]): SwarmEvent | undefined {
   if (change.table === "network") return networkEvent(change.previous, change.row, now);
   if (change.table === "volume") return volumeEvent(view, change.previous, change.row, now);
   if (change.table === "secret" || change.table === "config") {
@@ -34,16 +34,16 @@ export function eventOf(change: RowChange, view: View, now: SwarmEvent["time"]):
   if (change.table !== "service" && change.table !== "node") return undefined;
   const { table: type, id, row, previous } = change;
   if (row === undefined) {
-    return previous && { type, action: "remove", id, attributes: { name: nameOf(previous) }, time: now };
+    return previous && { type, action: "remove", id, attributes: { name: objectName(previous) }, time: now };
   }
   if (previous === undefined) {
-    return { type, action: "create", id, attributes: { name: nameOf(row) }, time: row.meta?.createdAt ?? now };
+    return { type, action: "create", id, attributes: { name: objectName(row) }, time: row.meta?.createdAt ?? now };
   }
   const differences =
     change.table === "service"
       ? serviceDifferences(view, change.previous, change.row)
       : nodeDifferences(change.previous, change.row);
-  const attributes = { name: nameOf(row), ...differences };
+  const attributes = { name: objectName(row), ...differences };
   return { type, action: "update", id, attributes, time: row.meta?.updatedAt ?? now };
 }
 
@@ -93,7 +93,7 @@ function networkEvent(
   row: Network | undefined,
   now: SwarmEvent["time"],
 ): SwarmEvent | undefined {
-  const [had, has] = [isShown(previous), isShown(row)];
+  const [had, has] = [isVisible(previous), isVisible(row)];
   const { id, name, meta } = row ?? previous ?? {};
   if (id === undefined || name === undefined || (!had && !has)) return undefined;
   const event = { type: "network", id, attributes: { name } } as const;
@@ -103,11 +103,11 @@ function networkEvent(
     : { ...event, action: "create", time: meta?.createdAt ?? now };
 }
 
-function isShown(network: Network | undefined): boolean {
+function isVisible(network: Network | undefined): boolean {
   return network?.predefined === false && network.removedAt === undefined;
 }
 
-function nameOf(row: Node | Service): string {
+function objectName(row: Node | Service): string {
   if ("name" in row) return row.name;
   return row.spec?.annotations?.name || row.description?.hostname || "";
 }

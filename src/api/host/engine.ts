@@ -38,7 +38,7 @@ export function connectionTo(address: EngineAddress): Connection | undefined {
   }
 }
 
-export function nameOf(address: EngineAddress): string {
+export function engineDisplayName(address: EngineAddress): string {
   switch (address.kind) {
     case "socket":
       return `unix://${address.path}`;
@@ -52,7 +52,7 @@ export function nameOf(address: EngineAddress): string {
 }
 
 /** The error for clients when the engine is gone. */
-export function engineGone(address: string, error: unknown): SwarmError {
+export function engineUnavailableError(address: string, error: unknown): SwarmError {
   return new SwarmError(
     "Unavailable",
     `Cannot connect to the Docker Engine at ${address}. Is the docker daemon running? (${messageOf(error)})`,
@@ -61,11 +61,11 @@ export function engineGone(address: string, error: unknown): SwarmError {
 
 /** For calls whose answers are merged with the cluster's. */
 export function engineHttp(address: EngineAddress): EngineHttp {
-  const name = nameOf(address);
+  const name = engineDisplayName(address);
   const connection = connectionTo(address);
   if (address.kind === "handler" || connection === undefined) {
     const { handle } = address as EngineAddress & { readonly kind: "handler" };
-    return { address: name, fetch: async (request) => answerOf(await handle(request)) };
+    return { address: name, fetch: async (request) => fromHandlerResponse(await handle(request)) };
   }
   return { address: name, fetch: (request) => fetchFrom(connection, name, request) };
 }
@@ -80,18 +80,18 @@ function fetchFrom(connection: Connection, name: string, asked: EngineRequest): 
       headers: { Host: "docker", ...(json !== undefined && { "Content-Type": "application/json" }) },
       signal,
     });
-    outgoing.on("response", (incoming) => resolve(responseOf(incoming)));
-    outgoing.on("error", (error) => reject(engineGone(name, error)));
+    outgoing.on("response", (incoming) => resolve(toEngineResponse(incoming)));
+    outgoing.on("error", (error) => reject(engineUnavailableError(name, error)));
     outgoing.end(json);
   });
 }
 
-function responseOf(incoming: IncomingMessage): EngineResponse {
+function toEngineResponse(incoming: IncomingMessage): EngineResponse {
   const headers = Object.entries(incoming.headers).map(([key, value]) => [key, String(value)] as const);
   return { status: incoming.statusCode ?? 502, headers: Object.fromEntries(headers), body: incoming };
 }
 
-function answerOf({ status, headers, body }: HandlerResponse): EngineResponse {
+function fromHandlerResponse({ status, headers, body }: HandlerResponse): EngineResponse {
   const lower = Object.entries(headers).map(([key, value]) => [key.toLowerCase(), value] as const);
   return { status, headers: Object.fromEntries(lower), body: typeof body === "string" ? once(body) : body };
 }

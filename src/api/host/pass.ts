@@ -6,11 +6,11 @@ import { pipeline } from "node:stream";
 import { text as textOf } from "node:stream/consumers";
 import { type Connection, connectPatiently } from "../../engine/docker/index.js";
 import { errorResponse } from "../index.js";
-import { engineGone } from "./engine.js";
+import { engineUnavailableError } from "./engine.js";
 import { respond } from "./respond.js";
 
 /** Headers that belong to a single connection, not to the request. */
-const hopByHop: ReadonlySet<string> = new Set([
+const hopByHopHeaders: ReadonlySet<string> = new Set([
   "connection",
   "expect",
   "keep-alive",
@@ -19,7 +19,7 @@ const hopByHop: ReadonlySet<string> = new Set([
   "upgrade",
 ]);
 
-export interface Passage {
+export interface ProxyRequest {
   readonly connection: Connection;
   /** The engine's name in errors. */
   readonly engine: string;
@@ -34,24 +34,28 @@ export interface Passage {
 }
 
 /** Resolves when the answer was sent, or either side is gone. */
-export function passThrough(message: IncomingMessage, response: ServerResponse, passage: Passage): Promise<void> {
+export function passThrough(
+  message: IncomingMessage,
+  response: ServerResponse,
+  proxyRequest: ProxyRequest,
+): Promise<void> {
   return new Promise((resolve) => {
     const outgoing = httpRequest({
-      createConnection: () => connectPatiently(passage.connection),
+      createConnection: () => connectPatiently(proxyRequest.connection),
       method: message.method,
-      path: passage.url,
-      headers: requestHeaders(message, passage),
+      path: proxyRequest.url,
+      headers: requestHeaders(message, proxyRequest),
     });
     const fail = (error: unknown): void => {
       if (response.headersSent || response.destroyed) response.destroy();
-      else void refuse(response, engineGone(passage.engine, error).message);
+      else void refuse(response, engineUnavailableError(proxyRequest.engine, error).message);
       resolve();
     };
     outgoing.on("response", (incoming) => {
-      if (passage.rewrite && incoming.statusCode === 200) {
-        return void sendRewritten(incoming, response, passage.rewrite).catch(fail).then(resolve);
+      if (proxyRequest.rewrite && incoming.statusCode === 200) {
+        return void sendRewritten(incoming, response, proxyRequest.rewrite).catch(fail).then(resolve);
       }
-      response.writeHead(incoming.statusCode ?? 502, incoming.statusMessage, endToEnd(incoming.rawHeaders));
+      response.writeHead(incoming.statusCode ?? 502, incoming.statusMessage, endToEndHeaders(incoming.rawHeaders));
       response.flushHeaders();
       pipeline(incoming, response, () => resolve());
     });
@@ -63,7 +67,7 @@ export function passThrough(message: IncomingMessage, response: ServerResponse, 
       outgoing.destroy();
       resolve();
     });
-    if (passage.body) outgoing.end(passage.body);
+    if (proxyRequest.body) outgoing.end(proxyRequest.body);
     else message.pipe(outgoing);
   });
 }
@@ -71,10 +75,10 @@ export function passThrough(message: IncomingMessage, response: ServerResponse, 
 async function sendRewritten(
   incoming: IncomingMessage,
   response: ServerResponse,
-  rewrite: NonNullable<Passage["rewrite"]>,
+  rewrite: NonNullable<ProxyRequest["rewrite"]>,
 ): Promise<void> {
   const body = Buffer.from(await rewrite(await textOf(incoming)));
-  const headers = without(endToEnd(incoming.rawHeaders), ["content-length", "transfer-encoding"]);
+  const headers = withoutHeaders(endToEndHeaders(incoming.rawHeaders), ["content-length", "transfer-encoding"]);
   response.writeHead(200, [...headers, "Content-Length", String(body.length)]).end(body);
 }
 
@@ -83,24 +87,26 @@ function refuse(response: ServerResponse, text: string): Promise<void> {
 }
 
 /** Names and values alternate, as in Node's raw headers. */
-function endToEnd(rawHeaders: readonly string[]): string[] {
+function endToEndHeaders(rawHeaders: readonly string[]): string[] {
   const kept: string[] = [];
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
     const [name = "", value = ""] = [rawHeaders[at], rawHeaders[at + 1]];
-    if (!hopByHop.has(name.toLowerCase())) kept.push(name, value);
+    if (!hopByHopHeaders.has(name.toLowerCase())) kept.push(name, value);
   }
   return kept;
 }
 
-function requestHeaders(message: IncomingMessage, { body, registryAuth }: Passage): string[] {
-  const given = endToEnd(message.rawHeaders);
-  const headers = registryAuth ? [...without(given, ["x-registry-auth"]), "X-Registry-Auth", registryAuth] : given;
+function requestHeaders(message: IncomingMessage, { body, registryAuth }: ProxyRequest): string[] {
+  const given = endToEndHeaders(message.rawHeaders);
+  const headers = registryAuth
+    ? [...withoutHeaders(given, ["x-registry-auth"]), "X-Registry-Auth", registryAuth]
+    : given;
   const isFramed =
     message.headers["content-length"] !== undefined || message.headers["transfer-encoding"] !== undefined;
   if (body === undefined) return isFramed ? headers : [...headers, "Content-Length", "0"];
-  return [...without(headers, ["content-length", "transfer-encoding"]), "Content-Length", String(body.length)];
+  return [...withoutHeaders(headers, ["content-length", "transfer-encoding"]), "Content-Length", String(body.length)];
 }
 
-function without(headers: readonly string[], names: readonly string[]): string[] {
+function withoutHeaders(headers: readonly string[], names: readonly string[]): string[] {
   return headers.filter((_, at) => !names.includes((headers[at - (at % 2)] ?? "").toLowerCase()));
 }

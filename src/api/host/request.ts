@@ -14,9 +14,9 @@ export class BodyTooLarge extends Error {
 }
 
 /** The longest time for a body. It has at most a few megabytes, so this is enough for the slowest connection. */
-export const bodyMs = 5 * 60_000;
+export const bodyTimeoutMs = 5 * 60_000;
 
-export class BodyTooLate extends Error {
+export class BodyTimeout extends Error {
   override readonly name = "BodyTooLate";
   constructor(limitMs: number) {
     super(`the request's body did not arrive within ${limitMs / 1000} s`);
@@ -29,7 +29,7 @@ export interface Target {
   readonly query: string;
 }
 
-export function targetOf({ url = "/" }: IncomingMessage): Target {
+export function parseTarget({ url = "/" }: IncomingMessage): Target {
   // The absolute form is meant for proxies, but some clients always send it.
   const target = url.startsWith("/") ? url : url.replace(/^[a-z]+:\/\/[^/?]*/i, "");
   const at = target.indexOf("?");
@@ -49,15 +49,15 @@ export function apiRequest(
   const isRead = method === "GET" || method === "HEAD";
   let closed: AbortSignal | undefined;
   return {
-    id: isRead ? idOfReads : newId(),
+    id: isRead ? readRequestId : newId(),
     method,
     path: target.path,
     query: target.query,
     headers,
-    caller: callerOf(message.socket),
+    caller: identifyCaller(message.socket),
     body,
     closed: () => {
-      closed ??= signalOfClose(response);
+      closed ??= closeSignal(response);
       return closed;
     },
   };
@@ -66,7 +66,7 @@ export function apiRequest(
 /** Reading a certificate is slow, and a connection carries many requests. */
 const callers = new WeakMap<Socket, Caller>();
 
-export function callerOf(socket: Socket): Caller {
+export function identifyCaller(socket: Socket): Caller {
   if (socket.remoteAddress === undefined) return { kind: "local" };
   const known = callers.get(socket);
   if (known) return known;
@@ -78,10 +78,10 @@ export function callerOf(socket: Socket): Caller {
 }
 
 /** All reads share one id: they change nothing, so they need not be told apart. */
-const idOfReads = "read";
+const readRequestId = "read";
 
 /** Aborts if the client leaves before the whole answer was sent. */
-function signalOfClose(response: ServerResponse): AbortSignal {
+function closeSignal(response: ServerResponse): AbortSignal {
   const controller = new AbortController();
   const onClose = (): void => {
     if (!response.writableFinished) controller.abort(new Error("the client has gone"));
@@ -94,9 +94,9 @@ function signalOfClose(response: ServerResponse): AbortSignal {
 export const noBody = new Uint8Array(0);
 
 /**
- * Resolves with the whole body. Rejects with BodyTooLarge or BodyTooLate, or when the client goes away before its end.
+ * Resolves with the whole body. Rejects with BodyTooLarge or BodyTimeout, or when the client goes away before its end.
  */
-export function bodyOf(message: IncomingMessage, limitMs: number): Promise<Uint8Array> | Uint8Array {
+export function receiveBody(message: IncomingMessage, limitMs: number): Promise<Uint8Array> | Uint8Array {
   const { headers } = message;
   const declared = Number(headers["content-length"] ?? 0);
   if (declared > requestBytesMax) return Promise.reject(new BodyTooLarge());
@@ -105,7 +105,7 @@ export function bodyOf(message: IncomingMessage, limitMs: number): Promise<Uint8
 }
 
 /** The body as a stream, of any size. The rest that is not read is dropped once the answer was sent. */
-export async function* uploadOf(message: IncomingMessage): AsyncGenerator<Uint8Array, void, void> {
+export async function* uploadStream(message: IncomingMessage): AsyncGenerator<Uint8Array, void, void> {
   try {
     // The plain iterator would also close the connection, and so lose the answer.
     for await (const chunk of message.iterator({ destroyOnReturn: false })) yield chunk as Buffer;
@@ -117,7 +117,7 @@ export async function* uploadOf(message: IncomingMessage): AsyncGenerator<Uint8A
 /** Uses events, because an iterator takes twice as long as the work itself. */
 function readBody(message: IncomingMessage, limitMs: number): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new BodyTooLate(limitMs)), limitMs);
+    const timer = setTimeout(() => reject(new BodyTimeout(limitMs)), limitMs);
     message.once("close", () => clearTimeout(timer));
     const chunks: Buffer[] = [];
     let bytesTotal = 0;

@@ -15,7 +15,7 @@ export async function respond(
   headers: Readonly<Record<string, string>>,
 ): Promise<void> {
   const { status, body } = answer;
-  const all = joined(headers, answer.headers);
+  const all = mergeHeaders(headers, answer.headers);
   switch (body.kind) {
     case "bytes":
       return sendWhole(response, status, all, body.bytes);
@@ -33,11 +33,11 @@ export async function respond(
 type Headers = readonly string[];
 
 /** The last header object, as a list. Most answers share one. */
-let shared: { readonly headers: object; readonly list: Headers } = { headers: {}, list: [] };
+let cachedHeaders: { readonly headers: object; readonly list: Headers } = { headers: {}, list: [] };
 
-function joined(headers: Readonly<Record<string, string>>, own: Readonly<Record<string, string>>): Headers {
-  if (shared.headers !== headers) shared = { headers, list: Object.entries(headers).flat() };
-  const list = [...shared.list];
+function mergeHeaders(headers: Readonly<Record<string, string>>, own: Readonly<Record<string, string>>): Headers {
+  if (cachedHeaders.headers !== headers) cachedHeaders = { headers, list: Object.entries(headers).flat() };
+  const list = [...cachedHeaders.list];
   for (const name of Object.keys(own)) list.push(name, own[name] ?? "");
   return list;
 }

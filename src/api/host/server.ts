@@ -13,25 +13,25 @@ import {
   type ForwardedRequest,
   type NotLeading,
 } from "../index.js";
-import { connectionTo, type EngineAddress, engineHttp, nameOf } from "./engine.js";
+import { connectionTo, type EngineAddress, engineDisplayName, engineHttp } from "./engine.js";
 import { answerFromHandler } from "./handler.js";
 import { systemInterfaces } from "./interfaces.js";
 import { type ListenAddress, listenOn, type TlsFiles } from "./listen.js";
 import { passThrough } from "./pass.js";
 import {
   apiRequest,
+  BodyTimeout,
   BodyTooLarge,
-  BodyTooLate,
-  bodyMs,
-  bodyOf,
-  callerOf,
+  bodyTimeoutMs,
+  identifyCaller,
   noBody,
+  parseTarget,
+  receiveBody,
   type Target,
-  targetOf,
-  uploadOf,
+  uploadStream,
 } from "./request.js";
 import { respond } from "./respond.js";
-import { passUpgrade, refusal } from "./upgrade.js";
+import { proxyUpgrade, rawErrorResponse } from "./upgrade.js";
 
 /** Go's limit for request line and headers. Some clients repeat a whole service spec there. */
 const headerBytesMax = 1 << 20;
@@ -39,7 +39,7 @@ const connectionsMax = 10_000;
 /** Clients keep connections open for their next call. A request's head must also come within this time. */
 const idleMs = 10 * 60_000;
 /** Time between two checks for connections that have timed out. */
-const looksMs = 30_000;
+const timeoutCheckMs = 30_000;
 
 export interface ApiServerOptions extends ApiOptions {
   readonly listen: readonly ListenAddress[];
@@ -67,11 +67,11 @@ export interface ApiServer {
 export function createApiServer(options: ApiServerOptions, modules: ApiServerModules): ApiServer {
   const engine = engineHttp(modules.engine);
   const api = new Api(options, { ...modules, engine, interfaces: modules.interfaces ?? systemInterfaces });
-  const { waits = { idleMs, bodyMs } } = options;
-  const front = new Front({ engine: modules.engine, waits }, { api, ...modules });
+  const { waits = { idleMs, bodyMs: bodyTimeoutMs } } = options;
+  const dispatcher = new RequestDispatcher({ engine: modules.engine, waits }, { api, ...modules });
   const servers: Server[] = [];
   const serverFor = (tls: TlsFiles | undefined): Server => {
-    const server = front.serverFor(tls);
+    const server = dispatcher.serverFor(tls);
     servers.push(server);
     return server;
   };
@@ -102,9 +102,9 @@ function closeServer(server: Server): Promise<void> {
   });
 }
 
-class Front {
+class RequestDispatcher {
   readonly #engine: EngineAddress;
-  readonly #waits: NonNullable<ApiServerOptions["waits"]>;
+  readonly #timeouts: NonNullable<ApiServerOptions["waits"]>;
   readonly #api: Api;
   readonly #log: Log;
   readonly #newId: () => string;
@@ -116,7 +116,7 @@ class Front {
     modules: { readonly api: Api; readonly log: Log; readonly newId: () => string; readonly opened?: Promise<void> },
   ) {
     this.#engine = options.engine;
-    this.#waits = options.waits;
+    this.#timeouts = options.waits;
     this.#api = modules.api;
     this.#log = modules.log;
     this.#newId = modules.newId;
@@ -128,11 +128,11 @@ class Front {
   serverFor(tls: TlsFiles | undefined): Server {
     const options: ServerOptions = {
       maxHeaderSize: headerBytesMax,
-      keepAliveTimeout: this.#waits.idleMs,
-      headersTimeout: this.#waits.idleMs,
+      keepAliveTimeout: this.#timeouts.idleMs,
+      headersTimeout: this.#timeouts.idleMs,
       // A request to the engine may take any time.
       requestTimeout: 0,
-      connectionsCheckingInterval: Math.min(looksMs, this.#waits.idleMs),
+      connectionsCheckingInterval: Math.min(timeoutCheckMs, this.#timeouts.idleMs),
     };
     const server = tls
       ? createTlsServer({ ...options, ...tls, requestCert: true, rejectUnauthorized: true, minVersion: "TLSv1.2" })
@@ -158,39 +158,39 @@ class Front {
 
   async #serve(message: IncomingMessage, response: ServerResponse): Promise<void> {
     if (this.#opened) await this.#opened;
-    const target = targetOf(message);
+    const target = parseTarget(message);
     const destination = this.#api.destination(message.method ?? "GET", target.path);
     const route = destination?.route;
     if (destination && route?.where === "engine" && message.method !== "OPTIONS") {
-      this.#api.logPassed(destination, callerOf(message.socket));
-      return this.#pass(message, response, target);
+      this.#api.logPassed(destination, identifyCaller(message.socket));
+      return this.#proxyToEngine(message, response, target);
     }
-    if (route?.where === "here" && route.upload) return this.#take(message, response, target);
+    if (route?.where === "here" && route.upload) return this.#handleApiRequest(message, response, target);
     let body: Uint8Array;
     try {
-      body = await bodyOf(message, this.#waits.bodyMs);
+      body = await receiveBody(message, this.#timeouts.bodyMs);
     } catch (error) {
       return refuseBody(response, error);
     }
     const request = apiRequest(this.#newId, message, response, target, body);
     const answer = await this.#api.handle(request);
-    if ("passOn" in answer) {
-      return this.#pass(message, response, { ...target, query: answer.query ?? target.query }, body);
+    if ("passToEngine" in answer) {
+      return this.#proxyToEngine(message, response, { ...target, query: answer.query ?? target.query }, body);
     }
     await respond(response, answer, route ? this.#api.headers() : {});
   }
 
-  async #take(message: IncomingMessage, response: ServerResponse, target: Target): Promise<void> {
+  async #handleApiRequest(message: IncomingMessage, response: ServerResponse, target: Target): Promise<void> {
     const request = apiRequest(this.#newId, message, response, target, noBody);
     // The body may take long, but must not stop for this time.
-    message.setTimeout(this.#waits.bodyMs, () => message.destroy());
-    const answer = await this.#api.handle({ ...request, upload: uploadOf(message) });
+    message.setTimeout(this.#timeouts.bodyMs, () => message.destroy());
+    const answer = await this.#api.handle({ ...request, upload: uploadStream(message) });
     // Some clients read the answer only after sending everything.
     message.resume();
-    if (!("passOn" in answer)) await respond(response, answer, this.#api.headers());
+    if (!("passToEngine" in answer)) await respond(response, answer, this.#api.headers());
   }
 
-  #pass(message: IncomingMessage, response: ServerResponse, target: Target, body?: Uint8Array): Promise<void> {
+  #proxyToEngine(message: IncomingMessage, response: ServerResponse, target: Target, body?: Uint8Array): Promise<void> {
     const connection = connectionTo(this.#engine);
     const path = this.#api.enginePath(target.path);
     if (connection === undefined) {
@@ -198,8 +198,8 @@ class Front {
     }
     return passThrough(message, response, {
       connection,
-      engine: nameOf(this.#engine),
-      url: urlOf(path, target.query),
+      engine: engineDisplayName(this.#engine),
+      url: engineUrl(path, target.query),
       registryAuth: this.#api.engineAuth(target.path),
       rewrite: this.#api.engineRewrite(message.method ?? "GET", target.path),
       ...(body && { body }),
@@ -211,17 +211,17 @@ class Front {
       socket.on("error", () => socket.destroy());
       return void this.#opened.then(() => this.#onUpgrade(message, socket, head));
     }
-    const target = targetOf(message);
+    const target = parseTarget(message);
     const destination = this.#api.destination(message.method ?? "GET", target.path);
     const connection = connectionTo(this.#engine);
     if (destination?.route.where !== "engine") return this.#serveWithoutUpgrade(message, socket);
-    this.#api.logPassed(destination, callerOf(message.socket));
+    this.#api.logPassed(destination, identifyCaller(message.socket));
     if (connection === undefined) {
-      socket.end(refusal("the embedded engine has no terminals", "501 Not Implemented"));
+      socket.end(rawErrorResponse("the embedded engine has no terminals", "501 Not Implemented"));
       return;
     }
-    const url = urlOf(this.#api.enginePath(target.path), target.query);
-    passUpgrade(message, socket, head, { connection, engine: nameOf(this.#engine), url });
+    const url = engineUrl(this.#api.enginePath(target.path), target.query);
+    proxyUpgrade(message, socket, head, { connection, engine: engineDisplayName(this.#engine), url });
   }
 
   /** curl offers HTTP/2 with every request. The answer ignores the offer, and the connection ends. */
@@ -235,7 +235,7 @@ class Front {
   }
 }
 
-function urlOf(path: string, query: string): string {
+function engineUrl(path: string, query: string): string {
   return query === "" ? path : `${path}?${query}`;
 }
 
@@ -243,7 +243,7 @@ const closing = { Connection: "close" } as const;
 
 function refuseBody(response: ServerResponse, error: unknown): Promise<void> {
   if (error instanceof BodyTooLarge) return respond(response, errorResponse(413, error.message), closing);
-  if (error instanceof BodyTooLate) return respond(response, errorResponse(408, error.message), closing);
+  if (error instanceof BodyTimeout) return respond(response, errorResponse(408, error.message), closing);
   response.destroy();
   return Promise.resolve();
 }

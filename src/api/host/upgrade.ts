@@ -6,28 +6,33 @@ import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Connection } from "../../engine/docker/index.js";
 import { errorResponse } from "../index.js";
-import { engineGone } from "./engine.js";
+import { engineUnavailableError } from "./engine.js";
 
-export interface UpgradePassage {
+export interface UpgradeProxyRequest {
   readonly connection: Connection;
   readonly engine: string;
   readonly url: string;
 }
 
 /** `head`: the bytes after the request's headers. They are its body, or the first raw bytes. */
-export function passUpgrade(message: IncomingMessage, client: Duplex, head: Buffer, passage: UpgradePassage): void {
-  const engine = connectTo(passage.connection);
-  let isThrough = false;
+export function proxyUpgrade(
+  message: IncomingMessage,
+  client: Duplex,
+  head: Buffer,
+  proxyRequest: UpgradeProxyRequest,
+): void {
+  const engine = connectTo(proxyRequest.connection);
+  let isConnected = false;
   engine.once("connect", () => {
-    isThrough = true;
-    engine.write(requestHead(message, passage.url));
+    isConnected = true;
+    engine.write(requestHead(message, proxyRequest.url));
     if (head.length > 0) engine.write(head);
     client.pipe(engine);
     engine.pipe(client);
   });
   engine.on("error", (error) => {
-    if (isThrough) client.destroy();
-    else client.end(refusal(engineGone(passage.engine, error).message));
+    if (isConnected) client.destroy();
+    else client.end(rawErrorResponse(engineUnavailableError(proxyRequest.engine, error).message));
   });
   client.on("error", () => engine.destroy());
   client.on("close", () => engine.destroy());
@@ -48,7 +53,7 @@ function requestHead(message: IncomingMessage, url: string): string {
 }
 
 /** The connection is raw by now, so the answer is written without Node's server. */
-export function refusal(text: string, status = "503 Service Unavailable"): string {
+export function rawErrorResponse(text: string, status = "503 Service Unavailable"): string {
   const { body } = errorResponse(503, text);
   const json = body.kind === "bytes" ? Buffer.from(body.bytes).toString() : "";
   return `HTTP/1.1 ${status}\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(json)}\r\nConnection: close\r\n\r\n${json}`;

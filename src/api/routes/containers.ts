@@ -1,7 +1,7 @@
 // Filters the engine's containers by whether they are tasks, and by the swarm's networks. The engine cannot, because it
 // is in no swarm.
 
-import { type Answer, type Call, passOn } from "../call.js";
+import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { fetchText } from "../collect.js";
 import { engineNetworkFilter, withSwarmNetworks } from "../container-networks.js";
 import { taskLabel } from "../engine-networks.js";
@@ -14,9 +14,9 @@ export const containerRoutes: readonly Route[] = [here("GET", "/containers/json"
 
 type Filters = ReturnType<typeof readFilters>;
 
-async function list(call: Call): Promise<Answer> {
+async function list(call: Call): Promise<HandlerResult> {
   const asked = call.query.get("filters");
-  if (!asked.includes("is-task") && !asked.includes('"network"')) return passOn;
+  if (!asked.includes("is-task") && !asked.includes('"network"')) return passToEngine;
   const given = readFilters(asked);
   const { network } = given;
   const filters: Filters = network
@@ -24,17 +24,20 @@ async function list(call: Call): Promise<Answer> {
     : given;
   const { "is-task": words = [], ...others } = filters;
   const [word, ...more] = words;
-  const byEngine = { passOn: true, query: queryWith(call, filters) } as const;
+  const byEngine = { passToEngine: true, query: queryWith(call, filters) } as const;
   // The engine refuses values that are not a single clear word.
   if (more.length > 0) return byEngine;
   if (word === "true" || word === "1") {
-    return { passOn: true, query: queryWith(call, { ...others, label: [...(others["label"] ?? []), taskLabel] }) };
+    return {
+      passToEngine: true,
+      query: queryWith(call, { ...others, label: [...(others["label"] ?? []), taskLabel] }),
+    };
   }
   return word === "false" || word === "0" ? withoutTasks(call, others) : byEngine;
 }
 
 /** The engine has no filter that leaves out a label. So its list is filtered here. */
-async function withoutTasks(call: Call, filters: Filters): Promise<Answer> {
+async function withoutTasks(call: Call, filters: Filters): Promise<HandlerResult> {
   const { request, query, shared } = call;
   const limit = Number(query.get("limit") || 0);
   const path = enginePath(request.path, shared.probe.facts.apiVersion);

@@ -30,17 +30,17 @@ function create(call: LeaderCall): ApiResponse {
   const [service = "", ...slot] = call.id.split(".");
   const { id: serviceId, name } = findService(control.view, service);
   const claimedName = printable(query.get("by"));
-  const asker = { ...callerFields(request.caller, call.shared), ...(claimedName && { claimedName }) };
-  const { id, taskId } = execsOf(call).create({ serviceId, slot: slot.join("."), command, asker });
+  const requester = { ...callerFields(request.caller, call.shared), ...(claimedName && { claimedName }) };
+  const { id, taskId } = requireExecs(call).create({ serviceId, slot: slot.join("."), command, asker: requester });
   return { ...jsonText(JSON.stringify({ ID: id, TaskID: taskId }), 201), logFields: [{ id: serviceId, name }] };
 }
 
 async function start(call: LeaderCall): Promise<ApiResponse> {
-  const output = await execsOf(call).get(call.id).start(call.request.closed());
+  const output = await requireExecs(call).get(call.id).start(call.request.closed());
   return {
     status: 200,
     headers: { "Content-Type": "application/octet-stream" },
-    body: { kind: "stream", stream: framed(output) },
+    body: { kind: "stream", stream: toFrames(output) },
   };
 }
 
@@ -48,26 +48,26 @@ async function input(call: LeaderCall): Promise<ApiResponse> {
   const { id, query, request } = call;
   const offset = decodeOffset(query);
   return jsonText(
-    JSON.stringify({ Offset: await execsOf(call).get(id).write(offset, request.body, request.closed()) }),
+    JSON.stringify({ Offset: await requireExecs(call).get(id).write(offset, request.body, request.closed()) }),
   );
 }
 
 function close(call: LeaderCall): ApiResponse {
-  execsOf(call).get(call.id).endInput();
+  requireExecs(call).get(call.id).endInput();
   return done();
 }
 
 function resize(call: LeaderCall): ApiResponse {
   const size = decodeSize(call.query);
-  execsOf(call).get(call.id).resize(size);
+  requireExecs(call).get(call.id).resize(size);
   return done();
 }
 
-function execsOf({ shared }: LeaderCall): Execs {
+function requireExecs({ shared }: LeaderCall): Execs {
   return whileLeading(shared.modules.node.execs());
 }
 
-async function* framed(output: AsyncIterable<ExecOutput>): AsyncGenerator<Uint8Array, void, void> {
+async function* toFrames(output: AsyncIterable<ExecOutput>): AsyncGenerator<Uint8Array, void, void> {
   try {
     for await (const { $case, value } of output)
       yield frameOf(frameKinds[$case], $case === "exitCode" ? bytesOf(String(value)) : value);

@@ -58,7 +58,7 @@ async function plan(call: LeaderCall): Promise<ApiResponse> {
   const { clock } = call.shared.modules;
   const insight = await call.shared.modules.insight();
   const nowMs = clock.now();
-  const planned = await insight.plan(call.control, wishOf(call, nowMs), nowMs);
+  const planned = await insight.plan(call.control, decodeServiceChange(call, nowMs), nowMs);
   const answer: Plan = { ...planned.plan, Changes: changes(planned.before, planned.after) };
   return jsonText(toJson(answer));
 }
@@ -74,7 +74,7 @@ async function planNode({ control, id, shared }: LeaderCall, spec: NodeSpec): Pr
   return jsonText(JSON.stringify(await insight.planNode(control, { node: id, spec }, clock.now())));
 }
 
-function wishOf({ control, request, version }: LeaderCall, nowMs: number): ServiceWish {
+function decodeServiceChange({ control, request, version }: LeaderCall, nowMs: number): ServiceWish {
   const body = readBody(request, "PlanRequest");
   const service = body.text("Service");
   const rollback = body.flag("Rollback");

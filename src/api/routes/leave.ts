@@ -3,11 +3,11 @@
 import type { Node as NodeJson } from "../../docker/index.js";
 import type { Call } from "../call.js";
 import { type ApiResponse, done } from "../http.js";
-import { leaveLocked, type ManagerCounts, managerLeaves, notPartOfSwarm, unavailable } from "../texts.js";
+import { leaveLocked, type ManagerCounts, managerLeaveError, notPartOfSwarm, unavailable } from "../texts.js";
 import { readFromLeader } from "../to-leader.js";
 
 /** The leader has this long to say how many managers there are. */
-const countMs = 1_000;
+const countTimeoutMs = 1_000;
 
 export async function leaveSwarm(call: Call): Promise<ApiResponse> {
   const { node } = call.shared.modules;
@@ -16,7 +16,7 @@ export async function leaveSwarm(call: Call): Promise<ApiResponse> {
   if (state.local === "inactive") throw unavailable(notPartOfSwarm);
   if (state.local === "locked" && !force) throw unavailable(leaveLocked);
   if (state.local === "active" && state.manager !== "no" && !force) {
-    throw unavailable(managerLeaves(await countManagers(call)));
+    throw unavailable(managerLeaveError(await countManagers(call)));
   }
   await node.leave(force);
   return done();
@@ -28,17 +28,17 @@ async function countManagers(call: Call): Promise<ManagerCounts | undefined> {
   const control = node.control();
   if (control !== undefined) {
     const managers = [...control.managerStatuses.all().values()];
-    return counted(managers.map(({ reachability }) => reachability === "reachable"));
+    return toManagerCounts(managers.map(({ reachability }) => reachability === "reachable"));
   }
-  const nodes = (await readFromLeader<readonly NodeJson[]>(call, "/nodes", countMs)) ?? [];
+  const nodes = (await readFromLeader<readonly NodeJson[]>(call, "/nodes", countTimeoutMs)) ?? [];
   return (
-    counted(nodes.flatMap(({ ManagerStatus: own }) => (own ? [own.Reachability === "reachable"] : []))) ??
-    counted(node.quorum()?.managers.map(({ reachable }) => reachable) ?? [])
+    toManagerCounts(nodes.flatMap(({ ManagerStatus: own }) => (own ? [own.Reachability === "reachable"] : []))) ??
+    toManagerCounts(node.quorum()?.managers.map(({ reachable }) => reachable) ?? [])
   );
 }
 
 /** `reachable` has one entry per manager. */
-function counted(reachable: readonly boolean[]): ManagerCounts | undefined {
+function toManagerCounts(reachable: readonly boolean[]): ManagerCounts | undefined {
   if (reachable.length === 0) return undefined;
   return { reachable: reachable.filter(Boolean).length, total: reachable.length };
 }

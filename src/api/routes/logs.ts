@@ -5,7 +5,7 @@ import { findService, findTask, revisionId, specOf } from "../../manager/control
 import type { LogPart, LogSelector } from "../../model/index.js";
 import { type LeaderCall } from "../call.js";
 import { decodeLogQuery } from "../decode/log-query.js";
-import { encodeLogLine, encodeTrouble, type LogFormat } from "../encode/log-lines.js";
+import { encodeErrorFrame, encodeLogLine, type LogFormat } from "../encode/log-lines.js";
 import type { ApiResponse } from "../http.js";
 import { atLeader, type Route } from "../route.js";
 import { whileLeading } from "../to-leader.js";
@@ -28,7 +28,7 @@ export const logRoutes: readonly Route[] = [
  * Says whether the stream has frames, which its content type does not always show. Code that adds lines must know it.
  */
 const framedHeader = "Skep-Log-Framed";
-const brokenOff = "the connection to the leader was lost: request the logs again to get newer lines";
+const interruptedText = "the connection to the leader was lost: request the logs again to get newer lines";
 
 function logRoute(object: "service" | "task", handle: (call: LeaderCall) => ApiResponse): Route {
   return { ...atLeader("GET", `/${object}s/{id}/logs`, ["read", object, "logs"], handle), finish: endingWithError };
@@ -43,14 +43,14 @@ function endingWithError(answer: ApiResponse): ApiResponse {
     ([name, value]) => name.toLowerCase() === framedHeader.toLowerCase() && value === "true",
   );
   const format = { framed: isFramed, timestamps: false, details: false };
-  async function* whole(): AsyncGenerator<Uint8Array, void, void> {
+  async function* wholeFrames(): AsyncGenerator<Uint8Array, void, void> {
     try {
       yield* stream;
     } catch {
-      yield encodeTrouble(`rpc error: code = Unavailable desc = ${brokenOff}`, format);
+      yield encodeErrorFrame(`rpc error: code = Unavailable desc = ${interruptedText}`, format);
     }
   }
-  return { ...answer, body: { kind: "stream", stream: whole() } };
+  return { ...answer, body: { kind: "stream", stream: wholeFrames() } };
 }
 
 /** Up to 1.41, streams with frames had the raw content type, too. */
@@ -58,9 +58,9 @@ const framesSince = "1.42";
 
 function logs({ request, query, shared, version }: LeaderCall, selector: LogSelector, isTty: boolean): ApiResponse {
   const { read, timestamps, details } = decodeLogQuery(query);
-  const broker = whileLeading(shared.modules.node.logs());
+  const logBroker = whileLeading(shared.modules.node.logs());
   const format = { framed: !isTty, timestamps, details };
-  const parts = broker.subscribe(selector, read, request.closed());
+  const parts = logBroker.subscribe(selector, read, request.closed());
   const kind = format.framed && !isBelow(version, framesSince) ? "multiplexed" : "raw";
   const encoder = { format, now: () => new Date(shared.modules.clock.now()), hasStderr: read.stderr };
   return {
@@ -79,7 +79,7 @@ interface Encoder {
 async function* encoded(parts: AsyncIterable<LogPart>, encoder: Encoder): AsyncGenerator<Uint8Array, void, void> {
   for await (const part of parts) {
     if (part.kind === "lines") yield Buffer.concat([...encodedLines(part, encoder)]);
-    else yield encodeTrouble(`rpc error: code = Unknown desc = ${part.text}`, encoder.format);
+    else yield encodeErrorFrame(`rpc error: code = Unknown desc = ${part.text}`, encoder.format);
   }
 }
 

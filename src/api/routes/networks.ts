@@ -4,16 +4,16 @@
 import { SwarmError } from "../../base/index.js";
 import { decodeNetwork, isBelow, type Network, toJson } from "../../docker/index.js";
 import { nodeLocalLabel } from "../../model/index.js";
-import { untilDeparturesKnown } from "../attach/departures.js";
-import { type Answer, type Call, passOn } from "../call.js";
+import { waitForDetachReports } from "../attach/departures.js";
+import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { collect } from "../collect.js";
 import { readBody } from "../decode/body.js";
 import { Query } from "../decode/query.js";
 import {
   asSwarmNetwork,
-  bridgeOf,
   engineNetwork,
   engineNetworks,
+  findBridge,
   namedBridge,
   type PruneReport,
   pruneEngine,
@@ -23,7 +23,7 @@ import { Filters, readFilters } from "../filters.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { createUnlessGlobal, mayBeLegacyPlugin, refuseLegacyPlugin } from "../legacy-plugins.js";
 import { swarmNameOf } from "../local-networks.js";
-import { isAskedFor, networkFilterKeys } from "../network-filters.js";
+import { matchesNetworkFilters, networkFilterKeys } from "../network-filters.js";
 import { delegating, here, type LeaderRoute, type Route } from "../route.js";
 import { overlayLabel, swarmIdOf } from "../swarm-ids.js";
 import { swarmNetwork } from "../swarm-network.js";
@@ -40,7 +40,7 @@ export const networkRoutes: readonly Route[] = [
 ];
 
 /** The swarm's networks come first, as in Docker. */
-async function list(call: Call): Promise<Answer> {
+async function list(call: Call): Promise<HandlerResult> {
   const filters = Filters.parse(call.query.get("filters"), networkFilterKeys);
   const engines = await engineNetworks(call, call.request.query).catch((error: unknown) => {
     // On a manager the swarm's networks are shown even if the engine does not answer.
@@ -48,7 +48,7 @@ async function list(call: Call): Promise<Answer> {
     throw error;
   });
   if ("refusal" in engines) return engines.refusal;
-  const swarms = (await listAtLeader(call)) ?? (await swarmNetworksHere(call, filters));
+  const swarms = (await listAtLeader(call)) ?? (await localSwarmNetworks(call, filters));
   const own = engines.found.filter((network) => swarmIdOf(network) === undefined);
   return jsonText(toJson([...swarms, ...own]));
 }
@@ -57,7 +57,7 @@ async function list(call: Call): Promise<Answer> {
 async function listAtLeader(call: Call): Promise<readonly Network[] | undefined> {
   if (!isManager(call)) return undefined;
   try {
-    const { status, body } = await askLeader(call, swarmNetworks.list, { query: call.request.query });
+    const { status, body } = await requestLeader(call, swarmNetworks.list, { query: call.request.query });
     // A leader of an older release does not know this path.
     return status === 200 ? (JSON.parse(await collect(body)) as readonly Network[]) : [];
   } catch (error) {
@@ -67,25 +67,25 @@ async function listAtLeader(call: Call): Promise<readonly Network[] | undefined>
 }
 
 /** The swarm's networks that this node's engine has. */
-async function swarmNetworksHere(call: Call, filters: Filters): Promise<readonly Network[]> {
+async function localSwarmNetworks(call: Call, filters: Filters): Promise<readonly Network[]> {
   const all = await engineNetworks(call, "");
   if ("refusal" in all) return [];
   return all.found
     .filter((network) => swarmIdOf(network) !== undefined)
     .map(asSwarmNetwork)
     .filter(({ Id: id, Name: name, Driver: driver, Labels: labels }) =>
-      isAskedFor({ id, name, driver, labels: labels ?? {}, isUsed: () => true }, filters),
+      matchesNetworkFilters({ id, name, driver, labels: labels ?? {}, isUsed: () => true }, filters),
     );
 }
 
-async function inspect(call: Call): Promise<Answer> {
+async function inspect(call: Call): Promise<HandlerResult> {
   const scope = call.query.get("scope");
   const isVerbose = call.query.flag("verbose");
   if (scope === "swarm") {
     return inspectAtLeader(call, (await swarmNameOf(call.shared, call.id)) ?? call.id, isVerbose);
   }
   const { id, bridge } = await findOwner(call);
-  if (id === undefined) return passOn;
+  if (id === undefined) return passToEngine;
   if (scope !== "") throw notFound(call.id);
   return isManager(call) || bridge === undefined
     ? inspectAtLeader(call, id, isVerbose)
@@ -97,11 +97,11 @@ async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Prom
   const state = call.shared.modules.node.state();
   const nodeId = "nodeId" in state ? state.nodeId : "";
   const query = `node=${nodeId}&verbose=${isVerbose}&status=${!isBelow(call.version, "1.52")}`;
-  const answer = await askLeader(call, swarmNetworks.inspect, { id, query });
+  const answer = await requestLeader(call, swarmNetworks.inspect, { id, query });
   if (answer.status !== 200) return answer;
   const network = JSON.parse(withEmptyVips(await collect(answer.body))) as Network;
   const label = network.Driver === "overlay" ? overlayLabel : nodeLocalLabel;
-  const bridge = await bridgeOf(call, network.Id, label).catch(() => undefined);
+  const bridge = await findBridge(call, network.Id, label).catch(() => undefined);
   // The node's own endpoint ends a moment after its last container. Compose would keep a network that lists it.
   const isUsed = network.Ingress || Object.keys(bridge?.Containers ?? {}).length > 0;
   const all = (bridge || network.Containers) && { ...bridge?.Containers, ...(isUsed && network.Containers) };
@@ -116,14 +116,14 @@ function withEmptyVips(text: string): string {
   return text.replaceAll('"VIP":"<nil>"', '"VIP":""');
 }
 
-async function create(call: Call): Promise<Answer> {
+async function create(call: Call): Promise<HandlerResult> {
   const { name, driver, scope, spec, configOnly } = decodeNetwork(readBody(call.request, "CreateRequest"));
   const isOverlay = driver === "overlay";
   if (configOnly || (!isOverlay && scope !== "swarm" && !spec.ingress)) {
     // The engine does not know all networks of the swarm.
-    if (swarmNetwork(call, name)?.name === name) throw nameTaken(name);
+    if (swarmNetwork(call, name)?.name === name) throw nameConflictError(name);
     const mayBeGlobal = !configOnly && isInSwarm(call) && (await mayBeLegacyPlugin(call, driver));
-    return mayBeGlobal ? createUnlessGlobal(call, driver) : passOn;
+    return mayBeGlobal ? createUnlessGlobal(call, driver) : passToEngine;
   }
   if (isOverlay && scope === "local") {
     throw new SwarmError("PermissionDenied", "cannot downgrade network scope for overlay networks");
@@ -133,21 +133,21 @@ async function create(call: Call): Promise<Answer> {
   await refuseLegacyPlugin(call, driver);
   const taken = await engineNetwork(call, name).catch(() => undefined);
   if (taken && "found" in taken && taken.found.Name === name && swarmIdOf(taken.found) === undefined) {
-    throw nameTaken(name);
+    throw nameConflictError(name);
   }
-  const answer = await askLeader(call, swarmNetworks.create);
+  const answer = await requestLeader(call, swarmNetworks.create);
   if (answer.status !== 404) return answer;
   throw new SwarmError("Unimplemented", "the leader's Skep is too old for overlay networks: upgrade all managers");
 }
 
-async function remove(call: Call): Promise<Answer> {
+async function remove(call: Call): Promise<HandlerResult> {
   const { id, bridge } = await findOwner(call);
   // The network remained when the node left its swarm.
   if (bridge && !isInSwarm(call)) return relayToEngine(call, "DELETE", `/networks/${bridge.Id}`);
-  if (id === undefined) return passOn;
-  const here = await bridgeOf(call, id).catch(() => undefined);
-  if (here) await untilDeparturesKnown(call, here);
-  return askLeader(call, swarmNetworks.remove, { id });
+  if (id === undefined) return passToEngine;
+  const here = await findBridge(call, id).catch(() => undefined);
+  if (here) await waitForDetachReports(call, here);
+  return requestLeader(call, swarmNetworks.remove, { id });
 }
 
 interface Owner {
@@ -175,12 +175,12 @@ async function findOwner(call: Call): Promise<Owner> {
 }
 
 /** Removes the swarm's unused networks, then the engine's. */
-async function prune(call: Call): Promise<Answer> {
+async function prune(call: Call): Promise<HandlerResult> {
   const { query } = call.request;
   const filters = readFilters(call.query.get("filters") || "{}");
   const names: string[] = [];
   if (isManager(call)) {
-    const { status, body } = await askLeader(call, swarmNetworks.prune, { query });
+    const { status, body } = await requestLeader(call, swarmNetworks.prune, { query });
     if (status === 200) names.push(...prunedIn(await collect(body)));
   }
   // Keeps bridges of overlay networks, even without containers. Several values of `label!` exclude a network only if it
@@ -212,14 +212,14 @@ function isManager({ shared }: Call): boolean {
   return state.local === "active" && state.manager !== "no";
 }
 
-async function askLeader(call: Call, route: LeaderRoute, { id = "", query = "" } = {}): Promise<ApiResponse> {
+async function requestLeader(call: Call, route: LeaderRoute, { id = "", query = "" } = {}): Promise<ApiResponse> {
   const request = { ...call.request, path: route.path.replace("{id}", encodeURIComponent(id)), query };
   const answer = await callLeader({ ...call, id, query: new Query(query), request }, route);
-  if ("passOn" in answer) throw new SwarmError("Internal", "the leader does not forward requests to its engine");
+  if ("passToEngine" in answer) throw new SwarmError("Internal", "the leader does not forward requests to its engine");
   return answer;
 }
 
-function nameTaken(name: string): SwarmError {
+function nameConflictError(name: string): SwarmError {
   return new SwarmError("AlreadyExists", `network with name ${name} already exists`);
 }
 

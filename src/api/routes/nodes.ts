@@ -24,7 +24,7 @@ export const nodeRoutes: readonly Route[] = [
 
 function list({ control, query, shared }: LeaderCall): ApiResponse {
   const filters = Filters.parse(query.get("filters"), filterKeys);
-  refuseUnknownWords(filters);
+  validateFilterValues(filters);
   const managers = control.managerStatuses.all();
   const nodes = [...control.view.table("node").all()].filter((node) => matches(node, filters));
   return listResponse(nodes, (node) => shared.rows.node(node, managers.get(node.id)));
@@ -47,7 +47,7 @@ async function remove({ control, id, query, request }: LeaderCall): Promise<ApiR
 }
 
 /** Docker answers 500 here, and clients' tests compare the text. */
-function refuseUnknownWords(filters: Filters): void {
+function validateFilterValues(filters: Filters): void {
   for (const role of filters.get("role") ?? []) {
     if (!Object.hasOwn(roleWords, role)) throw new SwarmError("Unknown", `Invalid role filter: '${printable(role)}'`);
   }

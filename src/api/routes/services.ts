@@ -46,10 +46,10 @@ function list({ control, query, shared, version }: LeaderCall): ApiResponse {
 async function create({ control, request, version }: LeaderCall): Promise<ApiResponse> {
   const spec = withoutCleared(specOfRequest(request, version));
   const id = await control.services.create(request.id, spec);
-  return jsonText(JSON.stringify({ ID: id, Warnings: warningsOf(spec) }), 201);
+  return jsonText(JSON.stringify({ ID: id, Warnings: collectWarnings(spec) }), 201);
 }
 
-function warningsOf(spec: ServiceSpec): readonly string[] | null {
+function collectWarnings(spec: ServiceSpec): readonly string[] | null {
   const warnings = [attemptsWarning(spec), ...specWarnings(spec)].filter((warning) => warning !== undefined);
   return warnings.length === 0 ? null : warnings;
 }
@@ -77,7 +77,7 @@ async function update({ control, id, query, request, version, shared }: LeaderCa
   const spec = keepService(asked, stored, version);
   const options = updateOptions(query, shared.modules.clock.now());
   await control.services.update(request.id, id, query.version("service"), spec, options);
-  return jsonText(JSON.stringify({ Warnings: warningsOf(spec) }));
+  return jsonText(JSON.stringify({ Warnings: collectWarnings(spec) }));
 }
 
 async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse> {
@@ -111,7 +111,7 @@ function updateOptions(query: Query, nowMs: number): UpdateOptions {
   return { rollback: rollback === "previous", registryAuthFrom, nowMs };
 }
 
-const modeWords = {
+const modeNames = {
   replicated: "replicated",
   global: "global",
   replicatedJob: "replicated-job",
@@ -121,7 +121,7 @@ const modeWords = {
 function matches(view: View, service: Service, filters: Filters): boolean {
   if (filters === Filters.empty) return true;
   const spec = specOf(view, service);
-  const mode = modeWords[spec.mode?.$case ?? "replicated"];
+  const mode = modeNames[spec.mode?.$case ?? "replicated"];
   return (
     filters.some("id", (value) => service.id.startsWith(value)) &&
     filters.some("name", (value) => service.name.startsWith(value)) &&

@@ -6,7 +6,7 @@ import { specOf, volumeUsers } from "../../manager/control/index.js";
 import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
-import { nodeVolumesOf } from "../volumes/nodes.js";
+import { requireNodeVolumes } from "../volumes/nodes.js";
 
 export const stackRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/stacks/{id}/volumes/prune", ["prune-volumes", "stack", "deploy"], pruneVolumes),
@@ -22,8 +22,8 @@ async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
       `stack ${stack} keeps its volumes: remove its service ${service.name} first`,
     );
   }
-  await refuseNeeded(call);
-  const pruned = await nodeVolumesOf(call).prune(stackLabel, stack);
+  await refuseVolumesInUse(call);
+  const pruned = await requireNodeVolumes(call).prune(stackLabel, stack);
   await control.volumeRecords.dropCopies(
     pruned.flatMap(({ node, removed }) => removed.map((name) => ({ name, nodeId: node.id }))),
   );
@@ -39,12 +39,12 @@ async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
 }
 
 /** An engine protects only the volumes of containers, and a service that waits or is scaled to 0 has none. */
-async function refuseNeeded(call: LeaderCall): Promise<void> {
+async function refuseVolumesInUse(call: LeaderCall): Promise<void> {
   const { view } = call.control;
   const users = volumeUsers(view);
   const needed = [...view.table("volume").all()].filter(({ id, home, move }) => move || (home && users.has(id)));
   const query = { names: needed.map(({ id }) => id), nodeIds: [...new Set(needed.map(({ home }) => home))] };
-  const copies = (await nodeVolumesOf(call).list(query)).flatMap(({ copies = [] }) => copies);
+  const copies = (await requireNodeVolumes(call).list(query)).flatMap(({ copies = [] }) => copies);
   const own = copies.find(({ labels }) => labels[stackLabel] === call.id);
   if (own === undefined) return;
   const [user] = users.get(own.name) ?? [];

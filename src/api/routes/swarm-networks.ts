@@ -8,11 +8,11 @@ import type { NetworkRequest } from "../../model/index.js";
 import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { isBefore } from "../decode/until.js";
-import { shownNetwork } from "../encode/network.js";
+import { encodeNetworkDetails } from "../encode/network.js";
 import { networkStatus } from "../encode/network-status.js";
 import { Filters } from "../filters.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
-import { isAskedFor, networkFilterKeys } from "../network-filters.js";
+import { matchesNetworkFilters, networkFilterKeys } from "../network-filters.js";
 import { atLeader } from "../route.js";
 
 /** Nodes ask the leader at these paths, because /networks also includes the engine's networks. */
@@ -27,7 +27,7 @@ export const swarmNetworks = {
 function list({ control: { view }, query }: LeaderCall): ApiResponse {
   const filters = Filters.parse(query.get("filters"), networkFilterKeys);
   const rows = [...view.table("network").all()].filter(
-    (row) => isListed(row) && isAskedFor({ ...row, isUsed: () => isUsed(view, row) }, filters),
+    (row) => isListed(row) && matchesNetworkFilters({ ...row, isUsed: () => isUsed(view, row) }, filters),
   );
   return jsonText(toJson(rows.map((row) => encodeNetwork({ row, containers: null }))));
 }
@@ -51,15 +51,15 @@ function inspect({ control: { view }, id, query }: LeaderCall): ApiResponse {
   const asked = { nodeId: query.get("node"), isVerbose: query.flag("verbose") };
   const row = findNetwork(view, id);
   const status = query.flag("status") ? networkStatus(view, row) : undefined;
-  return jsonText(toJson(encodeNetwork({ ...shownNetwork(view, row, asked), status })));
+  return jsonText(toJson(encodeNetwork({ ...encodeNetworkDetails(view, row, asked), status })));
 }
 
 async function create({ control, request }: LeaderCall): Promise<ApiResponse> {
-  const id = await control.networks.create(request.id, askedNetwork(request));
+  const id = await control.networks.create(request.id, decodeNetworkRequest(request));
   return jsonText(toJson({ Id: id, Warning: "" }), 201);
 }
 
-function askedNetwork(request: LeaderCall["request"]): NetworkRequest {
+function decodeNetworkRequest(request: LeaderCall["request"]): NetworkRequest {
   const { name, driver, labels, spec, isWithoutIpv4, configFrom } = decodeNetwork(readBody(request, "CreateRequest"));
   if (isWithoutIpv4) throw new SwarmError("InvalidArgument", "IPv4 cannot be disabled in a Swarm scoped network");
   return { name, driver: driver || "overlay", labels, spec, configFrom };

@@ -14,7 +14,7 @@ import { printable, readBody } from "../decode/body.js";
 import { Filters } from "../filters.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
-import { filtered, volumeFilterKeys } from "../volumes/filters.js";
+import { volumeFilter, volumeFilterKeys } from "../volumes/filters.js";
 import { removeCopies, survey } from "../volumes/nodes.js";
 import { copiesToPrune, copiesToRemove } from "../volumes/removable.js";
 
@@ -30,7 +30,7 @@ export const swarmVolumeRoutes: readonly Route[] = [
 
 async function list(call: LeaderCall): Promise<ApiResponse> {
   const filters = Filters.parse(call.query.get("filters"), volumeFilterKeys);
-  const keep = filtered(call.control.view, filters);
+  const keep = volumeFilter(call.control.view, filters);
   const { Volumes, Warnings } = await survey(call, { measure: call.query.flag("size") });
   return json({ Volumes: keep(Volumes), Warnings } satisfies SwarmVolumeList);
 }
@@ -72,7 +72,7 @@ async function remove(call: LeaderCall): Promise<ApiResponse> {
 async function prune(call: LeaderCall): Promise<ApiResponse> {
   const { query, request, control } = call;
   const [all, isDryRun] = [query.flag("all"), query.flag("dryRun")];
-  const keep = filtered(control.view, Filters.parse(query.get("filters"), volumeFilterKeys));
+  const keep = volumeFilter(control.view, Filters.parse(query.get("filters"), volumeFilterKeys));
   const body = readBody(request, "VolumePrune");
   const confirmed = new Set(body.objects("Copies").map((copy) => `${copy.text("NodeID")} ${copy.text("Name")}`));
   const { Volumes, Warnings } = await survey(call, { measure: true });

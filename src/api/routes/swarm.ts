@@ -83,14 +83,14 @@ async function init(call: Call): Promise<ApiResponse> {
 function initOptions(body: Reader, call: Call): InitOptions {
   const interfaces = call.shared.modules.interfaces();
   const listenAddr = listenAddress(parseTcpAddress(body.text("ListenAddr"), "ListenAddr"), interfaces);
-  return optionsOf(body, call, {
+  return commonInitOptions(body, call, {
     listenAddr,
-    advertiseAddr: advertiseAddress(advertised(body, call), listenAddr, interfaces),
+    advertiseAddr: advertiseAddress(advertiseAddrFor(body, call), listenAddr, interfaces),
   });
 }
 
 /** The address in the request, otherwise the daemon's own setting. */
-function advertised(body: Reader, call: Call): string {
+function advertiseAddrFor(body: Reader, call: Call): string {
   return body.text("AdvertiseAddr") || (call.shared.modules.defaultAdvertiseAddr ?? "");
 }
 
@@ -99,13 +99,13 @@ function forcedOptions(body: Reader, call: Call): InitOptions {
   const interfaces = call.shared.modules.interfaces();
   const [requested, asked] = [body.text("ListenAddr"), body.text("AdvertiseAddr")];
   const listenAddr = requested && listenAddress(parseTcpAddress(requested, "ListenAddr"), interfaces);
-  return optionsOf(body, call, {
+  return commonInitOptions(body, call, {
     listenAddr,
     advertiseAddr: asked && advertiseAddress(asked, listenAddr, interfaces),
   });
 }
 
-function optionsOf(
+function commonInitOptions(
   body: Reader,
   call: Call,
   addresses: Pick<InitOptions, "listenAddr" | "advertiseAddr">,
@@ -160,7 +160,7 @@ function joinOptions(body: Reader, call: Call): JoinOptions {
   const remotes = body.texts("RemoteAddrs");
   if (remotes.length === 0) throw new SwarmError("InvalidArgument", "at least 1 RemoteAddr is required to join");
   const listenAddr = listenAddress(requested, interfaces);
-  const asked = advertised(body, call);
+  const asked = advertiseAddrFor(body, call);
   return {
     listenAddr,
     advertiseAddr: asked === "" ? "" : advertiseAddress(asked, listenAddr, interfaces),

@@ -5,8 +5,8 @@ import { encodeClusterInfo, isBelow, type Peer, type SwarmInfo, toJson, versionM
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { Control } from "../../manager/control/index.js";
 import type { Quorum } from "../../model/index.js";
-import { askEngine } from "../ask-engine.js";
-import { type Call, type LeaderCall, type Shared } from "../call.js";
+import { requestEngine } from "../ask-engine.js";
+import { type Call, type LeaderCall, type SharedState } from "../call.js";
 import { swarmEventStream } from "../events/stream.js";
 import { type ApiResponse, emptyBody, jsonText, textBody } from "../http.js";
 import type { SwarmNodeState } from "../modules.js";
@@ -18,7 +18,7 @@ import { readFromLeader } from "../to-leader.js";
 /**
  * After this time `/info` and `/version` answer without the engine's or the leader's part, so that neither ever hangs.
  */
-const partLimitMs = 1_000;
+const sectionTimeoutMs = 1_000;
 
 export const systemRoutes: readonly Route[] = [
   here("GET", "/_ping", ["read", "engine", "view"], ping),
@@ -92,7 +92,7 @@ async function info(call: Call): Promise<ApiResponse> {
 }
 
 function warnings(
-  shared: Shared,
+  shared: SharedState,
   engine: Readonly<Record<string, unknown>> | undefined,
   swarm: SwarmInfo,
 ): readonly string[] | null {
@@ -114,14 +114,14 @@ async function swarmInfo(call: Call): Promise<SwarmInfo> {
     NodeAddr: "nodeAddr" in state ? state.nodeAddr : "",
     LocalNodeState: state.local,
     ControlAvailable: isManager,
-    Error: errorOf(state),
-    RemoteManagers: peersOf(active?.managers ?? []),
+    Error: swarmErrorText(state),
+    RemoteManagers: remoteManagers(active?.managers ?? []),
     ...cluster,
     ...swarmWarnings(isManager ? call.shared.modules.node.quorum() : undefined, cluster),
   };
 }
 
-function errorOf(state: SwarmNodeState): string {
+function swarmErrorText(state: SwarmNodeState): string {
   if (state.local === "locked") return locked;
   return "error" in state ? state.error : "";
 }
@@ -134,7 +134,9 @@ function swarmWarnings(quorum: Quorum | undefined, cluster: ClusterPart | undefi
   return all.length === 0 ? {} : { Warnings: all };
 }
 
-function peersOf(managers: readonly { readonly nodeId: string; readonly addr: string }[]): readonly Peer[] | null {
+function remoteManagers(
+  managers: readonly { readonly nodeId: string; readonly addr: string }[],
+): readonly Peer[] | null {
   return managers.length === 0 ? null : managers.map(({ nodeId, addr }) => ({ NodeID: nodeId, Addr: addr }));
 }
 
@@ -148,7 +150,7 @@ async function clusterInfo(call: Call): Promise<ClusterPart | undefined> {
   const { node } = call.shared.modules;
   const control = node.control();
   if (control) return clusterPart(control);
-  const ofLeader = await readFromLeader<ClusterPart>(call, "/skep/v1/cluster", partLimitMs);
+  const ofLeader = await readFromLeader<ClusterPart>(call, "/skep/v1/cluster", sectionTimeoutMs);
   const local = node.localControl();
   return ofLeader ?? (local?.view.cluster && clusterPart(local));
 }
@@ -166,8 +168,8 @@ function clusterPart({ view }: Control): ClusterPart {
 /** The engine's own answer; undefined if it does not come in time. */
 async function engineJson(call: Call, path: string): Promise<Readonly<Record<string, unknown>> | undefined> {
   try {
-    return await within(call.shared.modules.clock, partLimitMs, async (signal) => {
-      const { status, text } = await askEngine(call, { method: "GET", path, query: "", signal });
+    return await within(call.shared.modules.clock, sectionTimeoutMs, async (signal) => {
+      const { status, text } = await requestEngine(call, { method: "GET", path, query: "", signal });
       if (status !== 200) throw new SwarmError("Unavailable", `the engine answered ${status} to ${path}`);
       return JSON.parse(text) as Readonly<Record<string, unknown>>;
     });

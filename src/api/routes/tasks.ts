@@ -14,7 +14,7 @@ import { atLeader, type Route } from "../route.js";
 
 /** `_up-to-date` is undocumented, but the Docker CLI uses it. Without it, it could not show any progress. */
 const filterKeys = ["_up-to-date", "desired-state", "id", "label", "name", "node", "runtime", "service"];
-const stateWords: ReadonlySet<string> = new Set([...Object.values(TaskState).map(stateText), "allocated"]);
+const stateNames: ReadonlySet<string> = new Set([...Object.values(TaskState).map(stateText), "allocated"]);
 
 export const taskRoutes: readonly Route[] = [
   atLeader("GET", "/tasks", ["read", "task", "view"], list),
@@ -35,7 +35,7 @@ function inspect({ control, id, shared }: LeaderCall): ApiResponse {
 
 function refuseUnknownStates(filters: Filters): void {
   for (const state of filters.get("desired-state") ?? []) {
-    if (!stateWords.has(state)) {
+    if (!stateNames.has(state)) {
       throw new SwarmError("Unknown", `Invalid desired-state filter: '${printable(state)}'`);
     }
   }
@@ -63,7 +63,7 @@ function matches(view: View, task: Task, filters: Filters): boolean {
     filters.some("id", (value) => task.id.startsWith(value)) &&
     filters.some("desired-state", (value) => value === shownDesiredState(task)) &&
     filters.some("runtime", (value) => value === "" || value === "container") &&
-    filters.some("name", (value) => nameOf(view, task).startsWith(value)) &&
+    filters.some("name", (value) => fullTaskName(view, task).startsWith(value)) &&
     filters.labels("label", annotationsOf(view, task)?.labels) &&
     (filters.get("_up-to-date") === undefined || isUpToDate(view, task))
   );
@@ -74,6 +74,6 @@ function annotationsOf(view: View, task: Task) {
   return view.table("revision").get(revisionId(task.serviceId, task.revision))?.spec?.annotations;
 }
 
-function nameOf(view: View, task: Task): string {
+function fullTaskName(view: View, task: Task): string {
   return taskName(annotationsOf(view, task)?.name ?? task.serviceId, task);
 }

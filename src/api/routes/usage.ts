@@ -21,14 +21,16 @@ function current(call: LeaderCall): ApiResponse {
     const name = call.query.get(table);
     return name === "" ? undefined : finders[table](call.control.view, name).id;
   };
-  return jsonText(JSON.stringify(sourceOf(call).current({ serviceId: idOf("service"), nodeId: idOf("node") })));
+  return jsonText(
+    JSON.stringify(requireUsageSource(call).current({ serviceId: idOf("service"), nodeId: idOf("node") })),
+  );
 }
 
 function history(table: keyof typeof finders, call: LeaderCall): ApiResponse {
   const { id } = finders[table](call.control.view, call.id);
-  return jsonText(JSON.stringify(sourceOf(call).history(table, id)));
+  return jsonText(JSON.stringify(requireUsageSource(call).history(table, id)));
 }
 
-function sourceOf({ shared }: LeaderCall): UsageSource {
+function requireUsageSource({ shared }: LeaderCall): UsageSource {
   return whileLeading(shared.modules.node.usage());
 }

@@ -29,28 +29,28 @@ async function backup(call: LeaderCall): Promise<ApiResponse> {
   const asked = call.query.get("mode") || "snapshot";
   const mode = backupModes.find((each) => each === asked);
   if (!mode) throw new SwarmError("InvalidArgument", `invalid mode ${printable(asked)}: use ${backupModes.join(", ")}`);
-  return answer(call, await archivesOf(call).backup(requestOf(call), mode, call.request.closed()));
+  return answer(call, await requireArchives(call).backup(decodeArchiveRequest(call), mode, call.request.closed()));
 }
 
 function restore(call: LeaderCall): ApiResponse {
   const size = call.query.get("size") || "0";
   if (!/^\d{1,15}$/.test(size)) throw new SwarmError("InvalidArgument", `invalid size ${printable(size)}: use bytes`);
-  const { id, events } = archivesOf(call).restore(requestOf(call), Number(size), call.request.closed());
+  const { id, events } = requireArchives(call).restore(decodeArchiveRequest(call), Number(size), call.request.closed());
   return answer(call, events, id);
 }
 
 async function input(call: LeaderCall): Promise<ApiResponse> {
   const { id, query, request } = call;
-  const Offset = await archivesOf(call).write(id, decodeOffset(query), request.body, request.closed());
+  const Offset = await requireArchives(call).write(id, decodeOffset(query), request.body, request.closed());
   return jsonText(JSON.stringify({ Offset }));
 }
 
 function close(call: LeaderCall): ApiResponse {
-  archivesOf(call).end(call.id, decodeOffset(call.query));
+  requireArchives(call).end(call.id, decodeOffset(call.query));
   return done();
 }
 
-function requestOf({ id, query, control }: LeaderCall): ArchiveRequest {
+function decodeArchiveRequest({ id, query, control }: LeaderCall): ArchiveRequest {
   if (!/^(\/|[a-zA-Z0-9][\w.-]{0,199}$)/.test(id)) {
     const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-]";
     throw new SwarmError("InvalidArgument", `invalid volume name ${JSON.stringify(printable(id))}: use ${rule}`);
@@ -58,23 +58,23 @@ function requestOf({ id, query, control }: LeaderCall): ArchiveRequest {
   return { volume: id, nodeId: query.get("node") === "" ? undefined : findNode(control.view, query.get("node")).id };
 }
 
-function archivesOf({ shared }: LeaderCall): VolumeArchives {
+function requireArchives({ shared }: LeaderCall): VolumeArchives {
   return whileLeading(shared.modules.node.archives());
 }
 
 function answer(call: LeaderCall, events: AsyncIterable<ArchiveEvent>, id?: string): ApiResponse {
-  async function* framed(): AsyncGenerator<Uint8Array, void, void> {
+  async function* toFrames(): AsyncGenerator<Uint8Array, void, void> {
     try {
-      for await (const event of events) yield frameOf(archiveFrames[event.$case], payloadOf(event, call, id));
+      for await (const event of events) yield frameOf(archiveFrames[event.$case], framePayload(event, call, id));
     } catch (error) {
       yield frameOf(archiveFrames.failure, bytesOf(messageOf(error)));
     }
   }
   const headers = { "Content-Type": "application/octet-stream" };
-  return { status: 200, headers, body: { kind: "stream", stream: framed() }, logFields: [{ volume: call.id }] };
+  return { status: 200, headers, body: { kind: "stream", stream: toFrames() }, logFields: [{ volume: call.id }] };
 }
 
-function payloadOf(event: ArchiveEvent, { control }: LeaderCall, id: string | undefined): Uint8Array {
+function framePayload(event: ArchiveEvent, { control }: LeaderCall, id: string | undefined): Uint8Array {
   if (event.$case === "bytes") return event.value;
   if (event.$case === "progress") {
     const { step: Step, doneBytes: DoneBytes, totalBytes: TotalBytes } = event.value;

@@ -21,7 +21,7 @@ async function begin(call: LeaderCall): Promise<ApiResponse> {
   if (query.get("node") === "")
     throw new SwarmError("InvalidArgument", "node is required: name the volume's next home");
   const node = findNode(control.view, query.get("node"));
-  const moveId = await movesOf(call).begin(request.id, id, node.id);
+  const moveId = await requireMoves(call).begin(request.id, id, node.id);
   const together = moveId === "" ? [] : [...control.view.table("volume").by("move", moveId)].map((row) => row.id);
   const begun: MoveBegun = {
     ID: moveId,
@@ -33,7 +33,7 @@ async function begin(call: LeaderCall): Promise<ApiResponse> {
 }
 
 function status(call: LeaderCall): ApiResponse {
-  const moves = movesOf(call);
+  const moves = requireMoves(call);
   const { volume, services } = moves.describe(call.id);
   const { home, move, failure } = volume;
   const { doneBytes = 0, totalBytes = 0 } = (move && moves.progressOf(move.id)) ?? {};
@@ -48,10 +48,10 @@ function status(call: LeaderCall): ApiResponse {
 }
 
 async function cancel(call: LeaderCall): Promise<ApiResponse> {
-  await movesOf(call).cancel(call.request.id, call.id);
+  await requireMoves(call).cancel(call.request.id, call.id);
   return { ...jsonText("{}"), logFields: [{ name: call.id }] };
 }
 
-function movesOf({ shared }: LeaderCall): VolumeMoves {
+function requireMoves({ shared }: LeaderCall): VolumeMoves {
   return whileLeading(shared.modules.node.moves());
 }

@@ -1,7 +1,7 @@
 // /volumes: cluster volumes are refused here, because they are not built yet. All other requests go to the engine.
 
 import { SwarmError } from "../../base/index.js";
-import { type Answer, type Call, passOn } from "../call.js";
+import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { atLeader, delegating, type Route } from "../route.js";
 
@@ -12,7 +12,7 @@ export const volumeRoutes: readonly Route[] = [
   }),
 ];
 
-function create({ request }: Call): Answer {
-  if (!readBody(request, "CreateOptions").has("ClusterVolumeSpec")) return passOn;
+function create({ request }: Call): HandlerResult {
+  if (!readBody(request, "CreateOptions").has("ClusterVolumeSpec")) return passToEngine;
   throw new SwarmError("Unimplemented", "cluster volumes are not built yet: use a mount of type volume or bind");
 }

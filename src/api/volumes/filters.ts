@@ -9,7 +9,10 @@ import type { Filters } from "../filters.js";
 export const volumeFilterKeys = ["dangling", "driver", "label", "name", "node", "service", "state"];
 
 /** Checks the filters' values. The result keeps the copies that match, and the volumes that have such a copy. */
-export function filtered(view: View, filters: Filters): (volumes: readonly SwarmVolume[]) => readonly SwarmVolume[] {
+export function volumeFilter(
+  view: View,
+  filters: Filters,
+): (volumes: readonly SwarmVolume[]) => readonly SwarmVolume[] {
   requireOneOf(filters, "dangling", ["true", "1", "false", "0"]);
   requireOneOf(filters, "state", copyStates);
   const nodeIds = filters.get("node")?.map((node) => findNode(view, node).id);

@@ -6,28 +6,28 @@ import { isBindFolder, type NodeCopies, type NodeVolumes } from "../../model/ind
 import type { LeaderCall } from "../call.js";
 import { whileLeading } from "../to-leader.js";
 import { isReachable } from "./removable.js";
-import { surveyOf } from "./survey.js";
+import { buildSurvey } from "./survey.js";
 
 /** A call may list first and then measure or remove, and must end within 25 s. */
-const listAnswerMs = 8_000;
-const measureAnswerMs = 14_000;
+const listTimeoutMs = 8_000;
+const measureTimeoutMs = 14_000;
 
-export function nodeVolumesOf({ shared }: LeaderCall): NodeVolumes {
+export function requireNodeVolumes({ shared }: LeaderCall): NodeVolumes {
   return whileLeading(shared.modules.node.volumes());
 }
 
-export interface SurveyWish {
+export interface SurveyRequest {
   /** Absent: all named volumes, and the bind folders that have a home. */
   readonly names?: readonly string[];
   readonly measure: boolean;
 }
 
-export async function survey(call: LeaderCall, { names, measure }: SurveyWish): Promise<SwarmVolumeList> {
+export async function survey(call: LeaderCall, { names, measure }: SurveyRequest): Promise<SwarmVolumeList> {
   const { view } = call.control;
-  const volumes = nodeVolumesOf(call);
+  const volumes = requireNodeVolumes(call);
   const stored = () => view.table("volume");
   const rows = () => (names ? [...new Set(names)].flatMap((name) => stored().get(name) ?? []) : [...stored().all()]);
-  const withinMs = measure ? measureAnswerMs : listAnswerMs;
+  const withinMs = measure ? measureTimeoutMs : listTimeoutMs;
   const asked = rows();
   const folders = asked.filter(({ id }) => isBindFolder(id));
   const [named, bound] = await Promise.all([
@@ -42,12 +42,12 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyWish): 
   const ids = new Set(asked.map(({ id }) => id));
   const rowsOf = (isFolder: boolean) => rows().filter(({ id }) => ids.has(id) && isBindFolder(id) === isFolder);
   return {
-    Volumes: [...surveyOf(view, rowsOf(false), named), ...surveyOf(view, rowsOf(true), bound)],
-    Warnings: [...new Set([...named, ...bound].flatMap(warningOf))],
+    Volumes: [...buildSurvey(view, rowsOf(false), named), ...buildSurvey(view, rowsOf(true), bound)],
+    Warnings: [...new Set([...named, ...bound].flatMap(nodeWarning))],
   };
 }
 
-function warningOf({ node, unanswered }: NodeCopies): readonly string[] {
+function nodeWarning({ node, unanswered }: NodeCopies): readonly string[] {
   return unanswered
     ? [`the volumes of ${node.description?.hostname || node.id} are unknown: ${unanswered.message}`]
     : [];
@@ -85,7 +85,7 @@ async function removeOnNode(
 ): Promise<Pick<VolumeRemoval, "Removed" | "Errors">> {
   const copies = all.filter(({ Node }) => Node.ID === nodeId);
   const names = copies.map(({ Name }) => Name);
-  const { removed, errors } = await nodeVolumesOf(call).remove(nodeId, names);
+  const { removed, errors } = await requireNodeVolumes(call).remove(nodeId, names);
   return {
     Removed: copies.filter(({ Name }) => errors.length === 0 || removed.includes(Name)),
     Errors: errors.map((text) => `${copies[0]?.Node.Hostname}: ${text}`),

@@ -5,9 +5,9 @@ import type { SwarmVolume, SwarmVolumeCopy } from "../../docker/index.js";
 import { isBindFolder } from "../../model/index.js";
 
 /** A file system or an archive may round the times of files. */
-const sameWriteMs = 1_000;
+const mtimeToleranceMs = 1_000;
 
-export interface RemovalWish {
+export interface RemovalRequest {
   /** The name of the volume, or of one of its set-aside copies. */
   readonly name: string;
   /** Empty: all nodes. */
@@ -17,7 +17,10 @@ export interface RemovalWish {
 }
 
 /** The copies to remove. Refuses the whole request if one of them must stay. */
-export function copiesToRemove(volume: SwarmVolume, { name, nodeId, force }: RemovalWish): readonly SwarmVolumeCopy[] {
+export function copiesToRemove(
+  volume: SwarmVolume,
+  { name, nodeId, force }: RemovalRequest,
+): readonly SwarmVolumeCopy[] {
   const copies = volume.Copies.filter(({ Name, Node }) => Name === name && (nodeId === "" || Node.ID === nodeId));
   const refuse = (text: string) => new SwarmError("FailedPrecondition", `remove ${name}: ${text}`);
   if (volume.Move) throw refuse(`volume ${volume.Name} is being moved, backed up or restored`);
@@ -34,19 +37,19 @@ export function copiesToRemove(volume: SwarmVolume, { name, nodeId, force }: Rem
     const { Hostname } = home.Node;
     throw refuse(`its home ${Hostname} does not answer. If that node is lost for good, run 'skep node rm ${Hostname}'`);
   }
-  const risk = volume.Home && !home && !force && copies.some(isOlderCopy) ? homeTrouble(volume) : undefined;
+  const risk = volume.Home && !home && !force && copies.some(isOlderCopy) ? homeProblem(volume) : undefined;
   if (risk) throw refuse(`${risk}, so this may be the last copy. --force removes it`);
   return copies;
 }
 
-export interface Pruning {
+export interface PruneResult {
   readonly copies: readonly SwarmVolumeCopy[];
   /** Why older copies stay. */
   readonly kept: readonly string[];
 }
 
 /** `all`: also every copy of a volume that nothing uses. */
-export function copiesToPrune(volume: SwarmVolume, all: boolean): Pruning {
+export function copiesToPrune(volume: SwarmVolume, all: boolean): PruneResult {
   if (volume.Move || isBindFolder(volume.Name)) return { copies: [], kept: [] };
   const free = volume.Copies.filter(
     (copy) => isReachable(copy) && copy.Containers.length === 0 && copy.Role !== "remote",
@@ -63,19 +66,19 @@ export function copiesToPrune(volume: SwarmVolume, all: boolean): Pruning {
 
 function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | undefined {
   if (copy.Presence !== "present") return undefined;
-  const trouble = homeTrouble(volume);
-  if (trouble !== undefined || !isOlderCopy(copy)) return trouble;
+  const problem = homeProblem(volume);
+  if (problem !== undefined || !isOlderCopy(copy)) return problem;
   if (volume.Warning) return `a task started without its data, and 'skep volume dismiss ${volume.Name}' accepts that`;
   const [own, home] = [copy.Usage, volume.Copies[0]?.Usage];
   if (own?.LastWrite === undefined || home === undefined) return undefined;
   if (home.LastWrite === undefined) return "the home's copy is empty";
-  return Date.parse(own.LastWrite) - Date.parse(home.LastWrite) >= sameWriteMs
+  return Date.parse(own.LastWrite) - Date.parse(home.LastWrite) >= mtimeToleranceMs
     ? "it was written after the home's copy"
     : undefined;
 }
 
 /** Undefined: the home has just reported its copy. */
-function homeTrouble({ Home, Copies }: SwarmVolume): string | undefined {
+function homeProblem({ Home, Copies }: SwarmVolume): string | undefined {
   if (Home === undefined) return "the volume has no home";
   const presence = Copies.find(({ Role }) => Role === "home")?.Presence;
   if (presence === "present") return undefined;

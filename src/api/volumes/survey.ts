@@ -15,7 +15,7 @@ import { Volume } from "../../gen/skep/v1/volume.js";
 import { type View, type VolumeUser, volumeUsers } from "../../manager/control/index.js";
 import { isLocalVolume, type NodeCopies, parseCopyName } from "../../model/index.js";
 
-interface Found {
+interface FoundCopy {
   readonly nodeId: string;
   readonly copy: VolumeCopy;
   readonly presence: SwarmVolumeCopy["Presence"];
@@ -25,7 +25,11 @@ interface Found {
  * `rows`: those that the nodes were asked for. A copy that a row lists appears even if its node does not report it.
  * Staging and set-aside copies appear with the volume that they belong to.
  */
-export function surveyOf(view: View, rows: readonly Volume[], answers: readonly NodeCopies[]): readonly SwarmVolume[] {
+export function buildSurvey(
+  view: View,
+  rows: readonly Volume[],
+  answers: readonly NodeCopies[],
+): readonly SwarmVolume[] {
   const users = volumeUsers(view);
   const nodes = view.table("node");
   const isOwn = (name: string): boolean => users.has(name) || view.table("volume").get(name) !== undefined;
@@ -36,7 +40,7 @@ export function surveyOf(view: View, rows: readonly Volume[], answers: readonly 
       encodeCopy(
         each,
         encodeVolumeNode(each.nodeId, nodes, each.nodeId === stored?.home ? stored.hostname : ""),
-        each.copy.name === name ? roleOf(each, stored, named) : extraRoleOf(each, stored),
+        each.copy.name === name ? copyRole(each, stored, named) : extraCopyRole(each, stored),
       ),
     );
     const services = named.map(({ service }) => service.name).sort();
@@ -51,8 +55,8 @@ function copiesByVolume(
   rows: readonly Volume[],
   answers: readonly NodeCopies[],
   isOwn: (name: string) => boolean,
-): ReadonlyMap<string, Found[]> {
-  const byVolume = new Map<string, Found[]>(rows.map(({ id }) => [id, []]));
+): ReadonlyMap<string, FoundCopy[]> {
+  const byVolume = new Map<string, FoundCopy[]>(rows.map(({ id }) => [id, []]));
   for (const { node, copies = [] } of answers) {
     for (const copy of copies) {
       // A service may mount a set-aside copy. Then that copy is a volume of its own.
@@ -72,7 +76,7 @@ function copiesByVolume(
   return byVolume;
 }
 
-function roleOf({ nodeId, copy }: Found, row: Volume | undefined, users: readonly VolumeUser[]): CopyRole {
+function copyRole({ nodeId, copy }: FoundCopy, row: Volume | undefined, users: readonly VolumeUser[]): CopyRole {
   if (!isLocalVolume(copy.driver, copy.options)) return "remote";
   if (row?.home === nodeId) return "home";
   // A service that has grown to several replicas writes the copy of each of its nodes.
@@ -80,12 +84,12 @@ function roleOf({ nodeId, copy }: Found, row: Volume | undefined, users: readonl
   return row?.stale.includes(nodeId) && !isShared ? "stale" : "local";
 }
 
-function extraRoleOf({ nodeId, copy }: Found, row: Volume | undefined): CopyRole {
+function extraCopyRole({ nodeId, copy }: FoundCopy, row: Volume | undefined): CopyRole {
   if (parseCopyName(copy.name)?.kind === "aside") return "set aside";
   return row?.move?.to === nodeId ? "staging" : "unfinished";
 }
 
-function encodeCopy({ copy, presence }: Found, node: VolumeNode, role: CopyRole): SwarmVolumeCopy {
+function encodeCopy({ copy, presence }: FoundCopy, node: VolumeNode, role: CopyRole): SwarmVolumeCopy {
   const { usage } = copy;
   return {
     Name: copy.name,

@@ -63,7 +63,7 @@ export function applyUpdate(board: Board, { changes = [], events = [], ...rest }
 }
 
 /** The update that turns an empty board into this board. */
-export function snapshotOf(board: Board): Required<BoardUpdate> {
+export function toSnapshotUpdate(board: Board): Required<BoardUpdate> {
   const { atMs, events, usage, stale } = board;
   const changes = tableNames.flatMap((Table) =>
     [...board[Table].values()].map((Row) => ({ Table, ID: Row.ID, Row }) as OverviewChange),

@@ -5,7 +5,7 @@ import { type Client, segment } from "../client.js";
 import { plain } from "../colour.js";
 import { nodePlanLines } from "../commands/node/plan.js";
 import { planText } from "../commands/service/plan-text.js";
-import { replicasOf, scaledMode } from "../commands/service/scale.js";
+import { parseReplicas, scaledMode } from "../commands/service/scale.js";
 import type { UpdateValues } from "../commands/service/update-flags.js";
 import { sendUpdate, updateRequest } from "../commands/service/update-request.js";
 import { CliError } from "../errors.js";
@@ -43,9 +43,9 @@ async function prepareService(change: Change, { client, world }: Modules): Promi
   // Warnings belong to the plan, because the board may own the terminal.
   let warnings = "";
   const stderr = { ...world.stderr, write: (text: string | Uint8Array) => void (warnings += String(text)) };
-  const request = await updateRequest(flagsOf(change), id, { client, world: { ...world, stderr } });
+  const request = await updateRequest(updateFlagsFor(change), id, { client, world: { ...world, stderr } });
   const { Mode } = request.spec;
-  const spec = { ...request.spec, Mode: kind === "scale" ? scaledMode(Mode, replicasOf(value.trim())) : Mode };
+  const spec = { ...request.spec, Mode: kind === "scale" ? scaledMode(Mode, parseReplicas(value.trim())) : Mode };
   const { ID, Version } = request.service;
   const body = { Service: ID, Version: Version.Index, Rollback: kind === "rollback", Spec: spec };
   const plan = await client.post<Plan>("/skep/v1/services/plan", { body });
@@ -56,7 +56,7 @@ async function prepareService(change: Change, { client, world }: Modules): Promi
   };
 }
 
-function flagsOf({ kind, value = "" }: Change): UpdateValues {
+function updateFlagsFor({ kind, value = "" }: Change): UpdateValues {
   if (kind === "restart") return { force: true };
   if (kind !== "image") return {};
   if (value.trim() === "") throw new CliError("the image is empty: name an image, such as nginx:1.29");

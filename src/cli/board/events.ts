@@ -3,7 +3,7 @@
 import { groupBy } from "../../base/index.js";
 import type { NodeOverview, OverviewChange, ServiceOverview, TaskOverview } from "../../docker/index.js";
 import { familiarImage } from "../commands/image.js";
-import { timeOf } from "../words.js";
+import { parseTimeMs } from "../words.js";
 import type { Board, BoardEvent, Health } from "./board.js";
 import { nodeHealth, taskHealth } from "./health.js";
 import { nodeNameOf, taskNameOf } from "./select.js";
@@ -13,7 +13,7 @@ import { volumeNotes } from "./volumes.js";
 export function eventsBetween(before: Board, after: Board, changes: readonly OverviewChange[]): readonly BoardEvent[] {
   const isFirst = before.atMs === 0;
   const events: BoardEvent[] = [];
-  const add = (kind: BoardEvent["kind"], row: { ID: string; Name: string }, notes: Iterable<Note>): void => {
+  const add = (kind: BoardEvent["kind"], row: { ID: string; Name: string }, notes: Iterable<EventNote>): void => {
     for (const [health, text, storedMs] of notes) {
       const atMs = isFirst ? storedMs : after.atMs;
       if (atMs !== undefined) events.push({ atMs, kind, id: row.ID, name: row.Name, health, text });
@@ -22,7 +22,8 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
   const tasks: TaskOverview[] = [];
   for (const { Table, ID, Row } of changes) {
     if (Table === "tasks") {
-      if (Row && taskWord(Row) !== "" && taskWord(Row) !== taskWord(before.tasks.get(ID))) tasks.push(Row);
+      if (Row && taskStateLabel(Row) !== "" && taskStateLabel(Row) !== taskStateLabel(before.tasks.get(ID)))
+        tasks.push(Row);
     } else if (Row === undefined) {
       const old = before[Table].get(ID);
       if (old) add(kinds[Table], old, [["idle", "was removed"]]);
@@ -35,19 +36,19 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
     else if (Table === "volumes") add("volume", Row, volumeNotes(before.volumes.get(ID), Row));
     else if (!before.networks.has(ID)) add("network", Row, [["ok", "was created"]]);
   }
-  for (const alike of groupBy(tasks, (task) => `${task.ServiceID} ${taskWord(task)}`).values()) {
-    const last = alike.reduce((a, b) => (b.Since > a.Since ? b : a));
+  for (const similar of groupBy(tasks, (task) => `${task.ServiceID} ${taskStateLabel(task)}`).values()) {
+    const last = similar.reduce((a, b) => (b.Since > a.Since ? b : a));
     const service = after.services.get(last.ServiceID);
-    if (service) add("service", service, [taskNote(after, last, alike.length - 1)]);
+    if (service) add("service", service, [taskNote(after, last, similar.length - 1)]);
   }
   return events.reverse().sort((a, b) => b.atMs - a.atMs);
 }
 
 const kinds = { nodes: "node", services: "service", networks: "network", volumes: "volume" } as const;
 
-type Note = readonly [health: Health, text: string, storedMs?: number];
+type EventNote = readonly [health: Health, text: string, storedMs?: number];
 
-function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview, nowMs: number): Generator<Note> {
+function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview, nowMs: number): Generator<EventNote> {
   const { State, Message, Availability, Role, Manager } = node;
   if (old?.State !== State || old.Message !== Message) {
     const health = nodeHealth(node, nowMs);
@@ -63,7 +64,7 @@ function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview, nowMs: nu
  * Tells each loss once, and its end. The last such event says what the reader knows, because the reachability is
  * unknown while the leader changes.
  */
-function reachabilityNote(before: Board, { ID, Manager }: NodeOverview): Note | undefined {
+function reachabilityNote(before: Board, { ID, Manager }: NodeOverview): EventNote | undefined {
   const old = before.nodes.get(ID);
   if (before.atMs === 0 || old?.Manager === Manager || Manager === undefined || Manager === "unknown") return undefined;
   // The leader has not heard a new manager yet.
@@ -74,13 +75,13 @@ function reachabilityNote(before: Board, { ID, Manager }: NodeOverview): Note | 
   return wasLost ? ["ok", "is reachable as a manager again"] : undefined;
 }
 
-function* serviceNotes(old: ServiceOverview | undefined, service: ServiceOverview): Generator<Note> {
+function* serviceNotes(old: ServiceOverview | undefined, service: ServiceOverview): Generator<EventNote> {
   const { Revision, RevisedAt, Update } = service;
   if (old?.Revision !== Revision) yield ["busy", revisionText(old, service), RevisedAt];
   if (Update?.State === undefined) return;
   if (Update.State === old?.Update?.State && Update.StartedAt === old.Update.StartedAt) return;
   const health = Update.State.endsWith("paused") ? "warning" : Update.State.endsWith("completed") ? "ok" : "busy";
-  yield [health, Update.Message ?? Update.State, timeOf(Update.CompletedAt ?? Update.StartedAt)];
+  yield [health, Update.Message ?? Update.State, parseTimeMs(Update.CompletedAt ?? Update.StartedAt)];
 }
 
 function revisionText(old: ServiceOverview | undefined, service: ServiceOverview): string {
@@ -92,7 +93,7 @@ function revisionText(old: ServiceOverview | undefined, service: ServiceOverview
   return isScaled ? `was scaled from ${from} to ${to}` : `has revision ${service.Revision}`;
 }
 
-const taskWords: Partial<Record<TaskOverview["State"], string>> = {
+const taskStateLabels: Partial<Record<TaskOverview["State"], string>> = {
   running: "started",
   complete: "completed",
   failed: "failed",
@@ -100,15 +101,15 @@ const taskWords: Partial<Record<TaskOverview["State"], string>> = {
 };
 
 /** Empty for a state that is worth no event. */
-function taskWord(task: TaskOverview | undefined): string {
+function taskStateLabel(task: TaskOverview | undefined): string {
   if (task === undefined) return "";
-  return task.State === "pending" && task.Error ? "must wait" : (taskWords[task.State] ?? "");
+  return task.State === "pending" && task.Error ? "must wait" : (taskStateLabels[task.State] ?? "");
 }
 
-function taskNote(board: Board, task: TaskOverview, others: number): Note {
+function taskNote(board: Board, task: TaskOverview, others: number): EventNote {
   const name = taskNameOf(board, task);
   const where = others === 0 && task.NodeID !== "" ? ` on ${nodeNameOf(board, task.NodeID)}` : "";
-  const text = `${others === 0 ? `task ${name}` : `tasks ${name} and ${others} more`} ${taskWord(task)}${where}`;
+  const text = `${others === 0 ? `task ${name}` : `tasks ${name} and ${others} more`} ${taskStateLabel(task)}${where}`;
   if (task.State === "running") return ["ok", text, task.Since];
   return [taskHealth(board, task), task.Error ? `${text}: ${task.Error}` : text, task.Since];
 }

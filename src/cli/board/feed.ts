@@ -7,7 +7,7 @@ import { CliError, isNotFound } from "../errors.js";
 import type { World } from "../world.js";
 import { applyUpdate, type Board, type BoardUpdate, emptyBoard, withRemovals } from "./board.js";
 import { eventsBetween } from "./events.js";
-import { linesOf } from "./lines.js";
+import { splitLines } from "./lines.js";
 
 /** The leader sends a batch every second. After this silence the board is stale, and the feed connects again. */
 const staleAfterMs = 3_000;
@@ -38,7 +38,7 @@ export class BoardFeed {
         feed.#pollUsage().catch(reject);
         resolve(feed);
       });
-      feed.#follow().catch(reject);
+      feed.#watchLoop().catch(reject);
     });
   }
 
@@ -57,10 +57,10 @@ export class BoardFeed {
     return () => this.#listeners.delete(listener);
   }
 
-  async #follow(): Promise<never> {
+  async #watchLoop(): Promise<never> {
     for (;;) {
       const end = await this.#read().catch((error: unknown) => {
-        const failure = isNotFound(error) ? new CliError(tooOld) : error;
+        const failure = isNotFound(error) ? new CliError(unsupportedDaemonText) : error;
         if (this.#board.atMs === 0 || this.#signal.aborted) throw failure;
         return failure instanceof CliError ? failure.message : `The connection broke: ${messageOf(failure)}.`;
       });
@@ -79,13 +79,13 @@ export class BoardFeed {
     const close = (): void => connection.abort();
     this.#signal.addEventListener("abort", close);
     let deadlineMs = world.monotonic() + connectMs;
-    this.#until(() => deadlineMs, signal).then(close, () => undefined);
+    this.#waitForDeadline(() => deadlineMs, signal).then(close, () => undefined);
     try {
       const { headers, body } = await client.stream("/skep/v1/overview", { signal });
       const stale = headers["skep-stale"] === undefined ? "" : noLeader;
       let changes: OverviewChange[] = [];
       let isFirst = true;
-      for await (const lines of linesOf(body)) {
+      for await (const lines of splitLines(body)) {
         for (const line of lines.map((text) => JSON.parse(text) as OverviewLine)) {
           if ("At" in line) {
             this.#publishBatch(isFirst ? withRemovals(this.#board, changes) : changes, line.At, stale);
@@ -104,7 +104,7 @@ export class BoardFeed {
   }
 
   /** Resolves after a deadline that may move. */
-  async #until(deadlineMs: () => number, signal: AbortSignal): Promise<void> {
+  async #waitForDeadline(deadlineMs: () => number, signal: AbortSignal): Promise<void> {
     const { world } = this.#modules;
     while (world.monotonic() < deadlineMs()) {
       await world.sleep(Math.min(staleAfterMs, deadlineMs() - world.monotonic()), signal);
@@ -136,4 +136,4 @@ export class BoardFeed {
 }
 
 const noLeader = "The swarm has no leader. 'skep system status' shows which managers are missing.";
-const tooOld = "A manager runs a release of Skep without the board. Upgrade the managers first.";
+const unsupportedDaemonText = "A manager runs a release of Skep without the board. Upgrade the managers first.";

@@ -3,9 +3,9 @@
 import { plural } from "../../base/index.js";
 import type { NodeOverview, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.js";
 import { plain } from "../colour.js";
-import { failureLine, headline, lackingLine, updateLines, waitLines } from "../commands/service/explain-text.js";
+import { failureLine, headline, shortageLine, updateLines, waitLines } from "../commands/service/explain-text.js";
 import type { Board, Health, Tables } from "./board.js";
-import { byName, hasEnded, isWanted } from "./select.js";
+import { byName, hasEnded, isDesired } from "./select.js";
 import { volumeHealth, volumeState } from "./volumes.js";
 
 /** A node that has been joining for longer gets a warning. */
@@ -24,7 +24,7 @@ export function taskHealth({ nodes }: Tables, task: TaskOverview): Health {
   if (task.State === "failed" || task.State === "rejected") return "failed";
   if (hasEnded(task)) return "idle";
   if (nodes.get(task.NodeID)?.State === "down") return "failed";
-  if (!isWanted(task)) return "idle";
+  if (!isDesired(task)) return "idle";
   if (task.State === "running") return "ok";
   return task.Error === undefined ? "busy" : "warning";
 }
@@ -32,17 +32,17 @@ export function taskHealth({ nodes }: Tables, task: TaskOverview): Health {
 /** The colour of the leader's verdict. A recent failure is a warning even after the service has converged again. */
 export function serviceHealth({ Explanation }: ServiceOverview): Health {
   const { Verdict, Running, Desired, Waits, Failures, Update, Job } = Explanation;
-  const trouble = Running === 0 ? "failed" : "warning";
-  const well = Running === 0 ? "idle" : "ok";
-  if (Failures.length > 0) return trouble;
+  const problem = Running === 0 ? "failed" : "warning";
+  const healthy = Running === 0 ? "idle" : "ok";
+  if (Failures.length > 0) return problem;
   // A leader of an older release gives no verdict, so all that it reports is a warning.
-  if (Verdict === undefined) return Waits.length > 0 || Update || (!Job && Running < Desired) ? "warning" : well;
+  if (Verdict === undefined) return Waits.length > 0 || Update || (!Job && Running < Desired) ? "warning" : healthy;
   const { State, Reason } = Verdict;
   if (Reason === "tasks-missing" && Desired === 0) return "idle";
   if (State === "stalled" || State === "failed" || Reason === "unschedulable" || Reason === "data-unavailable")
-    return trouble;
+    return problem;
   if (Waits.length > 0 || Update?.State === "updating" || Update?.State === "rollback_started") return "busy";
-  return State === "progressing" && !Job ? "warning" : well;
+  return State === "progressing" && !Job ? "warning" : healthy;
 }
 
 /** A node, service or volume that is not as asked. */
@@ -109,7 +109,7 @@ export function serviceProblem(service: ServiceOverview, nowMs: number): Problem
       ...(isRolling ? [updateLines(Update).join("").replace("  Next", " Next")] : []),
       ...Failures.map((failure) => failureLine(failure, Name, nowMs)),
       ...Waits.flatMap((wait) => waitLines(wait, nowMs, plain).slice(0, 1)),
-      ...Lacking.map(lackingLine),
+      ...Lacking.map(shortageLine),
     ],
     wouldHelp: WouldHelp,
   };

@@ -3,7 +3,7 @@
 const lineLengthMax = 128 * 1024 * 1024;
 
 /** Gives the lines that each chunk completes. An incomplete last line is dropped. */
-export async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly string[], void> {
+export async function* splitLines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly string[], void> {
   const decoder = new TextDecoder();
   let rest = "";
   for await (const chunk of chunks) {

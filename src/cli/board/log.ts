@@ -2,8 +2,8 @@
 
 import { type Client, segment } from "../client.js";
 import { logFrames } from "../commands/service/log-frames.js";
-import { timeOf } from "../words.js";
-import { linesOf } from "./lines.js";
+import { parseTimeMs } from "../words.js";
+import { splitLines } from "./lines.js";
 
 export interface LogEntry {
   readonly atMs: number;
@@ -23,15 +23,16 @@ export async function* followLog(
   const path = `/services/${segment(serviceId)}/logs`;
   const { headers, body } = await client.stream(path, { query, signal, isEndless: true });
   if (headers["skep-log-framed"] === "false") {
-    for await (const lines of linesOf(body)) for (const line of lines) yield entryOf(line, false);
+    for await (const lines of splitLines(body)) for (const line of lines) yield parseLogEntry(line, false);
     return;
   }
   const decoder = new TextDecoder();
-  for await (const { stream, payload } of logFrames(body)) yield entryOf(decoder.decode(payload), stream === "stderr");
+  for await (const { stream, payload } of logFrames(body))
+    yield parseLogEntry(decoder.decode(payload), stream === "stderr");
 }
 
 /** `line` is `timestamp details text`, or an error of the daemon. */
-function entryOf(line: string, isStderr: boolean): LogEntry {
+function parseLogEntry(line: string, isStderr: boolean): LogEntry {
   const [head = "", time, taskId = ""] = /^(\S+) \S*?com\.docker\.swarm\.task\.id=(\w+)\S* /.exec(line) ?? [];
-  return { atMs: timeOf(time), taskId, isStderr, text: line.slice(head.length).replace(/\r?\n$|\r$/, "") };
+  return { atMs: parseTimeMs(time), taskId, isStderr, text: line.slice(head.length).replace(/\r?\n$|\r$/, "") };
 }

@@ -18,7 +18,7 @@ export function taskNameOf(board: Tables, { ServiceID, Slot, NodeID }: TaskOverv
   return `${board.services.get(ServiceID)?.Name ?? shortId(ServiceID)}.${Slot ?? nodeNameOf(board, NodeID)}`;
 }
 
-export function isWanted({ DesiredState }: TaskOverview): boolean {
+export function isDesired({ DesiredState }: TaskOverview): boolean {
   return DesiredState !== "shutdown" && DesiredState !== "remove";
 }
 
@@ -29,7 +29,7 @@ export function hasEnded({ State }: TaskOverview): boolean {
 }
 
 /** The number of tasks that should run and do not run yet. */
-export function waitingOf({ Explanation: { Waits, LeftOut } }: ServiceOverview): number {
+export function countWaiting({ Explanation: { Waits, LeftOut } }: ServiceOverview): number {
   return Waits.reduce((sum, { TaskCount }) => sum + TaskCount, LeftOut.Waits);
 }
 
@@ -41,7 +41,7 @@ export interface Stack {
   readonly networks: readonly NetworkOverview[];
 }
 
-export function stacksOf(board: Tables): readonly Stack[] {
+export function groupByStack(board: Tables): readonly Stack[] {
   const made = groupBy(board.networks.values(), ({ Stack }) => Stack);
   return [...groupBy(byName(board.services.values()), ({ Stack }) => Stack)]
     .sort(([a], [b]) => Number(a === "") - Number(b === "") || compareNatural(a, b))

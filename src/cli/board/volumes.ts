@@ -1,7 +1,7 @@
 // Judges the volumes of a board, and describes their changes.
 
 import type { VolumeOverview } from "../../docker/index.js";
-import { timeOf } from "../words.js";
+import { parseTimeMs } from "../words.js";
 import type { Health } from "./board.js";
 
 export function volumeHealth({ Problems, Move, Services }: VolumeOverview): Health {
@@ -19,10 +19,10 @@ export function* volumeNotes(
   { Home, Move, Failure, Warning }: VolumeOverview,
 ): Generator<readonly [health: Health, text: string, storedMs?: number]> {
   if (Move && Move.StartedAt !== old?.Move?.StartedAt && Move.To.ID !== Home?.ID)
-    yield ["busy", `is moving to ${Move.To.Hostname}`, timeOf(Move.StartedAt)];
+    yield ["busy", `is moving to ${Move.To.Hostname}`, parseTimeMs(Move.StartedAt)];
   if (Home?.ID !== old?.Home?.ID) yield Home ? ["ok", `has its home on ${Home.Hostname}`] : ["idle", "has no home"];
   if (Failure && Failure.At !== old?.Failure?.At)
-    yield ["warning", `could not move: ${Failure.Message}`, timeOf(Failure.At)];
+    yield ["warning", `could not move: ${Failure.Message}`, parseTimeMs(Failure.At)];
   if (Warning && Warning.At !== old?.Warning?.At)
-    yield ["failed", `has a warning: ${Warning.Message}`, timeOf(Warning.At)];
+    yield ["failed", `has a warning: ${Warning.Message}`, parseTimeMs(Warning.At)];
 }

@@ -13,7 +13,7 @@ export function portRanges(ports: readonly PortConfig[]): string[] {
   const sorted = ports.toSorted(byProtocolAndPort);
   const ranges: Range[] = [];
   for (const port of sorted) {
-    const { address, protocol, published, target } = numbersOf(port);
+    const { address, protocol, published, target } = portNumbers(port);
     const last = ranges.at(-1);
     const extends_ =
       last !== undefined &&
@@ -28,10 +28,10 @@ export function portRanges(ports: readonly PortConfig[]): string[] {
 }
 
 export function portText(port: PortConfig): string {
-  return rangeText({ ...numbersOf(port), length: 1 });
+  return rangeText({ ...portNumbers(port), length: 1 });
 }
 
-function numbersOf(port: PortConfig): Omit<Range, "length"> {
+function portNumbers(port: PortConfig): Omit<Range, "length"> {
   const address = port.HostIP?.includes(":") ? `[${port.HostIP}]` : port.HostIP || "*";
   return {
     address,
@@ -42,7 +42,7 @@ function numbersOf(port: PortConfig): Omit<Range, "length"> {
 }
 
 function byProtocolAndPort(a: PortConfig, b: PortConfig): number {
-  const [left, right] = [numbersOf(a), numbersOf(b)];
+  const [left, right] = [portNumbers(a), portNumbers(b)];
   if (left.protocol !== right.protocol) return left.protocol < right.protocol ? -1 : 1;
   return left.published - right.published || left.target - right.target;
 }

@@ -2,11 +2,11 @@
 // first, and its history follows.
 import { escapeControls } from "../../base/index.js";
 import { isDraining, type Node, type Service, type Task } from "../../docker/index.js";
-import { type Client, orMissing, segment } from "../client.js";
+import { type Client, segment, unlessNotFound } from "../client.js";
 import { text, toggle } from "../flags/basic.js";
 import { filter } from "../flags/filter.js";
 import { type Listing, renderListing } from "../format.js";
-import { capital, compareNatural, ellipsis, humanDuration, shortId, timeOf } from "../words.js";
+import { capitalize, compareNatural, ellipsis, humanDuration, parseTimeMs, shortId } from "../words.js";
 import type { World } from "../world.js";
 import { familiarImage } from "./image.js";
 import { portText } from "./ports.js";
@@ -72,7 +72,8 @@ function indented(name: string, before: string | undefined): string {
 
 function compareCreated(a: Task, b: Task): number {
   return (
-    timeOf(a.CreatedAt) - timeOf(b.CreatedAt) || (a.CreatedAt < b.CreatedAt ? -1 : a.CreatedAt > b.CreatedAt ? 1 : 0)
+    parseTimeMs(a.CreatedAt) - parseTimeMs(b.CreatedAt) ||
+    (a.CreatedAt < b.CreatedAt ? -1 : a.CreatedAt > b.CreatedAt ? 1 : 0)
   );
 }
 
@@ -94,11 +95,11 @@ async function resolveNames(tasks: readonly Task[], { resolves }: TaskTableOptio
 /** A deleted service is shown by its id. */
 export async function serviceName(client: Client, id: string): Promise<string> {
   const query = { insertDefaults: false };
-  return (await orMissing(client.get<Service>(`/services/${segment(id)}`, { query })))?.Spec.Name || id;
+  return (await unlessNotFound(client.get<Service>(`/services/${segment(id)}`, { query })))?.Spec.Name || id;
 }
 
 export async function nodeName(client: Client, id: string): Promise<string> {
-  const node = await orMissing(client.get<Node>(`/nodes/${segment(id)}`));
+  const node = await unlessNotFound(client.get<Node>(`/nodes/${segment(id)}`));
   return node?.Spec.Name || node?.Description.Hostname || id;
 }
 
@@ -127,7 +128,7 @@ function listing({ truncates }: TaskTableOptions, nowMs: number): Listing<TaskRo
       Name: () => name,
       Image: () => imageText(task, truncates),
       Node: () => node,
-      DesiredState: () => capital(task.DesiredState),
+      DesiredState: () => capitalize(task.DesiredState),
       CurrentState: () => stateText(task, nowMs),
       Error: () => errorText(task, truncates),
       Ports: () => (task.Status.PortStatus?.Ports ?? []).map(portText).join(","),
@@ -141,7 +142,7 @@ function imageText(task: Task, truncates: boolean): string {
 }
 
 function stateText({ Status }: Task, nowMs: number): string {
-  return `${capital(Status.State)} ${humanDuration(nowMs - timeOf(Status.Timestamp)).toLowerCase()} ago`;
+  return `${capitalize(Status.State)} ${humanDuration(nowMs - parseTimeMs(Status.Timestamp)).toLowerCase()} ago`;
 }
 
 /** The task's error or, if it has none, why it waits (only Skep reports that). */

@@ -5,7 +5,7 @@ import { isRecord } from "../../base/index.js";
 import { type Shape, shapeOf } from "../../docker/index.js";
 import { noField, TemplateObject } from "../../gotemplate/index.js";
 import { showDuration } from "../flags/quantities.js";
-import { timeOf } from "../words.js";
+import { parseTimeMs } from "../words.js";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -60,7 +60,7 @@ export class GoStruct extends TemplateObject {
   toString(): string {
     if (this.typeName === "swarm.Version") return String(this.field("Index"));
     const names = [...this.shape.keys()].filter((name) => name !== "*");
-    return `{${names.map((name) => textOf(this.field(name))).join(" ")}}`;
+    return `{${names.map((name) => goText(this.field(name))).join(" ")}}`;
   }
 
   toJSON(): unknown {
@@ -136,7 +136,7 @@ function goDuration(nanoseconds: number): GoLeaf {
 function goInstant(json: string): GoLeaf {
   const text = goTime(json);
   const field = (name: string) =>
-    name === "String" ? text : name === "Unix" ? Math.floor(timeOf(json) / 1000) : undefined;
+    name === "String" ? text : name === "Unix" ? Math.floor(parseTimeMs(json) / 1000) : undefined;
   return new GoLeaf("time.Time", { text, json, field });
 }
 
@@ -145,12 +145,12 @@ export function goTime(rfc3339: string): string {
   return rfc3339.replace("T", " ").replace(/Z$/, " +0000 UTC");
 }
 
-function textOf(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map(textOf).join(" ")}]`;
+function goText(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(goText).join(" ")}]`;
   if (isRecord(value) && !(value instanceof TemplateObject)) {
     return `map[${Object.keys(value)
       .sort()
-      .map((key) => `${key}:${textOf(value[key])}`)
+      .map((key) => `${key}:${goText(value[key])}`)
       .join(" ")}]`;
   }
   return value === null || value === undefined ? "<nil>" : String(value as string);

@@ -2,8 +2,8 @@
 import type { Client } from "../client.js";
 import type { Verb } from "../command.js";
 import type { World } from "../world.js";
-import { namesOf } from "./names.js";
-import { type Candidate, type CommandTree, nextOf, type Wanted } from "./place.js";
+import { fetchNames } from "./names.js";
+import { type Candidate, type CandidateLookup, type CommandTree, completeWords } from "./place.js";
 
 /** Printed instead of candidates: the shell then offers its own files. */
 export const filesLine = ":files";
@@ -15,9 +15,9 @@ export async function complete(
   client: () => Client,
 ): Promise<void> {
   const verbs = await Promise.all(tree.verbs.map((verb) => withFlags(verb, words, world)));
-  const next = nextOf({ ...tree, verbs }, words);
-  const candidates = "candidates" in next ? next.candidates : await offered(next, client, world);
-  const lines = candidates === "files" ? [filesLine] : candidates.map(lineOf);
+  const next = completeWords({ ...tree, verbs }, words);
+  const candidates = "candidates" in next ? next.candidates : await lookUpCandidates(next, client, world);
+  const lines = candidates === "files" ? [filesLine] : candidates.map(candidateLine);
   world.stdout.write(lines.map((line) => `${line}\n`).join(""));
 }
 
@@ -27,8 +27,8 @@ async function withFlags(verb: Verb, words: readonly string[], world: World): Pr
     : { ...verb, flags: await verb.rawFlags(world) };
 }
 
-async function offered(
-  { offers, before, taken }: Wanted,
+async function lookUpCandidates(
+  { offers, before, taken }: CandidateLookup,
   client: () => Client,
   world: World,
 ): Promise<readonly Candidate[] | "files"> {
@@ -37,13 +37,13 @@ async function offered(
   const found =
     "words" in offers
       ? offers.words.map((word) => ({ word, about: "" }))
-      : await namesOf(offers.names, client(), world);
+      : await fetchNames(offers.names, client(), world);
   return found
     .filter(({ word }) => !taken.some((each) => each === word || (after !== "" && each.startsWith(word + after))))
     .map(({ word, about }) => ({ word: before + word + after, about }));
 }
 
-function lineOf({ word, about }: Candidate): string {
+function candidateLine({ word, about }: Candidate): string {
   const [line = ""] = about.split("\n");
   return line === "" ? word : `${word}\t${line.replace(/\p{Cc}/gu, " ")}`;
 }

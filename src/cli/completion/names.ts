@@ -11,7 +11,7 @@ export const namesWaitMaxMs = 500;
 
 type Get = <T>(path: string) => Promise<T>;
 
-export async function namesOf(
+export async function fetchNames(
   kinds: readonly NamedKind[],
   client: Client,
   world: World,
@@ -21,7 +21,7 @@ export async function namesOf(
   const late = world.sleep(namesWaitMaxMs, stop.signal).then(() => []);
   const found = Promise.all(kinds.map((kind) => sources[kind](get)));
   try {
-    return (await Promise.race([found, late])).flat().filter(({ word }) => isPlain(word));
+    return (await Promise.race([found, late])).flat().filter(({ word }) => isShellSafe(word));
   } catch {
     return [];
   } finally {
@@ -31,12 +31,12 @@ export async function namesOf(
 }
 
 /** A shell would misread any other name, and nodes choose their own names. */
-function isPlain(word: string): boolean {
+function isShellSafe(word: string): boolean {
   return /^[\w.:@/+][\w.:@/+-]*$/.test(word);
 }
 
 const sources: Readonly<Record<NamedKind, (get: Get) => Promise<readonly Candidate[]>>> = {
-  config: async (get) => (await get<readonly Named[]>("/configs")).map(ofSpec),
+  config: async (get) => (await get<readonly Named[]>("/configs")).map(specCandidate),
   image: async (get) =>
     (await get<readonly { readonly RepoTags?: readonly string[] | null }[]>("/images/json"))
       .flatMap(({ RepoTags }) => RepoTags ?? [])
@@ -51,7 +51,7 @@ const sources: Readonly<Record<NamedKind, (get: Get) => Promise<readonly Candida
       about: Driver,
     })),
   node: async (get) => nodes(await get<readonly Node[]>("/nodes")),
-  secret: async (get) => (await get<readonly Named[]>("/secrets")).map(ofSpec),
+  secret: async (get) => (await get<readonly Named[]>("/secrets")).map(specCandidate),
   service: async (get) =>
     (await get<readonly Service[]>("/services")).map(({ Spec }) => ({
       word: Spec.Name ?? "",
@@ -74,7 +74,7 @@ interface Named {
   readonly Spec: { readonly Name?: string };
 }
 
-function ofSpec({ Spec }: Named): Candidate {
+function specCandidate({ Spec }: Named): Candidate {
   return { word: Spec.Name ?? "", about: "" };
 }
 

@@ -1,6 +1,6 @@
 // Finds out what can come next in an unfinished command line. It uses the same tables that run the commands.
 import type { Noun, Verb } from "../command.js";
-import type { Flag, FlagTable, Offers } from "../flags/flag.js";
+import type { CompletionSource, Flag, FlagTable } from "../flags/flag.js";
 
 /** All commands and flags. */
 export interface CommandTree {
@@ -15,46 +15,46 @@ export interface Candidate {
 }
 
 /** A value whose candidates must be looked up. */
-export interface Wanted {
-  readonly offers: Offers;
+export interface CandidateLookup {
+  readonly offers: CompletionSource;
   /** The part that the word has already, such as `--network=`. */
   readonly before: string;
   /** Arguments that were given before. */
   readonly taken: readonly string[];
 }
 
-export type Next = { readonly candidates: readonly Candidate[] } | Wanted;
+export type Completion = { readonly candidates: readonly Candidate[] } | CandidateLookup;
 
-const nothing: Next = { candidates: [] };
+const noCompletion: Completion = { candidates: [] };
 
 /** `words`: the words after the program's name. The last one may be incomplete. */
-export function nextOf(tree: CommandTree, words: readonly string[]): Next {
+export function completeWords(tree: CommandTree, words: readonly string[]): Completion {
   const top = walk(tree.flags, words, true);
   if ("next" in top) return top.next;
   const [first = "", ...rest] = top.args;
   if (rest.length === 0) return { candidates: [...commandsIn(tree.nouns), ...commandsIn(tree.verbs), help] };
-  if (first === "help") return nextOf({ ...tree, flags: {} }, rest);
+  if (first === "help") return completeWords({ ...tree, flags: {} }, rest);
   const noun = tree.nouns.find(({ name }) => name === first);
-  return noun === undefined ? nextOfVerb(tree.verbs, top.args) : nextOfNoun(noun, rest);
+  return noun === undefined ? completeVerb(tree.verbs, top.args) : completeNoun(noun, rest);
 }
 
 const help: Candidate = { word: "help", about: "Help about any command" };
 
-function nextOfNoun({ verbs }: Noun, words: readonly string[]): Next {
+function completeNoun({ verbs }: Noun, words: readonly string[]): Completion {
   const line = walk({}, words, true);
   if ("next" in line) return line.next;
-  return line.args.length === 1 ? { candidates: commandsIn(verbs) } : nextOfVerb(verbs, line.args);
+  return line.args.length === 1 ? { candidates: commandsIn(verbs) } : completeVerb(verbs, line.args);
 }
 
-function nextOfVerb(verbs: readonly Verb[], [name = "", ...words]: readonly string[]): Next {
+function completeVerb(verbs: readonly Verb[], [name = "", ...words]: readonly string[]): Completion {
   const verb = verbs.find((each) => each.name === name || each.aliases?.includes(name));
-  if (verb === undefined) return nothing;
+  if (verb === undefined) return noCompletion;
   const line = walk(verb.flags, words, verb.stopAtArgument ?? false);
   if ("next" in line) return line.next;
   const taken = line.args.slice(0, -1);
   const isOver = taken.length >= (verb.stopAtArgument === true ? 1 : (verb.args.max ?? Number.POSITIVE_INFINITY));
   const offers = taken.length === 0 ? verb.offers : (verb.laterOffers ?? verb.offers);
-  return offers === undefined || isOver ? nothing : { offers, before: "", taken };
+  return offers === undefined || isOver ? noCompletion : { offers, before: "", taken };
 }
 
 function commandsIn(commands: readonly (Noun | Verb)[]): readonly Candidate[] {
@@ -68,7 +68,7 @@ function walk(
   table: FlagTable,
   words: readonly string[],
   stopsAtArgument: boolean,
-): { readonly args: readonly string[] } | { readonly next: Next } {
+): { readonly args: readonly string[] } | { readonly next: Completion } {
   const args: string[] = [];
   for (let at = 0; at < words.length; at++) {
     const word = words[at] ?? "";
@@ -77,28 +77,28 @@ function walk(
     if (!word.startsWith("-") || (word === "-" && !isLast)) {
       if (stopsAtArgument) return { args: words.slice(at) };
       args.push(word);
-    } else if (isLast) return { next: nextOfFlag(table, word) };
+    } else if (isLast) return { next: completeFlag(table, word) };
     else {
       const flag = flagWithoutValue(table, word);
       if (flag === undefined) continue;
       at++;
-      if (at === words.length - 1) return { next: valueOf(flag, "") };
+      if (at === words.length - 1) return { next: completeValue(flag, "") };
     }
   }
   return { args };
 }
 
-function nextOfFlag(table: FlagTable, word: string): Next {
+function completeFlag(table: FlagTable, word: string): Completion {
   const [, before = "", name = ""] = /^(--([^=]+)=)/.exec(word) ?? [];
-  if (before !== "") return valueOf(flagNamed(table, name), before);
+  if (before !== "") return completeValue(flagNamed(table, name), before);
   const flags = Object.entries(table).filter(([, { hidden }]) => hidden !== true);
   const candidates = flags.map(([each, { usage }]) => ({ word: `--${each}`, about: usage }));
   return { candidates: [...candidates, { word: "--help", about: "Print usage" }] };
 }
 
-function valueOf(flag: Flag<unknown> | undefined, before: string): Next {
+function completeValue(flag: Flag<unknown> | undefined, before: string): Completion {
   const offers = flag?.type.bare === undefined ? flag?.offers : { words: ["true", "false"] };
-  return offers === undefined ? nothing : { offers, before, taken: [] };
+  return offers === undefined ? noCompletion : { offers, before, taken: [] };
 }
 
 /** The flag whose value is the next word: `--name`, `-n`, or `-dn` if `-d` is a switch. */

@@ -60,7 +60,7 @@ const integer = /^(?:0[xX][0-9a-fA-F]+|0[bB][01]+|0[oO]?[0-7]*|[1-9]\d*)$/;
 
 /** Like strconv.ParseUint with base 0 (`0x10` is 16) or 10. */
 export function parseUint(value: string, bits: 16 | 32 | 64, base: 0 | 10 = 0): number {
-  const parsed = digitsOf(value, base);
+  const parsed = parseDigits(value, base);
   if (parsed === undefined) throw new Error(`strconv.ParseUint: parsing ${goQuote(value)}: invalid syntax`);
   if (parsed >= 1n << BigInt(bits)) throw new Error(`strconv.ParseUint: parsing ${goQuote(value)}: value out of range`);
   return Number(parsed);
@@ -68,7 +68,7 @@ export function parseUint(value: string, bits: 16 | 32 | 64, base: 0 | 10 = 0): 
 
 export function parseInt64(value: string, name = "ParseInt", base: 0 | 10 = 0): number {
   const negative = value.startsWith("-");
-  const parsed = digitsOf(value.replace(/^[+-]/, ""), base);
+  const parsed = parseDigits(value.replace(/^[+-]/, ""), base);
   if (parsed === undefined) throw new Error(`strconv.${name}: parsing ${goQuote(value)}: invalid syntax`);
   if (parsed > (1n << 63n) - (negative ? 0n : 1n)) {
     throw new Error(`strconv.${name}: parsing ${goQuote(value)}: value out of range`);
@@ -76,7 +76,7 @@ export function parseInt64(value: string, name = "ParseInt", base: 0 | 10 = 0): 
   return Number(negative ? -parsed : parsed);
 }
 
-function digitsOf(value: string, base: 0 | 10): bigint | undefined {
+function parseDigits(value: string, base: 0 | 10): bigint | undefined {
   if (base === 10) return /^\d+$/.test(value) ? BigInt(value) : undefined;
   const plain = value.replace(/(?<=[\da-fA-F])_(?=[\da-fA-F])/g, "");
   if (!integer.test(plain)) return undefined;

@@ -26,7 +26,7 @@ export type NamedKind =
  * The candidates of tab completion for a value: fixed words, names of such objects (and what comes `after` each), or
  * files.
  */
-export type Offers =
+export type CompletionSource =
   | { readonly words: readonly string[] }
   | { readonly names: readonly NamedKind[]; readonly after?: string }
   | "files";
@@ -39,7 +39,7 @@ export interface Flag<T> {
   readonly shown?: string;
   /** The flag works, but the help does not show it. */
   readonly hidden?: boolean;
-  readonly offers?: Offers;
+  readonly offers?: CompletionSource;
 }
 
 export type FlagTable = Readonly<Record<string, Flag<unknown>>>;

@@ -114,7 +114,7 @@ function finish(draft: Draft, given: ReadonlySet<string>): Mount {
     if (isMixed) throw new Error(`cannot mix '${family}-*' options with mount type '${draft.type}'`);
   }
   checkReadOnlyRecursion(draft, given);
-  return mountOf(draft, given);
+  return buildMount(draft, given);
 }
 
 function checkReadOnlyRecursion({ bind, readOnly }: Draft, given: ReadonlySet<string>): void {
@@ -130,7 +130,7 @@ function checkReadOnlyRecursion({ bind, readOnly }: Draft, given: ReadonlySet<st
   }
 }
 
-function mountOf(draft: Draft, given: ReadonlySet<string>): Mount {
+function buildMount(draft: Draft, given: ReadonlySet<string>): Mount {
   const has = (family: string): boolean => [...given].some((key) => key.startsWith(`${family}-`));
   const bind = Object.values(draft.bind).some((value) => value !== undefined && value !== false);
   return {

@@ -52,7 +52,7 @@ export async function refuseUnknownToDaemon(command: string, flags: readonly str
     ...flags.map((flag) => ({ words: `"--${flag}" `, since: flagSince(command, flag) })),
   ];
   if (needed.every(({ since }) => since === undefined)) return;
-  const { apiVersion } = await client.hello();
+  const { apiVersion } = await client.negotiate();
   const lines = needed
     .filter(({ since }) => since !== undefined && compareVersions(apiVersion, since) < 0)
     .map(

@@ -71,7 +71,7 @@ export function parseExternalCa(text: string): ExternalCaFlag {
 
 export const availabilities = ["active", "pause", "drain"];
 
-export function availabilityOf(text: string | undefined): "" | "active" | "pause" | "drain" {
+export function parseAvailability(text: string | undefined): "" | "active" | "pause" | "drain" {
   const value = (text ?? "").toLowerCase();
   if (value === "" || value === "active" || value === "pause" || value === "drain") return value;
   throw new Error(`invalid availability ${JSON.stringify(text)}, only active, pause and drain are supported`);

@@ -4,7 +4,7 @@ import { request as tlsRequest } from "node:https";
 import { pipeline, Readable } from "node:stream";
 import { decodePem, decodePemWith } from "../../base/index.js";
 import { CliError } from "../errors.js";
-import { fileFault, readTextFile } from "../text-file.js";
+import { fileErrorText, readTextFile } from "../text-file.js";
 import type { Address, HttpRequest, HttpResponse, HttpTransport, TlsFiles } from "../world.js";
 import { openFile } from "./files.js";
 
@@ -12,13 +12,13 @@ import { openFile } from "./files.js";
 export function httpTransport(): HttpTransport {
   const agent = new Agent({ keepAlive: true, maxSockets: 8 });
   return async (address, request) => {
-    const options = { ...(await connectionOf(address)), ...requestOptions(address, request) };
+    const options = { ...(await connectionOptions(address)), ...requestOptions(address, request) };
     const isTls = address.kind === "tcp" && address.tls !== undefined;
     return isTls ? send(tlsRequest, options, request) : send(plainRequest, { ...options, agent }, request);
   };
 }
 
-async function connectionOf(address: Address): Promise<RequestOptions> {
+async function connectionOptions(address: Address): Promise<RequestOptions> {
   if (address.kind === "unix") return { socketPath: address.path };
   return {
     host: address.host,
@@ -39,7 +39,7 @@ function readPem(name: string, path: string): Promise<string> {
     name === "ca" ? decodePemWith("certificate", bytes) : decodePem(bytes);
   return readTextFile(path, { openFile }, decode).catch((error: unknown) => {
     const other = `--tls${name === "ca" ? "cacert" : name} selects another file`;
-    throw new CliError(`could not read the TLS ${name} file: ${fileFault(path, error)} (${other})`);
+    throw new CliError(`could not read the TLS ${name} file: ${fileErrorText(path, error)} (${other})`);
   });
 }
 
@@ -69,7 +69,7 @@ function send(
     const outgoing = open(options, (incoming) => {
       // A daemon that refuses an upload reads no more of it. The unsent rest would keep this process alive.
       if (upload !== undefined) incoming.once("end", () => outgoing.writableFinished || outgoing.destroy());
-      resolve(responseOf(incoming));
+      resolve(toHttpResponse(incoming));
     });
     outgoing.on("error", reject);
     outgoing.on("timeout", () => outgoing.destroy(new Error(`no answer for ${Math.round(silenceMaxMs / 1000)} s`)));
@@ -78,7 +78,7 @@ function send(
   });
 }
 
-function responseOf(incoming: IncomingMessage): HttpResponse {
+function toHttpResponse(incoming: IncomingMessage): HttpResponse {
   const headers: Record<string, string> = {};
   for (const [name, value] of Object.entries(incoming.headers)) headers[name] = String(value);
   return { status: incoming.statusCode ?? 0, headers, body: incoming };

@@ -10,7 +10,7 @@ import {
 } from "../../docker/index.js";
 import { type Client, filtersParam } from "../client.js";
 import { isNotFound } from "../errors.js";
-import { timeOf } from "../words.js";
+import { parseTimeMs } from "../words.js";
 import type { World } from "../world.js";
 
 type Selection = { readonly service: string } | { readonly stack: string };
@@ -36,7 +36,7 @@ export class ConvergencePoller {
       .get<readonly Convergence[]>("/skep/v1/convergence", { query: this.#selection, signal })
       .catch((error: unknown) => {
         if (!isNotFound(error)) throw error;
-        return this.#judgeLists(signal);
+        return this.#evaluateLocally(signal);
       });
     const nowMs = this.#world.monotonic();
     return new Map(
@@ -52,7 +52,7 @@ export class ConvergencePoller {
    * A leader of an older release gives no verdict, so the managers' function runs here, on Docker's lists. The tasks
    * are read first: after a rollback the old tasks are up to date, and the service must show that rollback.
    */
-  async #judgeLists(signal: AbortSignal): Promise<readonly Convergence[]> {
+  async #evaluateLocally(signal: AbortSignal): Promise<readonly Convergence[]> {
     const [client, selection] = [this.#client, this.#selection];
     const filter =
       "stack" in selection ? { label: [`${stackLabel}=${selection.stack}`] } : { service: [selection.service] };
@@ -69,7 +69,7 @@ export class ConvergencePoller {
         .filter((task) => task.ServiceID === id && task.JobIteration?.Index === JobStatus?.JobIteration.Index)
         .map((task) => this.#taskFacts(task, spec.Mode, nodes.get(task.NodeID ?? ""), nowMs));
       const nodeCount = (ServiceStatus?.DesiredTasks ?? 0) + (ServiceStatus?.CompletedTasks ?? 0);
-      const changedAtMs = remember(this.#seenAtMs, change, nowMs);
+      const changedAtMs = getOrInsert(this.#seenAtMs, change, nowMs);
       return judgeConvergence({ id, spec, update, changedAtMs, nodeCount, tasks: own }, nowMs);
     });
   }
@@ -84,9 +84,9 @@ export class ConvergencePoller {
       isNodeDown: node?.Status.State === "down",
       state: Status.State,
       desired: task.DesiredState,
-      createdAtMs: timeOf(task.CreatedAt),
-      sinceMs: remember(this.#seenAtMs, `${ID} ${Status.State}`, nowMs),
-      isRetry: remember(this.#firstTasks, `${task.ServiceID} ${slot}`, ID) !== ID,
+      createdAtMs: parseTimeMs(task.CreatedAt),
+      sinceMs: getOrInsert(this.#seenAtMs, `${ID} ${Status.State}`, nowMs),
+      isRetry: getOrInsert(this.#firstTasks, `${task.ServiceID} ${slot}`, ID) !== ID,
       error: Status.Err,
       waitMessage: task.Wait?.Reason,
       waitCause: undefined,
@@ -95,7 +95,7 @@ export class ConvergencePoller {
 }
 
 /** The first value that was given for the key. */
-function remember<T>(known: Map<string, T>, key: string, value: T): T {
+function getOrInsert<T>(known: Map<string, T>, key: string, value: T): T {
   if (!known.has(key)) known.set(key, value);
   return known.get(key) ?? value;
 }

@@ -10,7 +10,7 @@ import type { ProgressView } from "./render.js";
 /** After this long without progress the user is reported why. */
 const explainAfterMs = 5000;
 
-interface Parts {
+interface ExplainerContext {
   readonly client: Client;
   readonly world: World;
   readonly view: ProgressView;
@@ -18,14 +18,14 @@ interface Parts {
 
 export class Explainer {
   private readonly id: string;
-  private readonly parts: Parts;
+  private readonly parts: ExplainerContext;
   private readonly lastLine: string;
   private nextMs = explainAfterMs;
   private reported = "";
 
   constructor(
     id: string,
-    parts: Parts,
+    parts: ExplainerContext,
     lastLine = "Press Ctrl-C to stop waiting. The operation continues in the background.\n",
   ) {
     this.lastLine = lastLine;
@@ -41,8 +41,8 @@ export class Explainer {
     const explanation = await client
       .get<Explanation>(`/skep/v1/services/${this.id}/explain`, { signal })
       .catch(ignoreUnavailable);
-    if (explanation === undefined || causesOf(explanation) === this.reported) return;
-    this.reported = causesOf(explanation);
+    if (explanation === undefined || causesKey(explanation) === this.reported) return;
+    this.reported = causesKey(explanation);
     view.leave();
     world.stderr.write(`${explanationText(explanation, paintFor({ ...world, stdout: world.stderr }))}${this.lastLine}`);
   }
@@ -54,7 +54,7 @@ function ignoreUnavailable(error: unknown): undefined {
 }
 
 /** Leaves out times and counts, which change by themselves. "": nothing holds up the service. */
-function causesOf({ Waits, Failures, Lacking }: Explanation): string {
+function causesKey({ Waits, Failures, Lacking }: Explanation): string {
   const causes = [
     ...Waits.map(({ Stage, Reason }) => `${Stage} ${Reason}`),
     ...Failures.map(({ State, Error }) => `${State} ${Error}`),

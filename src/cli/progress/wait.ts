@@ -17,7 +17,7 @@ interface WaitOptions {
   readonly quiet: boolean;
 }
 
-const continuing = "Operation continuing in background.";
+const backgroundNotice = "Operation continuing in background.";
 export const pollMs = 200;
 /** While managers elect a leader, no poll succeeds. After this time the wait has failed. */
 const outageMaxMs = 30_000;
@@ -33,17 +33,17 @@ export async function waitOnService(
   const onOutage = (error: Error): void => view.note(`waiting: ${error.message}`);
   const isOver = await untilInterrupted(world, async (signal) => {
     for (let before: Convergence | undefined; ; await world.sleep(pollMs, signal)) {
-      const [now] = (await despiteOutage(() => poller.poll(signal), world, signal, onOutage)).values();
+      const [now] = (await retryDuringOutage(() => poller.poll(signal), world, signal, onOutage)).values();
       if (now === undefined) throw new CliError(`no such service: ${name}`);
       if (report(view, name, now, before)) return true;
       before = now;
       if (now.MonitorLeftMs === undefined) await explainer.explain(now.IdleMs, signal);
       if (now.State !== "stalled" || now.IdleMs < stallLimitMs) continue;
       const stalled = `service ${name} has not converged, and has made no progress for ${humanDuration(now.IdleMs)}.`;
-      throw new CliError(`${stalled}\n${continuing}\nUse \`skep service explain ${name}\` to see why.`);
+      throw new CliError(`${stalled}\n${backgroundNotice}\nUse \`skep service explain ${name}\` to see why.`);
     }
   });
-  if (!isOver) view.note(`${continuing}\nUse \`skep service ps ${name}\` to check progress.`);
+  if (!isOver) view.note(`${backgroundNotice}\nUse \`skep service ps ${name}\` to check progress.`);
   return 0;
 }
 
@@ -84,7 +84,7 @@ function summary({ Mode, Done, Total, Running }: Convergence, isRollback: boolea
 }
 
 /** Repeats a read while the daemon restarts or the managers elect a leader. `onOutage` gets the first failure. */
-export async function despiteOutage<T>(
+export async function retryDuringOutage<T>(
   read: () => Promise<T>,
   world: World,
   signal?: AbortSignal,

@@ -41,7 +41,7 @@ const verbs = {
   activate: "activate",
 };
 
-export function planOf(change: Change, name: string): Subject {
+export function planAction(change: Change, name: string): Subject {
   return { kind: "plan", change, name: `${verbs[change.kind]} ${name}${change.value ? ` to ${change.value}` : ""}` };
 }
 
@@ -56,9 +56,9 @@ function onService(state: State, key: string, { ID: id, Name: name, Image }: Ser
     case "u":
       return { ...state, prompt: { kind: "image", text: Image.replace(/@.*/, ""), id, name } };
     case "r":
-      return open(state, planOf({ kind: "restart", id }, name));
+      return open(state, planAction({ kind: "restart", id }, name));
     case "b":
-      return open(state, planOf({ kind: "rollback", id }, name));
+      return open(state, planAction({ kind: "rollback", id }, name));
     default:
       return undefined;
   }
@@ -66,7 +66,7 @@ function onService(state: State, key: string, { ID: id, Name: name, Image }: Ser
 
 function onNode(state: State, key: string, { ID: id, Name: name, Availability }: NodeOverview): State | undefined {
   if (key === "i") return open(state, { kind: "inspect", path: `/nodes/${id}`, name });
-  if (key === "d") return open(state, planOf({ kind: Availability === "drain" ? "activate" : "drain", id }, name));
+  if (key === "d") return open(state, planAction({ kind: Availability === "drain" ? "activate" : "drain", id }, name));
   return undefined;
 }
 

@@ -12,13 +12,13 @@ import { ageText, clockText } from "./figures.js";
 import { keyHelp } from "./help.js";
 import { mark } from "./paint.js";
 import { matches, type Page } from "./state.js";
-import { type Line, span, textOf, wrap } from "./text.js";
+import { type Line, plainText, span, wrap } from "./text.js";
 
 /** All lines of the page that pass its filter. */
-export function documentOf(board: Board, page: Page, width: number): readonly Line[] {
+export function documentLines(board: Board, page: Page, width: number): readonly Line[] {
   const { subject, loaded } = page;
   const shown = (parts: readonly (readonly Line[])[]) =>
-    parts.filter((lines) => matches(page, () => lines.map(textOf).join(""))).flat();
+    parts.filter((lines) => matches(page, () => lines.map(plainText).join(""))).flat();
   const wrapped = (texts: readonly string[]) =>
     shown(texts.map((text) => wrap(text, width, text.startsWith("WARNING") ? "warning" : undefined)));
   const error = loaded.error?.split("\n").flatMap((text) => wrap(text, width, "failed"));

@@ -35,13 +35,13 @@ export const keyHelp: readonly Line[] = [
 ];
 
 export function hintLine(page: Page): Line {
-  return hintsOf(page).flatMap((hint) => {
+  return keyHints(page).flatMap((hint) => {
     const [key = "", ...words] = hint.split(" ");
     return [span(key, "key"), span(` ${words.join(" ")}  `)];
   });
 }
 
-function hintsOf({ subject, focus, loaded, paused }: Page): readonly string[] {
+function keyHints({ subject, focus, loaded, paused }: Page): readonly string[] {
   switch (subject.kind) {
     case "cluster":
       return focus === 0

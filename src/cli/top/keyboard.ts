@@ -15,11 +15,11 @@ export function keyboard(onKey: OnKey): PassThrough {
   emitKeypressEvents(input, { escapeCodeTimeout: escapeMs } as unknown as Interface);
   return input.on("keypress", (_: unknown, key: Key) => {
     if (key.name?.startsWith("paste-")) isPasted = key.name === "paste-start";
-    else for (const name of namesOf(key)) onKey(name, isPasted && name !== "ctrl-c");
+    else for (const name of keyNames(key)) onKey(name, isPasted && name !== "ctrl-c");
   });
 }
 
-function namesOf({ sequence = "", name = "", ctrl }: Key): readonly string[] {
+function keyNames({ sequence = "", name = "", ctrl }: Key): readonly string[] {
   const rest = sequence.replaceAll("\x1b", "");
   if (!/^.?$/su.test(rest)) return [name];
   // Over a slow connection, the escape key and the next key may arrive together.

@@ -1,12 +1,12 @@
 // Decides what a key does. It changes the state, and may ask for one effect.
 
 import type { Board } from "../board/board.js";
-import { act, type Outcome, planOf } from "./actions.js";
-import { documentOf } from "./documents.js";
-import { bodyRows, topOf } from "./screen.js";
-import { back, type Cursor, cursorOf, open, type Prompt, type State, sortKeys, withPage } from "./state.js";
+import { act, type Outcome, planAction } from "./actions.js";
+import { documentLines } from "./documents.js";
+import { bodyRows, firstVisibleLine } from "./screen.js";
+import { back, type Cursor, currentCursor, open, type Prompt, type State, sortKeys, withPage } from "./state.js";
 import { ranksBy, selectedIndex, type Table } from "./table.js";
-import { tablesOf, wholeTables } from "./tables.js";
+import { pageTables, unfilteredTables } from "./tables.js";
 import type { Size } from "./text.js";
 
 const promptLengthMax = 4_096;
@@ -29,12 +29,12 @@ export function press(before: State, key: string, board: Board, size: Size): Out
   if (key === "/") return { state: { ...state, prompt: { kind: "filter", text: page.filter } } };
   const kind = pageKeys[key];
   if (kind) return { state: open(state, { kind }) };
-  const tables = tablesOf(board, page);
+  const tables = pageTables(board, page);
   if (tables.length === 0) return { state: scroll(state, key, board, size) };
   if (key === "o") return { state: sortByNext(state, board) };
   const moved = move(state, key, tables, size);
   const rows = tables[page.focus]?.rows ?? [];
-  return moved ? { state: moved } : act(state, key, board, rows[selectedIndex(rows, cursorOf(page))]);
+  return moved ? { state: moved } : act(state, key, board, rows[selectedIndex(rows, currentCursor(page))]);
 }
 
 /** `y` counts only when the plan is shown. */
@@ -46,7 +46,7 @@ function confirm(state: State, key: string, name: string): Outcome | undefined {
 
 function type(state: State, prompt: Prompt, key: string): State {
   if (key === "enter" && prompt.kind !== "filter") {
-    return open(state, planOf({ kind: prompt.kind, id: prompt.id, value: prompt.text }, prompt.name));
+    return open(state, planAction({ kind: prompt.kind, id: prompt.id, value: prompt.text }, prompt.name));
   }
   const text = edited(prompt.text, key);
   const next = { ...state, prompt: key === "enter" || key === "escape" ? undefined : { ...prompt, text } };
@@ -59,7 +59,7 @@ function edited(text: string, key: string): string {
   return /^.$/u.test(key) && text.length < promptLengthMax ? text + key : text;
 }
 
-function stepOf(key: string, pageRows: number): number | undefined {
+function cursorStep(key: string, pageRows: number): number | undefined {
   const forward = [
     ["j", "k", 1],
     ["down", "up", 1],
@@ -77,20 +77,20 @@ function move(state: State, key: string, tables: readonly Table[], size: Size): 
   if (key === "tab" || key === "left" || key === "right")
     return withPage(state, { focus: (page.focus + 1) % tables.length });
   if (key === "a") return withPage(state, { showsEnded: !page.showsEnded });
-  const step = stepOf(key, Math.ceil(bodyRows(size) / 5));
+  const step = cursorStep(key, Math.ceil(bodyRows(size) / 5));
   if (step === undefined) return undefined;
   const rows = tables[page.focus]?.rows ?? [];
-  const index = Math.max(0, Math.min(selectedIndex(rows, cursorOf(page)) + step, rows.length - 1));
-  return withCursor(state, { ...cursorOf(page), index, id: rows[index]?.id });
+  const index = Math.max(0, Math.min(selectedIndex(rows, currentCursor(page)) + step, rows.length - 1));
+  return withCursor(state, { ...currentCursor(page), index, id: rows[index]?.id });
 }
 
 function sortByNext(state: State, board: Board): State {
   const { page } = state;
-  const sortKey = sortKeys[sortKeys.indexOf(cursorOf(page).sortKey) + 1] ?? "name";
+  const sortKey = sortKeys[sortKeys.indexOf(currentCursor(page).sortKey) + 1] ?? "name";
   return withCursor(state, {
     index: 0,
     sortKey,
-    ranks: ranksBy(sortKey, wholeTables(board, page)[page.focus]?.rows ?? []),
+    ranks: ranksBy(sortKey, unfilteredTables(board, page)[page.focus]?.rows ?? []),
   });
 }
 
@@ -104,8 +104,11 @@ function scroll(state: State, key: string, board: Board, size: Size): State {
   if (key === "left" || key === "right") {
     return withPage(state, { left: Math.max(0, page.left + (key === "left" ? -1 : 1) * Math.ceil(size.columns / 2)) });
   }
-  const { length } = documentOf(board, page, size.columns);
+  const { length } = documentLines(board, page, size.columns);
   const lastTop = Math.max(0, length - bodyRows(size));
-  const top = Math.max(0, Math.min(topOf(page, length, size) + (stepOf(key, bodyRows(size)) ?? 0), lastTop));
+  const top = Math.max(
+    0,
+    Math.min(firstVisibleLine(page, length, size) + (cursorStep(key, bodyRows(size)) ?? 0), lastTop),
+  );
   return withPage(state, { top, paused: top < lastTop ? (page.paused ?? page.loaded.log) : undefined });
 }

@@ -3,7 +3,7 @@
 import type { Health } from "../board/board.js";
 import { fit, type Line, type Span, type Style, span } from "./text.js";
 
-export interface Abilities {
+export interface TerminalCapabilities {
   readonly hasColour: boolean;
   readonly hasUnicode: boolean;
 }
@@ -27,7 +27,7 @@ export function mark(health: Health, after = ""): Span {
   return span(marks[health] + after, health);
 }
 
-export function paint(line: Line, width: number, { hasColour, hasUnicode }: Abilities): string {
+export function paint(line: Line, width: number, { hasColour, hasUnicode }: TerminalCapabilities): string {
   const painted = fit(line, width)
     .map(({ text, style }) => (hasColour && style ? `\x1b[${codes[style]}m${text}\x1b[0m` : text))
     .join("")

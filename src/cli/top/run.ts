@@ -5,7 +5,7 @@ import { BoardFeed } from "../board/feed.js";
 import { paintFor, plain } from "../colour.js";
 import type { World } from "../world.js";
 import type { Modules } from "./load.js";
-import { type Abilities, paint } from "./paint.js";
+import { paint, type TerminalCapabilities } from "./paint.js";
 import { pageLines } from "./screen.js";
 import { Session } from "./session.js";
 import { firstState } from "./state.js";
@@ -21,7 +21,7 @@ export async function runTop(modules: Modules): Promise<void> {
     const client = modules.client.until(end.signal);
     const feed = await BoardFeed.open({ client, world }, end.signal);
     const isInteractive = world.stdin.isTerminal && world.stdout.isTerminal && world.env["TERM"] !== "dumb";
-    if (isInteractive) await new Session(abilitiesOf(world), { client, world, feed, quit }).run(end.signal);
+    if (isInteractive) await new Session(detectCapabilities(world), { client, world, feed, quit }).run(end.signal);
     else await printOnce(feed, world);
   } catch (error) {
     if (!end.signal.aborted) throw error;
@@ -36,10 +36,10 @@ async function printOnce(feed: BoardFeed, world: World): Promise<void> {
   const { columns } = world.stdout;
   const board = { ...feed.board, events: feed.board.events.slice(0, printedEventsMax) };
   const lines = pageLines(board, firstState.page, { rows: Infinity, columns });
-  world.stdout.write(lines.map((line) => `${paint(line, columns, abilitiesOf(world))}\n`).join(""));
+  world.stdout.write(lines.map((line) => `${paint(line, columns, detectCapabilities(world))}\n`).join(""));
 }
 
-function abilitiesOf(world: World): Abilities {
+function detectCapabilities(world: World): TerminalCapabilities {
   const { env } = world;
   const locale = env["LC_ALL"] || env["LC_CTYPE"] || env["LANG"] || "";
   return { hasColour: paintFor(world) !== plain, hasUnicode: /utf-?8/i.test(locale) };

@@ -6,13 +6,13 @@ import { changingText, type Problem, problemsOf } from "../board/health.js";
 import { plain } from "../colour.js";
 import { portRanges } from "../commands/ports.js";
 import { explanationText } from "../commands/service/explain-text.js";
-import { documentOf, eventLine, problemLines } from "./documents.js";
+import { documentLines, eventLine, problemLines } from "./documents.js";
 import { bytesText, usageLines } from "./figures.js";
 import { hintLine } from "./help.js";
 import { mark } from "./paint.js";
-import { cursorOf, type Page, type State } from "./state.js";
-import { heightOf, type Table, tableLines } from "./table.js";
-import { imageLine, tablesOf } from "./tables.js";
+import { currentCursor, type Page, type State } from "./state.js";
+import { type Table, tableHeight, tableLines } from "./table.js";
+import { imageLine, pageTables } from "./tables.js";
 import { type Line, type Size, type Span, span, wrap } from "./text.js";
 
 /** The part of a page that its tables may fill. */
@@ -21,7 +21,7 @@ const tableShare = 0.6;
 const chartsFromRows = 18;
 
 /** Exactly `size.rows` lines. */
-export function screenOf(board: Board, state: State, size: Size): readonly Line[] {
+export function renderScreen(board: Board, state: State, size: Size): readonly Line[] {
   const lines = pageLines(board, state.page, size);
   return [...Array.from({ length: size.rows - 1 }, (_, at) => lines[at] ?? []), lastLine(state, size.columns)];
 }
@@ -35,11 +35,11 @@ export function bodyRows({ rows }: Size): number {
 export function pageLines(board: Board, page: Page, size: Size): readonly Line[] {
   const problems = problemsOf(board);
   const body = { rows: bodyRows(size), columns: size.columns };
-  const tables = tablesOf(board, page);
+  const tables = pageTables(board, page);
   const summary = summaryLine(board, problems);
   if (tables.length > 0) return [summary, titleLine(page, ""), ...tablePage({ board, page, problems, tables }, body)];
-  const lines = documentOf(board, page, size.columns);
-  const top = topOf(page, lines.length, size);
+  const lines = documentLines(board, page, size.columns);
+  const top = firstVisibleLine(page, lines.length, size);
   const position = lines.length > body.rows ? `  lines ${top + 1}-${top + body.rows} of ${lines.length}` : "";
   return [
     summary,
@@ -49,7 +49,7 @@ export function pageLines(board: Board, page: Page, size: Size): readonly Line[]
 }
 
 /** The first visible line of a text. A log shows its end unless it is paused. */
-export function topOf({ subject, paused, top }: Page, lineCount: number, size: Size): number {
+export function firstVisibleLine({ subject, paused, top }: Page, lineCount: number, size: Size): number {
   return Math.max(0, Math.min(subject.kind === "log" && !paused ? Infinity : top, lineCount - bodyRows(size)));
 }
 
@@ -63,10 +63,10 @@ function summaryLine({ nodes, services, stale }: Board, problems: readonly Probl
     plural(services.size, "service"),
     `${total("Running")}/${total("Desired")} tasks running`,
   ];
-  return [verdictOf(problems), span(` · ${counts.join(" · ")}`)];
+  return [verdictSpan(problems), span(` · ${counts.join(" · ")}`)];
 }
 
-function verdictOf(problems: readonly Problem[]): Span {
+function verdictSpan(problems: readonly Problem[]): Span {
   const [worst] = problems;
   if (worst === undefined) return mark("ok", " All is well");
   if (worst.health === "busy") return mark("busy", ` ${changingText(problems)} changing`);
@@ -97,9 +97,12 @@ function tablePage(content: Content, { rows, columns }: Size): readonly Line[] {
   const id = "id" in page.subject ? page.subject.id : undefined;
   const charts = rows >= chartsFromRows ? usageLines(page.loaded.history, columns) : [];
   const lines: Line[] = id === undefined ? [] : [factsLine(board, id), ...charts, []];
-  const heights = share(tables.map(heightOf), Math.floor((rows - lines.length) * tableShare));
+  const heights = divideRows(tables.map(tableHeight), Math.floor((rows - lines.length) * tableShare));
   for (const [at, table] of tables.entries()) {
-    lines.push(...tableLines(table, cursorOf(page, at), at === page.focus, { rows: heights[at] ?? 0, columns }), []);
+    lines.push(
+      ...tableLines(table, currentCursor(page, at), at === page.focus, { rows: heights[at] ?? 0, columns }),
+      [],
+    );
   }
   // The newest event always keeps its line.
   const reasons = reasonLines(content, id, { rows: rows - lines.length - 2, columns });
@@ -109,7 +112,7 @@ function tablePage(content: Content, { rows, columns }: Size): readonly Line[] {
 }
 
 /** Each table gets an equal part of the room, and also the room that the others leave. */
-function share(wanted: readonly number[], room: number): readonly number[] {
+function divideRows(wanted: readonly number[], room: number): readonly number[] {
   const total = wanted.reduce((sum, each) => sum + each, 0);
   return wanted.map((own) => Math.min(own, Math.max(Math.floor(room / wanted.length), room - (total - own))));
 }

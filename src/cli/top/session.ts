@@ -8,8 +8,8 @@ import { Display } from "./display.js";
 import { keyboard } from "./keyboard.js";
 import { press } from "./keys.js";
 import { load, type Modules } from "./load.js";
-import { type Abilities, paint } from "./paint.js";
-import { screenOf } from "./screen.js";
+import { paint, type TerminalCapabilities } from "./paint.js";
+import { renderScreen } from "./screen.js";
 import { runShell } from "./shell.js";
 import { firstState, type Loaded, open, type State, withPage } from "./state.js";
 import { type Size, span } from "./text.js";
@@ -23,7 +23,7 @@ export interface SessionModules extends Modules {
 }
 
 export class Session {
-  readonly #abilities: Abilities;
+  readonly #capabilities: TerminalCapabilities;
   readonly #modules: SessionModules;
   readonly #display: Display;
   readonly #redraw = new Wake();
@@ -34,8 +34,8 @@ export class Session {
   /** Resolves when the daemon has answered all confirmed changes. */
   #applied: Promise<void> = Promise.resolve();
 
-  constructor(abilities: Abilities, modules: SessionModules) {
-    this.#abilities = abilities;
+  constructor(abilities: TerminalCapabilities, modules: SessionModules) {
+    this.#capabilities = abilities;
     this.#modules = modules;
     this.#display = new Display(modules.world.stdout);
   }
@@ -74,7 +74,7 @@ export class Session {
       const size = this.#size;
       if (!this.#shellInput)
         this.#display.draw(
-          screenOf(feed.board, this.#state, size).map((line) => paint(line, size.columns, this.#abilities)),
+          renderScreen(feed.board, this.#state, size).map((line) => paint(line, size.columns, this.#capabilities)),
         );
       await world.sleep(frameMs, signal);
       await this.#redraw.wait(signal);
@@ -133,10 +133,10 @@ export class Session {
     this.#set({ ...this.#state, notice: span(`Waiting for the daemon: ${name}`, "busy") });
     try {
       const warnings = await prepared.apply();
-      if (warnings.length > 0) this.#tell(`${name} was accepted with warnings`, warnings.join("\n"));
+      if (warnings.length > 0) this.#showNotice(`${name} was accepted with warnings`, warnings.join("\n"));
       else this.#set({ ...this.#state, notice: span(`Accepted: ${name}`, "ok") });
     } catch (error) {
-      this.#tell(`${name} failed`, messageOf(error));
+      this.#showNotice(`${name} failed`, messageOf(error));
     }
   }
 
@@ -144,15 +144,15 @@ export class Session {
     this.#shellInput = new PassThrough();
     this.#display.close();
     const greeting = span(`Shell in ${name}. 'exit' returns to the board.`, "title");
-    this.#modules.world.stdout.write(`${paint([greeting], this.#size.columns, this.#abilities)}\r\n`);
+    this.#modules.world.stdout.write(`${paint([greeting], this.#size.columns, this.#capabilities)}\r\n`);
     await runShell(target, this.#shellInput, this.#modules).catch((error: unknown) =>
-      this.#tell(`the shell in ${name} failed`, messageOf(error)),
+      this.#showNotice(`the shell in ${name} failed`, messageOf(error)),
     );
     this.#shellInput = undefined;
     this.#redraw.notify();
   }
 
-  #tell(name: string, text: string): void {
+  #showNotice(name: string, text: string): void {
     this.#set(open(this.#state, { kind: "message", name, lines: text.split("\n") }));
   }
 }

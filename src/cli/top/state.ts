@@ -78,7 +78,7 @@ export function withPage(state: State, change: Partial<Page>): State {
   return { ...state, page: { ...state.page, ...change } };
 }
 
-export function cursorOf(page: Page, table = page.focus): Cursor {
+export function currentCursor(page: Page, table = page.focus): Cursor {
   return page.cursors[table] ?? { index: 0, sortKey: "name" };
 }
 

@@ -5,7 +5,7 @@ import type { Health } from "../board/board.js";
 import { bytesText, cpuText, rateText } from "./figures.js";
 import { mark } from "./paint.js";
 import type { Cursor } from "./state.js";
-import { fit, type Line, type Size, span, textOf, widthOf } from "./text.js";
+import { displayWidth, fit, type Line, plainText, type Size, span } from "./text.js";
 
 /** Each row shows its mark, its name, the table's own columns, its usage and a detail. */
 export interface Table {
@@ -67,7 +67,7 @@ export function selectedIndex(rows: readonly Row[], cursor: Cursor): number {
 }
 
 /** The lines that the whole table needs. */
-export function heightOf({ rows }: Table): number {
+export function tableHeight({ rows }: Table): number {
   return 1 + Math.max(1, rows.length);
 }
 
@@ -78,7 +78,7 @@ export function tableLines(table: Table, cursor: Cursor, hasFocus: boolean, size
   const first = Math.max(0, Math.min(selected - Math.floor(room / 2), rows.length - room));
   const usage = usageColumns.filter(({ fromWidth }) => size.columns >= fromWidth);
   const nameWidth = rows.reduce(
-    (most, { name }) => Math.max(most, widthOf(name, Math.floor(size.columns / 4))),
+    (most, { name }) => Math.max(most, displayWidth(name, Math.floor(size.columns / 4))),
     nameWidthMin,
   );
   const columns: readonly Column[] = [{ title: table.title, width: nameWidth }, ...table.columns, ...usage];
@@ -101,5 +101,5 @@ export function tableLines(table: Table, cursor: Cursor, hasFocus: boolean, size
 }
 
 function cellText({ width, isNumber }: Column, text: string): string {
-  return textOf(fit([span(isNumber ? text.padStart(width) : text)], width));
+  return plainText(fit([span(isNumber ? text.padStart(width) : text)], width));
 }

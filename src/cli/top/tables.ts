@@ -4,32 +4,32 @@ import { groupBy } from "../../base/index.js";
 import type { ServiceOverview, TaskOverview } from "../../docker/index.js";
 import type { Board } from "../board/board.js";
 import { nodeHealth, serviceHealth, taskHealth } from "../board/health.js";
-import { byName, hasEnded, isWanted, nodeNameOf, taskNameOf, waitingOf } from "../board/select.js";
+import { byName, countWaiting, hasEnded, isDesired, nodeNameOf, taskNameOf } from "../board/select.js";
 import { familiarImage } from "../commands/image.js";
 import { compareNatural } from "../words.js";
 import { ageText } from "./figures.js";
 import { mark } from "./paint.js";
-import { cursorOf, matches, type Page } from "./state.js";
+import { currentCursor, matches, type Page } from "./state.js";
 import { type Row, ranked, type Table, worstFirst } from "./table.js";
-import { type Line, span, textOf } from "./text.js";
+import { type Line, plainText, span } from "./text.js";
 
 /** The tables of a page, filtered and in the user's order. A page of text has none. */
-export function tablesOf(board: Board, page: Page): readonly Table[] {
+export function pageTables(board: Board, page: Page): readonly Table[] {
   const isShown = (row: Row): boolean =>
-    matches(page, () => [row.name, ...row.cells, textOf(row.detail(Infinity))].join(" "));
-  return wholeTables(board, page).map((table, at) => ({
+    matches(page, () => [row.name, ...row.cells, plainText(row.detail(Infinity))].join(" "));
+  return unfilteredTables(board, page).map((table, at) => ({
     ...table,
-    rows: ranked(table.rows.filter(isShown), cursorOf(page, at)),
+    rows: ranked(table.rows.filter(isShown), currentCursor(page, at)),
   }));
 }
 
-export function wholeTables(board: Board, { subject, showsEnded }: Page): readonly Table[] {
+export function unfilteredTables(board: Board, { subject, showsEnded }: Page): readonly Table[] {
   if (subject.kind === "cluster") return [serviceTable(board), nodeTable(board)];
   if (subject.kind !== "service" && subject.kind !== "node") return [];
   const own = [...board.tasks.values()].filter(
     ({ ServiceID, NodeID }) => ServiceID === subject.id || NodeID === subject.id,
   );
-  return [taskTable(board, showsEnded ? own : own.filter((task) => isWanted(task) || !hasEnded(task)))];
+  return [taskTable(board, showsEnded ? own : own.filter((task) => isDesired(task) || !hasEnded(task)))];
 }
 
 function serviceTable(board: Board): Table {
@@ -42,7 +42,7 @@ function serviceTable(board: Board): Table {
       id: service.ID,
       name: service.Name,
       health: serviceHealth(service),
-      cells: [service.Explanation.Desired, service.Explanation.Running, waitingOf(service)].map(String),
+      cells: [service.Explanation.Desired, service.Explanation.Running, countWaiting(service)].map(String),
       usage: board.usage.Services[service.ID],
       detail: () => imageLine(service),
     })),
@@ -94,12 +94,12 @@ function taskMarks(board: Board, tasks: readonly TaskOverview[], width: number):
       .filter((health) => groups.has(health))
       .map((health) => mark(health, `${groups.get(health)?.length} `));
   }
-  const sorted = inOrder(board, tasks);
+  const sorted = sortTasks(board, tasks);
   const services = groupBy(sorted, (task) => serviceNameOf(board, task));
   const named = [...services]
     .flatMap(([name, own]) => [span(" "), span(`${name} `, "idle"), ...own.map(markOf)])
     .slice(1);
-  return textOf(named).length <= width ? named : sorted.map(markOf);
+  return plainText(named).length <= width ? named : sorted.map(markOf);
 }
 
 function taskTable(board: Board, tasks: readonly TaskOverview[]): Table {
@@ -112,7 +112,7 @@ function taskTable(board: Board, tasks: readonly TaskOverview[]): Table {
       { title: "REV", width: 4, isNumber: true },
     ],
     detailTitle: "REASON",
-    rows: inOrder(board, tasks).map((task) => ({
+    rows: sortTasks(board, tasks).map((task) => ({
       kind: "task",
       id: task.ID,
       name: taskNameOf(board, task),
@@ -132,11 +132,11 @@ function taskTable(board: Board, tasks: readonly TaskOverview[]): Table {
 function stateWord({ nodes }: Board, task: TaskOverview): string {
   if (hasEnded(task)) return task.State;
   if (nodes.get(task.NodeID)?.State === "down") return "lost";
-  return isWanted(task) ? task.State : "stopping";
+  return isDesired(task) ? task.State : "stopping";
 }
 
 /** By service and slot. In a slot the current task comes first. */
-function inOrder(board: Board, tasks: readonly TaskOverview[]): readonly TaskOverview[] {
+function sortTasks(board: Board, tasks: readonly TaskOverview[]): readonly TaskOverview[] {
   const compare = (a: string, b: string): number => (a === b ? 0 : compareNatural(a, b));
   return tasks.toSorted(
     (a, b) =>
@@ -144,7 +144,7 @@ function inOrder(board: Board, tasks: readonly TaskOverview[]): readonly TaskOve
       (a.Slot === undefined
         ? compare(nodeNameOf(board, a.NodeID), nodeNameOf(board, b.NodeID))
         : a.Slot - (b.Slot ?? 0)) ||
-      Number(isWanted(b)) - Number(isWanted(a)) ||
+      Number(isDesired(b)) - Number(isDesired(a)) ||
       b.Since - a.Since,
   );
 }

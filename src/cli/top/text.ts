@@ -28,13 +28,13 @@ export function span(text: string, style?: Style): Span {
   return { text, style };
 }
 
-export function textOf(line: Line): string {
+export function plainText(line: Line): string {
   return line.map(({ text }) => text).join("");
 }
 
 /** The columns that the text fills, up to `most`. */
-export function widthOf(text: string, most: number): number {
-  return prefixOf(escapeStart(text, most), most).width;
+export function displayWidth(text: string, most: number): number {
+  return fittingPrefix(escapeStart(text, most), most).width;
 }
 
 /** Escapes, cuts and pads a line to exactly `width` columns. An ellipsis marks a cut. */
@@ -44,9 +44,9 @@ export function fit(line: Line, width: number): Line {
   for (const { text, style } of line) {
     if (room <= 0) break;
     const safe = escapeStart(text, room);
-    const whole = prefixOf(safe, room);
+    const whole = fittingPrefix(safe, room);
     if (whole.text.length < safe.length) {
-      const cut = prefixOf(safe, room - 1);
+      const cut = fittingPrefix(safe, room - 1);
       return [...fitted, span(`${cut.text}…`, style), span(" ".repeat(room - 1 - cut.width))];
     }
     fitted.push(span(safe, style));
@@ -61,7 +61,7 @@ export function wrap(text: string, width: number, style?: Style): Line[] {
   let rest = escapeControls(text);
   do {
     const indent = lines.length === 0 ? "" : "  ";
-    const { length } = prefixOf(rest, width - indent.length).text;
+    const { length } = fittingPrefix(rest, width - indent.length).text;
     const blank = length < rest.length ? rest.lastIndexOf(" ", length) : -1;
     const end = blank > length / 2 ? blank : Math.max(1, length);
     lines.push([span(indent + rest.slice(0, end), style)]);
@@ -75,7 +75,7 @@ function escapeStart(text: string, width: number): string {
 }
 
 /** The longest prefix of an escaped text that fits into `most` columns. */
-function prefixOf(text: string, most: number): { readonly text: string; readonly width: number } {
+function fittingPrefix(text: string, most: number): { readonly text: string; readonly width: number } {
   if (most <= 0) return { text: "", width: 0 };
   if (narrow.test(text.slice(0, most + 1))) return { text: text.slice(0, most), width: Math.min(most, text.length) };
   const prefix = { text: "", width: 0 };

@@ -2,11 +2,11 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { Usage } from "../../docker/index.js";
-import { type Board, type BoardUpdate, snapshotOf } from "../board/board.js";
+import { type Board, type BoardUpdate, toSnapshotUpdate } from "../board/board.js";
 import type { BoardMessage } from "./messages.js";
 
 export function firstMessage(board: Board, allowsChanges: boolean): BoardMessage {
-  return { start: { allowsChanges }, update: withoutTaskUsage(snapshotOf(board)) };
+  return { start: { allowsChanges }, update: withoutTaskUsage(toSnapshotUpdate(board)) };
 }
 
 /** Leaves out the rows that the page already has. The leader repeats a node whenever one of its tasks changes. */

@@ -15,7 +15,7 @@ export type Verdict =
 
 type Request = Pick<IncomingMessage, "method" | "url" | "headers">;
 
-export class Gate {
+export class AccessGuard {
   readonly #port: number;
   readonly #base = `/${newSecret()}/`;
   readonly #cookie = `skep=${newSecret()}`;
@@ -32,7 +32,7 @@ export class Gate {
 
   check(request: Request): Verdict {
     const { method, url = "", headers } = request;
-    const reason = this.#whyForeign(request);
+    const reason = this.#crossOriginReason(request);
     if (reason !== undefined) return { kind: "refused", reason };
     // A browser may load an address ahead of time and throw the answer away. That must not use the token.
     if (method === "GET" && headers["sec-purpose"] === undefined && isSame(url, `/?token=${this.#token}`)) {
@@ -45,7 +45,7 @@ export class Gate {
     return { kind: "refused", reason: "The token is missing or used. Open the last address that 'skep ui' printed." };
   }
 
-  #whyForeign({ method, headers }: Request): string | undefined {
+  #crossOriginReason({ method, headers }: Request): string | undefined {
     const { host = "", origin, "sec-fetch-site": site = "none" } = headers;
     const hosts = ["127.0.0.1", "localhost"].map((name) => new URL(`http://${name}:${this.#port}`).host);
     if (!hosts.includes(host)) return `The board answers only as ${hosts.join(" and ")}.`;

@@ -10,7 +10,7 @@ const bodyBytesMax = 16 * 1024;
 const backlogBytesMax = 64 * 1024 * 1024;
 
 /** The pages load only their own files, and no other page can embed them. */
-export function protect(response: ServerResponse): void {
+export function setSecurityHeaders(response: ServerResponse): void {
   response
     .setHeader(
       "Content-Security-Policy",

@@ -36,7 +36,7 @@ export class LogStreams {
       if (this.#open > streamsMax) throw new Error(`At most ${streamsMax} logs can be open. Close another log.`);
       const tail = Math.ceil(logLinesMax / Math.max(tasks, 4));
       for await (const entry of followLog(this.#client, serviceId, { tail, signal: closed.signal })) {
-        if (entries.push({ ...entry, text: shown(entry.text) }) > logLinesMax) entries.shift();
+        if (entries.push({ ...entry, text: displayText(entry.text) }) > logLinesMax) entries.shift();
       }
       send({ entries });
     } catch (error) {
@@ -49,6 +49,6 @@ export class LogStreams {
   }
 }
 
-function shown(text: string): string {
+function displayText(text: string): string {
   return `${text.slice(0, lineLengthMax).replace(colourCodes, "")}${text.length > lineLengthMax ? "…" : ""}`;
 }

@@ -73,7 +73,7 @@ export class Routes {
       case "GET volumes":
         return sendJson(response, await this.#modules.client.get("/skep/v1/volumes", { query: { size: true } }));
       case "POST plans":
-        return sendJson(response, await this.#plan(changeOf(await readJson(request))));
+        return sendJson(response, await this.#plan(parseChange(await readJson(request))));
       case "POST plans/{id}/apply":
         return sendJson(response, await this.#apply(id));
       default:
@@ -120,7 +120,7 @@ export class Routes {
   }
 }
 
-function changeOf(body: unknown): Change {
+function parseChange(body: unknown): Change {
   const { kind: asked, id, value = "" } = Object(body) as Readonly<Record<string, unknown>>;
   const kind = changeKinds.find((each) => each === asked);
   if (kind === undefined) throw new CliError(`kind must be one of ${changeKinds.join(", ")}`);

@@ -9,8 +9,8 @@ import type { Client } from "../client.js";
 import { CliError } from "../errors.js";
 import type { World } from "../world.js";
 import { readFiles } from "./files.js";
-import { Gate } from "./gate.js";
-import { protect, sendText } from "./http.js";
+import { AccessGuard } from "./gate.js";
+import { sendText, setSecurityHeaders } from "./http.js";
 import { Routes } from "./routes.js";
 
 const connectionsMax = 128;
@@ -25,9 +25,9 @@ export async function runUi(
   try {
     const [feed, files] = await Promise.all([BoardFeed.open({ client, world }, stop.signal), readFiles()]);
     const routes = new Routes({ allowsChanges, files }, { client: client.until(stop.signal), world, feed });
-    const gate = new Gate(await listen(server, port));
+    const gate = new AccessGuard(await listen(server, port));
     server.on("request", (request, response) => {
-      protect(response);
+      setSecurityHeaders(response);
       const verdict = gate.check(request);
       if (verdict.kind === "refused") sendText(response, 403, verdict.reason);
       else if (verdict.kind === "allowed") void routes.answer(verdict.path, request, response);

@@ -6,28 +6,28 @@ import {
   type Isolation,
   type Ulimit,
 } from "../../docker/index.js";
-import { child, textOf } from "../tree.js";
-import { hasNoNewPrivileges, hostAccessOf } from "./host-access.js";
-import { mountsOf } from "./mounts.js";
-import { filesOf, usePayload } from "./payloads.js";
-import { labelsOf, type Scope } from "./scope.js";
+import { child, scalarText } from "../tree.js";
+import { convertHostAccess, hasNoNewPrivileges } from "./host-access.js";
+import { convertMounts } from "./mounts.js";
+import { convertFileReferences, usePayload } from "./payloads.js";
+import { type Scope, stackLabels } from "./scope.js";
 import { defined, ifAny, sortedBy, type Value } from "./value.js";
 
 /** Secrets and configs have no ids yet. Skep's own fields are always present, because an absent field keeps its value. */
-export async function containerOf(key: string, service: Value, scope: Scope): Promise<ContainerSpec> {
+export async function convertContainer(key: string, service: Value, scope: Scope): Promise<ContainerSpec> {
   const { added, dropped } = capabilitiesToCreate(
     service.at("cap_add").texts ?? [],
     service.at("cap_drop").texts ?? [],
   );
-  const credentials = credentialsOf(service.at("credential_spec"), scope);
+  const credentials = convertCredentials(service.at("credential_spec"), scope);
   return defined({
     Image: service.at("image").text ?? builtImage(key, service, scope),
-    Labels: labelsOf(service, scope),
-    ...commandOf(service),
-    Hostname: scope.reading.quirks?.has("hostname") ? service.at("hostname").text : hostnameOf(key, service),
+    Labels: stackLabels(service, scope),
+    ...convertCommand(service),
+    Hostname: scope.reading.quirks?.has("hostname") ? service.at("hostname").text : convertHostname(key, service),
     Env: service
       .at("environment")
-      .entries.map(([name, { tree }]) => (textOf(tree) === undefined ? name : `${name}=${textOf(tree)}`))
+      .entries.map(([name, { tree }]) => (scalarText(tree) === undefined ? name : `${name}=${scalarText(tree)}`))
       .sort(),
     Dir: service.at("working_dir").text,
     User: service.at("user").text,
@@ -38,28 +38,36 @@ export async function containerOf(key: string, service: Value, scope: Scope): Pr
     TTY: service.at("tty").flag,
     OpenStdin: service.at("stdin_open").flag,
     ReadOnly: service.at("read_only").flag,
-    Mounts: mountsOf(service, scope),
+    Mounts: convertMounts(service, scope),
     StopGracePeriod: service.at("stop_grace_period").nanoseconds,
-    Healthcheck: healthcheckOf(service.at("healthcheck")),
+    Healthcheck: convertHealthcheck(service.at("healthcheck")),
     Hosts: service.at("extra_hosts").texts?.map((line) => line.split("=").reverse().join(" ")),
     DNSConfig: ifAny({
       Nameservers: service.at("dns").texts,
       Search: service.at("dns_search").texts,
       Options: service.at("dns_opt").texts,
     }),
-    Secrets: filesOf("secret", service, scope).map(({ name, File }) => ({ File, SecretID: "", SecretName: name })),
+    Secrets: convertFileReferences("secret", service, scope).map(({ name, File }) => ({
+      File,
+      SecretID: "",
+      SecretName: name,
+    })),
     Configs: [
-      ...filesOf("config", service, scope).map(({ name, File }) => ({ File, ConfigID: "", ConfigName: name })),
+      ...convertFileReferences("config", service, scope).map(({ name, File }) => ({
+        File,
+        ConfigID: "",
+        ConfigName: name,
+      })),
       ...(credentials?.Config ? [{ Runtime: {}, ConfigID: "", ConfigName: credentials.Config }] : []),
     ],
     Isolation: service.at("isolation").word<Isolation>(),
     Sysctls: service.at("sysctls").record,
     CapabilityAdd: added,
     CapabilityDrop: dropped,
-    Ulimits: sortedBy(service.at("ulimits").entries.map(ulimitOf), ({ Name }) => Name),
+    Ulimits: sortedBy(service.at("ulimits").entries.map(convertUlimit), ({ Name }) => Name),
     OomScoreAdj: service.at("oom_score_adj").number,
     ShmSize: service.at("shm_size").bytes ?? 0,
-    HostAccess: await hostAccessOf(service, scope),
+    HostAccess: await convertHostAccess(service, scope),
   });
 }
 
@@ -77,7 +85,7 @@ function builtImage(key: string, service: Value, scope: Scope): string {
 }
 
 /** The name of a service leads only to healthy tasks. A healthcheck can use it only if it is the task's host name. */
-function hostnameOf(key: string, service: Value): string | undefined {
+function convertHostname(key: string, service: Value): string | undefined {
   const [given, check] = [service.at("hostname").text, service.at("healthcheck")];
   if (check.at("disable").flag === true) return given;
   const test = check.at("test");
@@ -95,21 +103,21 @@ function hostnameOf(key: string, service: Value): string | undefined {
 const hostInCommand = /(?<=:\/\/| -[hz] | --host[ =])[\w.-]+|(?<=[ =@"'])[\w.-]+(?=:\d)/g;
 
 /** For an engine, one empty word clears the entrypoint of the image. */
-function commandOf(service: Value): Pick<ContainerSpec, "Command" | "Args"> {
+function convertCommand(service: Value): Pick<ContainerSpec, "Command" | "Args"> {
   const [entrypoint, command] = [service.at("entrypoint").texts, service.at("command").texts];
   if (command?.length === 0 && !entrypoint)
     service.at("command").ignore("the command of the image applies. Set entrypoint to drop it");
   return defined({ Command: entrypoint?.length === 0 ? [""] : entrypoint, Args: command });
 }
 
-function credentialsOf(spec: Value, scope: Scope): { Config: string; File: string; Registry: string } | null {
+function convertCredentials(spec: Value, scope: Scope): { Config: string; File: string; Registry: string } | null {
   const config = spec.at("config");
   const Config = config.exists ? usePayload("config", config, scope) : undefined;
   const given = ifAny({ Config, File: spec.at("file").text, Registry: spec.at("registry").text });
   return given ? { Config: "", File: "", Registry: "", ...given } : null;
 }
 
-function healthcheckOf(check: Value): HealthConfig | undefined {
+function convertHealthcheck(check: Value): HealthConfig | undefined {
   if (check.at("disable").flag === true) {
     check.accept();
     return { Test: ["NONE"] };
@@ -127,7 +135,7 @@ function healthcheckOf(check: Value): HealthConfig | undefined {
   });
 }
 
-function ulimitOf([Name, limit]: readonly [string, Value]): Ulimit {
+function convertUlimit([Name, limit]: readonly [string, Value]): Ulimit {
   const Soft =
     limit.at("soft").number ?? limit.at("hard").number ?? limit.refuse('must be a number, or have "soft" and "hard"');
   return { Name, Soft, Hard: limit.at("hard").number ?? Soft };

@@ -26,8 +26,10 @@ export function startOrder(scope: Scope): ReadonlyMap<string, readonly Dependenc
     if (order.has(key)) return;
     const chain = [...path, key];
     const dependencies = (services.get(key)?.at("depends_on").entries ?? []).flatMap(([other, entry]) => {
-      const dependency = dependencyOf(serviceNameOf(other, scope), entry);
-      const fault = services.has(other) ? cycleOf(other, chain) : absenceOf(other, [...services.keys()], scope);
+      const dependency = convertDependency(serviceNameOf(other, scope), entry);
+      const fault = services.has(other)
+        ? cycleText(other, chain)
+        : missingServiceText(other, [...services.keys()], scope);
       if (fault === undefined) {
         visit(other, chain);
         return [dependency];
@@ -46,7 +48,7 @@ export function startOrder(scope: Scope): ReadonlyMap<string, readonly Dependenc
   return order;
 }
 
-function dependencyOf(service: string, entry: Value): Dependency {
+function convertDependency(service: string, entry: Value): Dependency {
   return {
     service,
     condition: entry.at("condition").word<Dependency["condition"]>() ?? "service_started",
@@ -55,14 +57,14 @@ function dependencyOf(service: string, entry: Value): Dependency {
   };
 }
 
-function cycleOf(key: string, chain: readonly string[]): string | undefined {
+function cycleText(key: string, chain: readonly string[]): string | undefined {
   const at = chain.indexOf(key);
   return at < 0
     ? undefined
     : `dependency cycle ${[...chain.slice(at), key].join(" → ")}. Remove one of these dependencies.`;
 }
 
-function absenceOf(key: string, known: readonly string[], { inactive }: Scope): string {
+function missingServiceText(key: string, known: readonly string[], { inactive }: Scope): string {
   if (inactive.includes(key)) return `the profile of ${key} is off. Switch it on with --profile.`;
   return `undefined service ${quoted(key)}.${suggestion(key, known)}`;
 }

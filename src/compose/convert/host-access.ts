@@ -4,7 +4,7 @@ import { resolvePath } from "../paths.js";
 import type { Scope } from "./scope.js";
 import { defined, type Value } from "./value.js";
 
-export async function hostAccessOf(service: Value, scope: Scope): Promise<HostAccess> {
+export async function convertHostAccess(service: Value, scope: Scope): Promise<HostAccess> {
   const devices = service.at("devices").items;
   const isFile = (device: Value): boolean => device.at("source").text?.includes("=") !== true;
   const named = devices.filter((device) => !isFile(device)).map((device) => device.at("source").text ?? "");
@@ -20,18 +20,18 @@ export async function hostAccessOf(service: Value, scope: Scope): Promise<HostAc
     })),
     DeviceCgroupRules: service.at("device_cgroup_rules").texts,
     DeviceRequests: [
-      ...service.at("gpus").items.map((request) => requestOf(request, ["gpu"])),
-      ...reserved.map((request) => requestOf(request, [])),
+      ...service.at("gpus").items.map((request) => convertDeviceRequest(request, ["gpu"])),
+      ...reserved.map((request) => convertDeviceRequest(request, [])),
       ...(named.length === 0 ? [] : [{ Driver: "cdi", DeviceIDs: named }]),
     ],
     SecurityOpt: await securityOptions(service, scope),
-    PidMode: namespaceOf(service.at("pid")),
-    IpcMode: namespaceOf(service.at("ipc")),
+    PidMode: convertNamespace(service.at("pid")),
+    IpcMode: convertNamespace(service.at("ipc")),
   });
 }
 
 /** Without a count and without ids, the request means all devices. */
-function requestOf(request: Value, implied: readonly string[]): DeviceRequest {
+function convertDeviceRequest(request: Value, implied: readonly string[]): DeviceRequest {
   const [ids, count] = [request.at("device_ids").texts, request.at("count").number];
   if (ids && count !== undefined) request.refuse("count and device_ids are mutually exclusive");
   const capabilities = [...new Set([...(request.at("capabilities").texts ?? []), ...implied])];
@@ -44,7 +44,7 @@ function requestOf(request: Value, implied: readonly string[]): DeviceRequest {
   });
 }
 
-function namespaceOf(mode: Value): string | undefined {
+function convertNamespace(mode: Value): string | undefined {
   return /^(service|container):/.test(mode.text ?? "")
     ? mode.ignore("each task has a namespace of its own")
     : mode.text;

@@ -2,21 +2,21 @@
 import type { Mount, MountType, VolumeOptions } from "../../docker/index.js";
 import { checkDepth } from "../budget.js";
 import { quoted } from "../messages.js";
-import { isExternal, labelsOf, nameOf, type Scope } from "./scope.js";
+import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
 import { defined, ifAny, type Value } from "./value.js";
 
-export function mountsOf(service: Value, scope: Scope): readonly Mount[] {
-  const own = service.at("volumes").items.map((mount) => mountOf(mount, scope));
+export function convertMounts(service: Value, scope: Scope): readonly Mount[] {
+  const own = service.at("volumes").items.map((mount) => convertMount(mount, scope));
   const targets = new Set(own.map(({ Target }) => Target));
   const temporary = service.at("tmpfs").items.flatMap((line) => {
-    const mount = tmpfsOf(line);
+    const mount = convertTmpfs(line);
     return (targets.has(mount.Target) ? line.ignore("volumes has a mount at this path") : mount) ?? [];
   });
-  const all = [...borrowed(service, scope, new Set([service])), ...own, ...temporary];
+  const all = [...volumesFromMounts(service, scope, new Set([service])), ...own, ...temporary];
   return [...new Map(all.map((mount) => [mount.Target, mount])).values()];
 }
 
-function mountOf(mount: Value, scope: Scope): Mount {
+function convertMount(mount: Value, scope: Scope): Mount {
   scope.reading.budget.spend(mount.place, 0);
   const type = mount.at("type").word<MountType>() ?? "volume";
   warnOfOptions(mount, type);
@@ -34,7 +34,7 @@ function mountOf(mount: Value, scope: Scope): Mount {
           : undefined,
       ImageOptions: type === "image" ? ifAny({ Subpath: mount.at("image").at("subpath").text }) : undefined,
     }),
-    ...(type === "volume" && volumeOf(mount, scope)),
+    ...(type === "volume" && convertVolume(mount, scope)),
   };
 }
 
@@ -64,7 +64,7 @@ function bindOptions(bind: Value): Mount["BindOptions"] {
   });
 }
 
-function volumeOf(mount: Value, scope: Scope): Partial<Mount> {
+function convertVolume(mount: Value, scope: Scope): Partial<Mount> {
   const [key, given] = [mount.at("source").text, mount.at("volume")];
   const own = ifAny({
     NoCopy: given.at("nocopy").flag,
@@ -74,35 +74,40 @@ function volumeOf(mount: Value, scope: Scope): Partial<Mount> {
   if (key === undefined) return defined({ VolumeOptions: own });
   if (key.includes("/")) mount.refuse(`undefined volume ${quoted(key)}. For a folder write ${quoted(`./${key}`)}.`);
   const volume = scope.root.definition("volume", key, mount);
-  if (isExternal(volume)) return { Source: nameOf(volume), VolumeOptions: { ...own } };
+  if (isExternal(volume)) return { Source: resourceName(volume), VolumeOptions: { ...own } };
   const driver = ifAny({ Name: volume.at("driver").text, Options: volume.at("driver_opts").record });
   const options: VolumeOptions = {
     ...own,
-    Labels: { ...own?.Labels, ...labelsOf(volume, scope) },
+    Labels: { ...own?.Labels, ...stackLabels(volume, scope) },
     ...(driver && { DriverConfig: driver }),
   };
-  return { Source: nameOf(volume), VolumeOptions: options };
+  return { Source: resourceName(volume), VolumeOptions: options };
 }
 
 /** `/run:size=64m,noexec` */
-function tmpfsOf(line: Value): Mount {
+function convertTmpfs(line: Value): Mount {
   const [target = "", listed] = (line.text ?? "").split(/:(.*)/s);
   const Options = listed?.match(/[^,]+/g)?.map((option) => option.split(/=(.*)/s, 2));
   return { Type: "tmpfs", Target: absoluteTarget(target, line), ...(Options && { TmpfsOptions: { Options } }) };
 }
 
-function borrowed(service: Value, scope: Scope, seen: Set<Value>): readonly Mount[] {
+function volumesFromMounts(service: Value, scope: Scope, seen: Set<Value>): readonly Mount[] {
   return service.at("volumes_from").items.flatMap((line) => {
     const [key = "", access] = (line.text ?? "").split(":");
     if (key === "container") return line.ignore("a task cannot use the mounts of a container. Name its volumes") ?? [];
-    const lender = scope.root.definition("service", key, line);
-    if (seen.has(lender)) return [];
-    checkDepth(line.place, seen.add(lender).size);
+    const sourceService = scope.root.definition("service", key, line);
+    if (seen.has(sourceService)) return [];
+    checkDepth(line.place, seen.add(sourceService).size);
     line.warn(
       `the service gets the named volumes and bind mounts of ${key}. Tasks share their data only on one node`,
       "volumes_from",
     );
-    const lent = [...borrowed(lender, scope, seen), ...lender.at("volumes").items.map((each) => mountOf(each, scope))];
-    return lent.filter(({ Source }) => Source).map((mount) => (access === "ro" ? { ...mount, ReadOnly: true } : mount));
+    const inherited = [
+      ...volumesFromMounts(sourceService, scope, seen),
+      ...sourceService.at("volumes").items.map((each) => convertMount(each, scope)),
+    ];
+    return inherited
+      .filter(({ Source }) => Source)
+      .map((mount) => (access === "ro" ? { ...mount, ReadOnly: true } : mount));
   });
 }

@@ -1,21 +1,22 @@
 // The names of a stack's objects in the swarm. Compose allows names that a swarm refuses.
 import { networkRowHash } from "../../model/index.js";
-import { nameOf, type Scope } from "./scope.js";
+import { resourceName, type Scope } from "./scope.js";
 import type { Value } from "./value.js";
 
 /** The key stays the service's name in its networks. */
 export const serviceNameOf = (key: string, { name }: Scope): string => dnsLabel(`${name}_${key}`);
 
-export const networkNameOf = (network: Value): string => dnsLabel(nameOf(network));
+export const networkNameOf = (network: Value): string => dnsLabel(resourceName(network));
 
-export const payloadNameOf = (payload: Value): string => fitted(nameOf(payload).replace(/[^\w.-]/g, "-"), 64);
+export const payloadNameOf = (payload: Value): string =>
+  toValidName(resourceName(payload).replace(/[^\w.-]/g, "-"), 64);
 
-export const dnsLabel = (name: string): string => fitted(name.replace(/[^\w-]/g, "-"), 63);
+export const dnsLabel = (name: string): string => toValidName(name.replace(/[^\w-]/g, "-"), 63);
 
 const hashLength = 8;
 
 /** A name starts and ends with a letter or digit. A name that loses characters ends with a hash, to stay unique. */
-function fitted(name: string, lengthMax: number): string {
+function toValidName(name: string, lengthMax: number): string {
   if (name.length <= lengthMax && !/^[_.-]|[_.-]$/.test(name)) return name;
   const hash = networkRowHash(Buffer.from(name)).toString(16).padStart(hashLength, "0").slice(-hashLength);
   return `${name.slice(0, lengthMax - hashLength - 1)}-${hash}`.replace(/^[_.-]+/, "");

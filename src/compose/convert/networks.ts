@@ -4,7 +4,7 @@ import { parseSubnet, subnetText } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import { dnsLabel, networkNameOf } from "./names.js";
-import { isExternal, labelsOf, nameOf, type Scope } from "./scope.js";
+import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
 import { defined, ifAny, sortedBy, type Value } from "./value.js";
 
 export interface StackNetwork {
@@ -15,11 +15,11 @@ export interface StackNetwork {
   readonly request?: NetworkCreateRequest;
 }
 
-export function networksOf(scope: Scope): readonly StackNetwork[] {
+export function convertNetworks(scope: Scope): readonly StackNetwork[] {
   const networks = new Map<string, StackNetwork>();
   const givenNames = new Map<string, string>();
   for (const [key, network] of scope.root.at("networks").entries) {
-    const [given, name, origin] = [nameOf(network), networkNameOf(network), placeText(network.place)];
+    const [given, name, origin] = [resourceName(network), networkNameOf(network), placeText(network.place)];
     // Compose does not create an unused network either.
     if (!scope.used.has(network)) {
       network.accept();
@@ -35,20 +35,23 @@ export function networksOf(scope: Scope): readonly StackNetwork[] {
       });
     if (networks.has(name)) network.ignore(`an earlier entry defines the network ${name}`, "network twice");
     else
-      networks.set(name, isExternal(network) ? { name, origin } : { name, origin, request: requestOf(network, scope) });
+      networks.set(
+        name,
+        isExternal(network) ? { name, origin } : { name, origin, request: networkRequest(network, scope) },
+      );
   }
   return [...networks.values()];
 }
 
-function requestOf(network: Value, scope: Scope): NetworkCreateRequest {
+function networkRequest(network: Value, scope: Scope): NetworkCreateRequest {
   const [driver, options, ipam] = [network.at("driver"), network.at("driver_opts"), network.at("ipam")];
   // A bridge ends at its host. An overlay network gives the services the same names and ports.
   const isBridge = driver.text === "bridge";
   const pools = ipam.at("config").items.flatMap(
     (pool) =>
       ifAny({
-        Subnet: blockOf(pool.at("subnet").text),
-        IPRange: blockOf(pool.at("ip_range").text),
+        Subnet: normalizeSubnet(pool.at("subnet").text),
+        IPRange: normalizeSubnet(pool.at("ip_range").text),
         Gateway: pool.at("gateway").text,
         AuxiliaryAddresses: pool.at("aux_addresses").record,
       }) ?? [],
@@ -60,7 +63,7 @@ function requestOf(network: Value, scope: Scope): NetworkCreateRequest {
     Driver: isBridge ? "overlay" : (driver.text ?? "overlay"),
     Scope: "swarm",
     Options: isBridge ? options.ignore("an overlay network has no options of a bridge") : options.record,
-    Labels: labelsOf(network, scope),
+    Labels: stackLabels(network, scope),
     Internal: network.at("internal").flag,
     Attachable: network.at("attachable").flag,
     EnableIPv6: network.at("enable_ipv6").flag,
@@ -69,7 +72,7 @@ function requestOf(network: Value, scope: Scope): NetworkCreateRequest {
 }
 
 /** Older engines take `172.20.0.1/16` for `172.20.0.0/16`. */
-function blockOf(typed: string | undefined): string | undefined {
+function normalizeSubnet(typed: string | undefined): string | undefined {
   const subnet = parseSubnet(typed ?? "");
   return subnet ? subnetText(subnet) : typed;
 }
@@ -95,23 +98,27 @@ export function mustLeaveBridge({ root }: Scope): boolean {
 const isBridgeMode = (mode: string | undefined): boolean => mode === "bridge" || mode === "default";
 const sharedWith = (mode = ""): string | undefined => /^service:(.+)/.exec(mode)?.[1];
 
-interface Joining {
+interface AttachmentOptions {
   /** The service has these names in each of its networks. */
   readonly names: readonly string[];
   readonly leavesBridge: boolean;
 }
 
-export function attachmentsOf(service: Value, joining: Joining, scope: Scope): readonly NetworkAttachmentConfig[] {
-  const peer = peerOf(service, scope);
+export function convertAttachments(
+  service: Value,
+  joining: AttachmentOptions,
+  scope: Scope,
+): readonly NetworkAttachmentConfig[] {
+  const peer = networkModePeer(service, scope);
   const owner = peer ?? service;
-  const attachments = askedAttachments(owner, { ...joining, isPeer: peer !== undefined }, scope);
+  const attachments = requestedAttachments(owner, { ...joining, isPeer: peer !== undefined }, scope);
   const others = attachments.filter(({ Target }) => Target !== "bridge");
   if (!joining.leavesBridge || others.length === attachments.length) return attachments;
   const cause = owner.at("networks").exists ? owner.at("networks") : owner.at("network_mode");
   const reason = "published ports cannot reach the network bridge, so the service";
   const remedy = "To stay on the bridge, publish with mode: host";
   const fallback = scope.root.at("networks").at("default");
-  if (others.length > 0 || engineNetworks.includes(nameOf(fallback))) {
+  if (others.length > 0 || engineNetworks.includes(resourceName(fallback))) {
     cause.warn(`${reason} does not join it. ${remedy}`);
     return others;
   }
@@ -120,9 +127,9 @@ export function attachmentsOf(service: Value, joining: Joining, scope: Scope): r
   return [{ Target: networkNameOf(fallback), Aliases: joining.names }];
 }
 
-function askedAttachments(
+function requestedAttachments(
   owner: Value,
-  { names, isPeer }: Joining & { readonly isPeer: boolean },
+  { names, isPeer }: AttachmentOptions & { readonly isPeer: boolean },
   scope: Scope,
 ): readonly NetworkAttachmentConfig[] {
   const mode = owner.at("network_mode");
@@ -142,7 +149,7 @@ function askedAttachments(
   return sortedBy(attachments, ({ Target }) => Target);
 }
 
-function peerOf(service: Value, { root }: Scope): Value | undefined {
+function networkModePeer(service: Value, { root }: Scope): Value | undefined {
   const mode = service.at("network_mode");
   const key = sharedWith(mode.text);
   if (key === undefined || child(service.tree, "networks")) return undefined;

@@ -2,7 +2,7 @@
 import type { Driver, FileTarget, Labels, PayloadKind } from "../../docker/index.js";
 import { placeText } from "../messages.js";
 import { payloadNameOf } from "./names.js";
-import { isExternal, labelsOf, type Scope } from "./scope.js";
+import { isExternal, type Scope, stackLabels } from "./scope.js";
 import { defined, sortedBy, type Value } from "./value.js";
 
 export interface StackPayload {
@@ -26,7 +26,7 @@ export function usePayload(kind: PayloadKind, source: Value, scope: Scope): stri
   return payloadNameOf(payload);
 }
 
-export function filesOf(
+export function convertFileReferences(
   kind: PayloadKind,
   service: Value,
   scope: Scope,
@@ -44,7 +44,7 @@ export function filesOf(
 }
 
 /** Includes secrets and configs that no service uses, as Docker does. Some programs find them by their labels. */
-export async function payloadsOf(kind: PayloadKind, scope: Scope): Promise<readonly StackPayload[]> {
+export async function convertPayloads(kind: PayloadKind, scope: Scope): Promise<readonly StackPayload[]> {
   const payloads = new Map<string, StackPayload>();
   for (const [, payload] of scope.root.at(`${kind}s`).entries) {
     const head = { kind, name: payloadNameOf(payload), origin: placeText(payload.place) };
@@ -54,17 +54,17 @@ export async function payloadsOf(kind: PayloadKind, scope: Scope): Promise<reado
     }
     if (payloads.get(head.name)?.spec)
       payload.refuse(`an earlier ${kind} has the name ${head.name}. Rename one of the two.`);
-    const spec = await specOf(payload, scope);
+    const spec = await payloadSpec(payload, scope);
     if (spec !== undefined) payloads.set(head.name, { ...head, spec });
   }
   return [...payloads.values()];
 }
 
-async function specOf(payload: Value, scope: Scope): Promise<StackPayload["spec"]> {
+async function payloadSpec(payload: Value, scope: Scope): Promise<StackPayload["spec"]> {
   const [template, driver] = [payload.at("template_driver").text, payload.at("driver").text];
-  const common = { Labels: labelsOf(payload, scope), ...(template && { Templating: { Name: template } }) };
+  const common = { Labels: stackLabels(payload, scope), ...(template && { Templating: { Name: template } }) };
   if (driver) return { ...common, Driver: defined({ Name: driver, Options: payload.at("driver_opts").record }) };
-  const { source, data, lack } = await contentOf(payload, scope);
+  const { source, data, lack } = await payloadContent(payload, scope);
   if (data.length > 0) return { ...common, Data: Buffer.from(data).toString("base64") };
   return scope.used.has(payload)
     ? source.refuse(lack)
@@ -72,7 +72,7 @@ async function specOf(payload: Value, scope: Scope): Promise<StackPayload["spec"
 }
 
 /** `lack` explains empty data. */
-async function contentOf(
+async function payloadContent(
   payload: Value,
   { reading }: Scope,
 ): Promise<{ source: Value; data: Uint8Array | string; lack: string }> {

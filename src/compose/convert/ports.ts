@@ -2,7 +2,7 @@
 import { portRange } from "../../base/index.js";
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
 import { placeText } from "../messages.js";
-import { offsetsOf } from "../schema/ports.js";
+import { rangeOffsets } from "../schema/ports.js";
 import type { Context } from "../schema/shape.js";
 import { textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
@@ -17,14 +17,14 @@ interface Published {
 /** The ports of the routing mesh that earlier entries have, as `80/tcp`. */
 export type TakenPorts = Map<string, Published>;
 
-export function portsOf(service: Value, taken: TakenPorts, { reading }: Scope): readonly PortConfig[] {
+export function convertPorts(service: Value, taken: TakenPorts, { reading }: Scope): readonly PortConfig[] {
   const given = service.at("ports").items.flatMap((port) => {
     const HostIP = reading.quirks?.has("portAddress") ? "" : (textAt(port.tree, "host_ip") ?? "");
-    return configsOf(port, HostIP, reading).map((config) => ({ service, port, config }));
+    return portConfigs(port, HostIP, reading).map((config) => ({ service, port, config }));
   });
   const hasOneAddress = given.every(({ config }) => config.HostIP === given[0]?.config.HostIP && !isIpv6(config));
   const ports = hasOneAddress ? given : withUsableAddresses(given);
-  for (const each of ports) take(each, taken);
+  for (const each of ports) reservePort(each, taken);
   return sortedBy(
     ports.map(({ config }) => config),
     ({ PublishedPort = 0 }) => PublishedPort,
@@ -32,13 +32,13 @@ export function portsOf(service: Value, taken: TakenPorts, { reading }: Scope): 
 }
 
 /** Reads the tree itself, because a range has thousands of entries. `app_protocol` is only a hint. */
-function configsOf(port: Value, HostIP: string, context: Context): readonly PortConfig[] {
+function portConfigs(port: Value, HostIP: string, context: Context): readonly PortConfig[] {
   const { tree } = port;
   port.accept();
   const { first = 0, length = 1 } = portRange(textAt(tree, "published") ?? "") ?? {};
   if (length > 1) port.warn("every port of the range leads to the target, not only the first free port");
   const Name = textAt(tree, "name");
-  return offsetsOf(length, context).map((at) => ({
+  return rangeOffsets(length, context).map((at) => ({
     ...(Name && { Name }),
     Protocol: textAt(tree, "protocol") as PortProtocol,
     TargetPort: Number(textAt(tree, "target")),
@@ -74,7 +74,7 @@ const isIpv6 = ({ HostIP = "" }: PortConfig): boolean => HostIP.includes(":");
 const routeOf = ({ PublishedPort, TargetPort, Protocol, PublishMode }: PortConfig): string =>
   `${PublishedPort}:${TargetPort}/${Protocol} ${PublishMode}`;
 
-function take(each: Published, taken: TakenPorts): void {
+function reservePort(each: Published, taken: TakenPorts): void {
   const { service, port, config } = each;
   if (config.PublishMode === "host" || config.PublishedPort === 0) return;
   const key = `${config.PublishedPort}/${config.Protocol}`;

@@ -2,7 +2,7 @@
 import type { ResourceRequirements } from "../../docker/index.js";
 import { defined, ifAny, type Value } from "./value.js";
 
-export function resourcesOf(service: Value): ResourceRequirements {
+export function convertResources(service: Value): ResourceRequirements {
   const resources = service.at("deploy").at("resources");
   const [limits, reservations] = [resources.at("limits"), resources.at("reservations")];
   const memory = limits.at("memory").or(service.at("mem_limit")).bytes;
@@ -13,7 +13,7 @@ export function resourcesOf(service: Value): ResourceRequirements {
   });
   return defined({
     Limits: ifAny({
-      NanoCPUs: limits.at("cpus").or(service.at("cpus")).nanoCpus ?? quotaOf(service),
+      NanoCPUs: limits.at("cpus").or(service.at("cpus")).nanoCpus ?? cpuQuota(service),
       MemoryBytes: memory,
       Pids: pids === -1 ? undefined : pids,
     }),
@@ -22,20 +22,20 @@ export function resourcesOf(service: Value): ResourceRequirements {
       MemoryBytes: reservations.at("memory").or(service.at("mem_reservation")).bytes,
       GenericResources: generic[0] && generic,
     }),
-    SwapBytes: swapOf(service.at("memswap_limit"), memory),
+    SwapBytes: convertSwap(service.at("memswap_limit"), memory),
     MemorySwappiness: service.at("mem_swappiness").number,
   });
 }
 
 const defaultPeriodUs = 100_000;
 
-function quotaOf(service: Value): number | undefined {
+function cpuQuota(service: Value): number | undefined {
   const quota = service.at("cpu_quota").number ?? 0;
   return quota > 0 ? Math.round((quota / (service.at("cpu_period").number || defaultPeriodUs)) * 1e9) : undefined;
 }
 
 /** Compose counts memory and swap together. A service counts swap alone. */
-function swapOf(limit: Value, memory: number | undefined): number | undefined {
+function convertSwap(limit: Value, memory: number | undefined): number | undefined {
   const total = limit.bytes;
   if (!total) return undefined;
   if (!memory) return limit.ignore("without a limit of memory, swap is not limited");

@@ -1,13 +1,13 @@
 // The facts about a stack that the conversion of a service needs.
 import { type Labels, stackLabel } from "../../docker/index.js";
 import type { TemplateTrial } from "../../model/index.js";
-import type { Reading } from "../read/documents.js";
+import type { ReadContext } from "../read/documents.js";
 import type { Value } from "./value.js";
 
 export interface Scope {
   readonly name: string;
   readonly root: Value;
-  readonly reading: Reading;
+  readonly reading: ReadContext;
   /** The services that profiles switch off. */
   readonly inactive: readonly string[];
   /** The top-level networks, secrets and configs that a service uses. */
@@ -15,17 +15,17 @@ export interface Scope {
   readonly templates: TemplateTrial;
 }
 
-export function labelsOf(object: Value, { name }: Scope): Labels {
+export function stackLabels(object: Value, { name }: Scope): Labels {
   return { ...object.at("labels").record, [stackLabel]: name };
 }
 
 /** The name of a network, volume, secret or config as the file gives it. */
-export function nameOf(object: Value): string {
+export function resourceName(object: Value): string {
   return object.at("name").text ?? object.at("name").refuse("must be a name, not empty");
 }
 
 export function isExternal(object: Value): boolean {
   if (object.at("external").flag !== true) return false;
-  object.ignoreRest(`${nameOf(object)} is external, and is used as it is`, "external");
+  object.ignoreRest(`${resourceName(object)} is external, and is used as it is`, "external");
   return true;
 }

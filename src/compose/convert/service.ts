@@ -9,12 +9,12 @@ import {
 } from "../../docker/index.js";
 import { restartConditions } from "../schema/deploy.js";
 import { child } from "../tree.js";
-import { containerOf } from "./container.js";
+import { convertContainer } from "./container.js";
 import { serviceNameOf } from "./names.js";
-import { attachmentsOf } from "./networks.js";
-import { portsOf, type TakenPorts } from "./ports.js";
-import { resourcesOf } from "./resources.js";
-import { labelsOf, type Scope } from "./scope.js";
+import { convertAttachments } from "./networks.js";
+import { convertPorts, type TakenPorts } from "./ports.js";
+import { convertResources } from "./resources.js";
+import { type Scope, stackLabels } from "./scope.js";
 import { checkTemplates } from "./templates.js";
 import { defined, ifAny, type Value } from "./value.js";
 
@@ -29,18 +29,18 @@ export interface Role {
   readonly takenPorts: TakenPorts;
 }
 
-export async function serviceSpecOf(key: string, role: Role, scope: Scope): Promise<ServiceSpec> {
+export async function convertService(key: string, role: Role, scope: Scope): Promise<ServiceSpec> {
   const service = scope.root.at("services").at(key);
   const [deploy, logging] = [service.at("deploy"), service.at("logging")];
-  const container = await containerOf(key, service, scope);
-  const Mode = modeOf(service, role);
+  const container = await convertContainer(key, service, scope);
+  const Mode = convertMode(service, role);
   const isJob = Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
-  const Networks = attachmentsOf(service, role, scope);
+  const Networks = convertAttachments(service, role, scope);
   const portless = Networks.find(({ Target }) => Target === "host" || Target === "none");
   // Loading has applied the profiles.
   service.at("profiles");
   const Name = serviceNameOf(key, scope);
-  const Labels = { ...labelsOf(deploy, scope), [stackImageLabel]: container.Image ?? "" };
+  const Labels = { ...stackLabels(deploy, scope), [stackImageLabel]: container.Image ?? "" };
   const volumes = child(scope.root.tree, "volumes");
   checkTemplates(service.tree, { name: Name, labels: Labels, volumes, trial: scope.templates });
   return {
@@ -50,10 +50,10 @@ export async function serviceSpecOf(key: string, role: Role, scope: Scope): Prom
       ForceUpdate: 0,
       ...defined({
         ContainerSpec: container,
-        Resources: resourcesOf(service),
+        Resources: convertResources(service),
         RestartPolicy:
-          restartPolicyOf(service) ?? (role.mustComplete ? { Condition: "none", MaxAttempts: 0 } : undefined),
-        Placement: placementOf(service),
+          convertRestartPolicy(service) ?? (role.mustComplete ? { Condition: "none", MaxAttempts: 0 } : undefined),
+        Placement: convertPlacement(service),
         Networks,
         LogDriver: ifAny({ Name: logging.at("driver").text, Options: logging.at("options").record }),
       }),
@@ -61,19 +61,19 @@ export async function serviceSpecOf(key: string, role: Role, scope: Scope): Prom
     Mode,
     ...(!isJob &&
       defined({
-        UpdateConfig: rolloutOf(deploy.at("update_config")),
-        RollbackConfig: rolloutOf(deploy.at("rollback_config")),
+        UpdateConfig: convertRollout(deploy.at("update_config")),
+        RollbackConfig: convertRollout(deploy.at("rollback_config")),
       })),
     EndpointSpec: defined({
       Mode: deploy.at("endpoint_mode").word<"vip" | "dnsrr">(),
       Ports: portless
         ? service.at("ports").ignore(`the network ${portless.Target} maps no ports`, "no ports")
-        : portsOf(service, role.takenPorts, scope),
+        : convertPorts(service, role.takenPorts, scope),
     }),
   };
 }
 
-function modeOf(service: Value, { mustComplete }: Role): ServiceMode {
+function convertMode(service: Value, { mustComplete }: Role): ServiceMode {
   const mode = service.at("deploy").at("mode").text ?? "replicated";
   const replicas = service.at("deploy").at("replicas").or(service.at("scale"));
   const isJob = mode.endsWith("-job") || mustComplete;
@@ -87,7 +87,7 @@ function modeOf(service: Value, { mustComplete }: Role): ServiceMode {
     : { Replicated: defined({ Replicas: count }) };
 }
 
-function restartPolicyOf(service: Value): RestartPolicy | undefined {
+function convertRestartPolicy(service: Value): RestartPolicy | undefined {
   const [policy, restart] = [service.at("deploy").at("restart_policy"), service.at("restart")];
   const [word, attempts] = restart.text?.split(":") ?? [];
   const asked = restartConditions.get(word);
@@ -100,9 +100,9 @@ function restartPolicyOf(service: Value): RestartPolicy | undefined {
   };
 }
 
-function placementOf(service: Value): Placement {
+function convertPlacement(service: Value): Placement {
   const placement = service.at("deploy").at("placement");
-  const [OS, Architecture] = platformOf(service.at("platform").text);
+  const [OS, Architecture] = convertPlatform(service.at("platform").text);
   return defined({
     Constraints: placement.at("constraints").texts,
     Preferences: placement
@@ -116,12 +116,12 @@ function placementOf(service: Value): Placement {
 }
 
 /** Compose also takes an architecture alone, as `amd64`. */
-function platformOf(typed: string | undefined): readonly string[] {
+function convertPlatform(typed: string | undefined): readonly string[] {
   const parts = typed?.toLowerCase().split("/") ?? [];
   return parts.length === 1 && !["linux", "windows"].includes(parts[0] ?? "") ? ["linux", ...parts] : parts;
 }
 
-function rolloutOf(config: Value): UpdateConfig | undefined {
+function convertRollout(config: Value): UpdateConfig | undefined {
   if (!config.exists) return undefined;
   return {
     Parallelism: config.at("parallelism").number ?? 1,

@@ -9,11 +9,11 @@ import { child, mapping, withDefaults, withKeys } from "../tree.js";
 import { type Dependency, startOrder } from "./dependencies.js";
 import { warnOfLocalData } from "./locality.js";
 import { serviceNameOf } from "./names.js";
-import { mustLeaveBridge, networksOf, type StackNetwork, serviceNames } from "./networks.js";
-import { payloadsOf, type StackPayload } from "./payloads.js";
+import { convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames } from "./networks.js";
+import { convertPayloads, type StackPayload } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
 import type { Scope } from "./scope.js";
-import { serviceSpecOf } from "./service.js";
+import { convertService } from "./service.js";
 import { Value } from "./value.js";
 
 export interface Stack {
@@ -34,15 +34,15 @@ export interface StackService {
 }
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
-export async function stackOf({ tree, inactive, reading }: Project, name: string): Promise<Stack> {
+export async function convertStack({ tree, inactive, reading }: Project, name: string): Promise<Stack> {
   checkSources(tree);
   // A service may need the default network although its file does not say so.
   const withDefault = withDefaults(child(tree, "networks") ?? mapping(tree.place), { default: {} });
   const root = new Value(normalize(withKeys(tree, { networks: withDefault }), name), tree.place, reading.warnings);
   const scope: Scope = { name, root, reading, inactive, used: new Set(), templates: new TemplateTrial() };
-  const services = await servicesOf(scope);
-  const networks = networksOf(scope);
-  const payloads = [...(await payloadsOf("secret", scope)), ...(await payloadsOf("config", scope))];
+  const services = await convertServices(scope);
+  const networks = convertNetworks(scope);
+  const payloads = [...(await convertPayloads("secret", scope)), ...(await convertPayloads("config", scope))];
   if (services.size + payloads.length === 0) {
     root
       .at("services")
@@ -61,7 +61,7 @@ export async function stackOf({ tree, inactive, reading }: Project, name: string
   return { name, networks, payloads, services: [...services.values()] };
 }
 
-async function servicesOf(scope: Scope): Promise<ReadonlyMap<string, StackService>> {
+async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackService>> {
   const order = startOrder(scope);
   const names = serviceNames(scope);
   const awaited = [...order.values()].flat().filter(({ condition }) => condition === "service_completed_successfully");
@@ -83,7 +83,7 @@ async function servicesOf(scope: Scope): Promise<ReadonlyMap<string, StackServic
     services.set(key, {
       name,
       origin: placeText(service.place),
-      spec: await serviceSpecOf(key, role, scope),
+      spec: await convertService(key, role, scope),
       dependencies,
     });
   }

@@ -1,7 +1,7 @@
 // Reads a merged file, and remembers which keys were read. Every other key becomes a warning (Y2).
 import { parseBytes, parseDuration, parseNanoCpus } from "../../base/index.js";
 import { type Kind, quoted, refuse, suggestion, type Warnings } from "../messages.js";
-import { child, entriesOf, itemsOf, type Place, type Tree, textOf } from "../tree.js";
+import { child, entriesOf, itemsOf, type Place, scalarText, type Tree } from "../tree.js";
 
 /** A value that the schema has checked. It may be absent. */
 export class Value {
@@ -35,11 +35,11 @@ export class Value {
 
   /** An empty text counts as absent. */
   get text(): string | undefined {
-    return textOf(this.tree) || undefined;
+    return scalarText(this.tree) || undefined;
   }
 
   get texts(): readonly string[] | undefined {
-    return this.tree && itemsOf(this.tree).map((item) => textOf(item) ?? "");
+    return this.tree && itemsOf(this.tree).map((item) => scalarText(item) ?? "");
   }
 
   get record(): Readonly<Record<string, string>> | undefined {

@@ -12,10 +12,10 @@ import {
   mapping,
   mapTexts,
   type Place,
-  plainOf,
+  scalarText,
   type Tree,
   textAt,
-  textOf,
+  toPlain,
   withKeys,
 } from "../tree.js";
 import { withAbsoluteDevices } from "./devices.js";
@@ -27,7 +27,7 @@ import { interpolate, type Lookup } from "./interpolate.js";
 import { stockMerge } from "./stock-merge.js";
 import { parseYaml } from "./yaml.js";
 
-export interface Reading extends Context {
+export interface ReadContext extends Context {
   readonly files: Files;
   /** The files that include the present file. */
   readonly includers: readonly string[];
@@ -44,7 +44,7 @@ export interface Source {
 
 export const composeFileCharactersMax = 4 * 1024 * 1024;
 
-export async function parseFiles(sources: readonly Source[], reading: Reading): Promise<readonly Tree[]> {
+export async function parseFiles(sources: readonly Source[], reading: ReadContext): Promise<readonly Tree[]> {
   const { files, budget, includes } = reading;
   const trees: (readonly Tree[])[] = [];
   for (const { path, from } of sources) {
@@ -63,7 +63,7 @@ export async function parseFiles(sources: readonly Source[], reading: Reading): 
 }
 
 /** A later document overrides the earlier documents. There is at least one document. */
-export async function mergeDocuments(documents: readonly Tree[], reading: Reading): Promise<Tree> {
+export async function mergeDocuments(documents: readonly Tree[], reading: ReadContext): Promise<Tree> {
   const trees: Tree[] = [];
   for (const document of documents) {
     const tree = await withIncluded(longForm(document, reading), reading);
@@ -79,11 +79,12 @@ export async function mergeDocuments(documents: readonly Tree[], reading: Readin
 }
 
 /** Adds the variables of the given files, otherwise of `.env`. Variables that are set already win. */
-export async function withDotenv(given: readonly Source[], reading: Reading): Promise<Lookup> {
+export async function withDotenv(given: readonly Source[], reading: ReadContext): Promise<Lookup> {
   const { files } = reading;
-  const usual = resolvePath(reading.folder, ".env");
-  const readsUsual = given.length === 0 && !reading.quirks?.has("dotenv");
-  const sources: readonly Source[] = readsUsual && (await files.exists(usual)) ? [{ path: usual }] : given;
+  const defaultPath = resolvePath(reading.folder, ".env");
+  const readsDefault = given.length === 0 && !reading.quirks?.has("dotenv");
+  const sources: readonly Source[] =
+    readsDefault && (await files.exists(defaultPath)) ? [{ path: defaultPath }] : given;
   const values = new Map<string, string>();
   const lookup: Lookup = (name) => reading.lookup(name) ?? values.get(name);
   for (const { path, from } of sources) {
@@ -94,22 +95,26 @@ export async function withDotenv(given: readonly Source[], reading: Reading): Pr
   return [...values.keys()].every((name) => reading.lookup(name) !== undefined) ? reading.lookup : lookup;
 }
 
-function longForm(document: Tree, reading: Reading): Tree {
+function longForm(document: Tree, reading: ReadContext): Tree {
   const tree = reading.interpolates ? mapTexts(document, (text, place) => interpolate(text, place, reading)) : document;
   return expand(project, tree, reading);
 }
 
 /** The including file can override the included files. Two included files must not disagree. */
-async function withIncluded(tree: Tree, reading: Reading): Promise<Tree> {
+async function withIncluded(tree: Tree, reading: ReadContext): Promise<Tree> {
   const found = new Map(sections.map((section) => [section, new Map<string, Tree>()]));
   for (const entry of itemsOf(child(tree, "include"))) {
     const included = await readIncluded(entry, reading);
     reading.budget.spendOnCopy(included);
     for (const [section, known] of found) {
       for (const [key, value] of entriesOf(child(included, section))) {
-        const twin = known.get(key);
-        if (twin !== undefined && twin !== value && JSON.stringify(plainOf(twin)) !== JSON.stringify(plainOf(value))) {
-          refuse(value.place, `conflicts with ${placeText(twin.place)}. Rename one of the two.`);
+        const duplicate = known.get(key);
+        if (
+          duplicate !== undefined &&
+          duplicate !== value &&
+          JSON.stringify(toPlain(duplicate)) !== JSON.stringify(toPlain(value))
+        ) {
+          refuse(value.place, `conflicts with ${placeText(duplicate.place)}. Rename one of the two.`);
         }
         known.set(key, value);
       }
@@ -123,9 +128,9 @@ async function withIncluded(tree: Tree, reading: Reading): Promise<Tree> {
   return merge(project, base, withKeys(tree, { include: undefined }));
 }
 
-async function readIncluded(entry: Tree, outer: Reading): Promise<Tree> {
+async function readIncluded(entry: Tree, outer: ReadContext): Promise<Tree> {
   const sourcesAt = (key: string): Source[] =>
-    itemsOf(child(entry, key)).map((item) => ({ path: textOf(item) ?? "", from: item.place }));
+    itemsOf(child(entry, key)).map((item) => ({ path: scalarText(item) ?? "", from: item.place }));
   const sources = sourcesAt("path");
   const { path } = sources[0] ?? refuse(entry.place, "must name a file");
   if (outer.includers.includes(path)) refuse(entry.place, `${outer.files.name(path)} includes itself`);
@@ -141,11 +146,11 @@ async function readIncluded(entry: Tree, outer: Reading): Promise<Tree> {
 
 /** Resolves `extends`. The paths in another file are relative to that file. */
 class Extender {
-  readonly #reading: Reading;
+  readonly #context: ReadContext;
   readonly #documents = new Map<string, Tree>();
 
-  constructor(reading: Reading) {
-    this.#reading = reading;
+  constructor(reading: ReadContext) {
+    this.#context = reading;
   }
 
   async extendAll(document: Tree): Promise<Tree> {
@@ -171,13 +176,13 @@ class Extender {
       refuse(link.place, `${home.place.file} has no service ${quoted(name)}.${suggestion(name, known)}`);
     }
     const base = withoutTags(await this.#extend(parent, home, [...chain, own]));
-    this.#reading.budget.spendOnCopy(base);
+    this.#context.budget.spendOnCopy(base);
     const extended = merge(service, base, { ...withKeys(own, { extends: undefined }), tag: undefined });
     return { ...extended, tag: own.tag };
   }
 
   async #open(path: string, from: Place): Promise<Tree> {
-    const reading = { ...this.#reading, folder: folderOf(path) };
+    const reading = { ...this.#context, folder: folderOf(path) };
     const document =
       this.#documents.get(path) ??
       (await parseFiles([{ path, from }], reading))

@@ -19,7 +19,7 @@ export function parseDotenv(text: string, file: string, outer: Variables, isRaw 
     const place = { file, line: at + 1, key };
     if (key === "") refuse(place, "must be NAME=value, with a name of letters, digits and _ . -");
     outer.budget.spend(place, 0);
-    const value = rest === undefined ? outer.lookup(key) : isRaw ? rest : valueOf(rest, lines, place, variables);
+    const value = rest === undefined ? outer.lookup(key) : isRaw ? rest : parseValue(rest, lines, place, variables);
     if (value !== undefined) values.set(key, { text: value, place });
   }
   return values;
@@ -29,7 +29,7 @@ type Lines = Iterator<readonly [number, string], undefined>;
 
 const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", $: "$$", '"': '"', "\\": "\\" };
 
-function valueOf(rest: string, lines: Lines, place: Place, variables: Variables): string {
+function parseValue(rest: string, lines: Lines, place: Place, variables: Variables): string {
   const text = rest.trimStart();
   const quote = text.charAt(0);
   if (quote !== '"' && quote !== "'") return interpolate(rest.replace(/\s#.*/s, "").trim(), place, variables);

@@ -7,22 +7,22 @@ import {
   mapChildren,
   mapping,
   scalar,
+  scalarText,
   type Tree,
   textAt,
-  textOf,
   withKeys,
 } from "../tree.js";
 import { type DotenvValue, parseDotenv } from "./dotenv.js";
 import type { Files } from "./files.js";
 import type { Variables } from "./interpolate.js";
 
-interface Parts extends Variables {
+interface EnvironmentContext extends Variables {
   readonly files: Files;
 }
 
 export async function withEnvironment(
   project: Tree,
-  parts: Parts & { readonly isActive: (service: Tree) => boolean },
+  parts: EnvironmentContext & { readonly isActive: (service: Tree) => boolean },
 ): Promise<Tree> {
   const services = child(project, "services");
   if (services?.kind !== "mapping") return project;
@@ -33,10 +33,10 @@ export async function withEnvironment(
     const build = child(service, "build");
     const args = inherited(child(build, "args"), parts);
     const own = inherited(child(service, "environment"), parts);
-    const environment = await overFiles(own, child(service, "env_file"), parts);
+    const environment = await mergeEnvFiles(own, child(service, "env_file"), parts);
     const resolved = withKeys(service, {
-      environment: parts.quirks?.has("emptyValue") ? filled(environment, parts) : environment,
-      labels: await overFiles(child(service, "labels"), child(service, "label_file"), parts),
+      environment: parts.quirks?.has("emptyValue") ? resolveVariables(environment, parts) : environment,
+      labels: await mergeEnvFiles(child(service, "labels"), child(service, "label_file"), parts),
       build: build && withKeys(build, { args: args && mapChildren(args, (arg) => (isNull(arg) ? undefined : arg)) }),
       env_file: undefined,
       label_file: undefined,
@@ -52,14 +52,19 @@ function inherited(pairs: Tree | undefined, { lookup }: Variables): Tree | undef
   );
 }
 
-function filled(pairs: Tree | undefined, { lookup }: Variables): Tree | undefined {
+function resolveVariables(pairs: Tree | undefined, { lookup }: Variables): Tree | undefined {
   return (
-    pairs && mapChildren(pairs, (each, name) => (textOf(each) === "" ? scalar(each.place, lookup(name) ?? "") : each))
+    pairs &&
+    mapChildren(pairs, (each, name) => (scalarText(each) === "" ? scalar(each.place, lookup(name) ?? "") : each))
   );
 }
 
 /** A later file wins over an earlier file, and the service's own values win over both. */
-async function overFiles(own: Tree | undefined, sources: Tree | undefined, parts: Parts): Promise<Tree | undefined> {
+async function mergeEnvFiles(
+  own: Tree | undefined,
+  sources: Tree | undefined,
+  parts: EnvironmentContext,
+): Promise<Tree | undefined> {
   if (sources === undefined) return own;
   const { files } = parts;
   const values = new Map<string, DotenvValue>();

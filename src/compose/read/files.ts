@@ -8,7 +8,7 @@ import type { Place } from "../tree.js";
 export type ReadFile = (path: string) => Promise<Uint8Array | undefined>;
 
 export class Files {
-  readonly #known = new Map<string, Uint8Array | undefined>();
+  readonly #cache = new Map<string, Uint8Array | undefined>();
   readonly #workingFolder: string;
   readonly #read: ReadFile;
   readonly #budget: Budget;
@@ -26,22 +26,22 @@ export class Files {
   }
 
   async exists(path: string, from?: Place): Promise<boolean> {
-    if (!this.#known.has(path)) {
-      const failed = (error: Error): never => refuse(from ?? this.#whole(path), error.message);
-      this.#known.set(path, await this.#read(path).catch(failed));
+    if (!this.#cache.has(path)) {
+      const failed = (error: Error): never => refuse(from ?? this.#filePlace(path), error.message);
+      this.#cache.set(path, await this.#read(path).catch(failed));
     }
-    return this.#known.get(path) !== undefined;
+    return this.#cache.get(path) !== undefined;
   }
 
   /** For a second reading. Standard input gives its bytes only once. */
   async again(path: string): Promise<Uint8Array | undefined> {
-    return this.#known.has(path) ? this.#known.get(path) : this.#read(path);
+    return this.#cache.has(path) ? this.#cache.get(path) : this.#read(path);
   }
 
   async bytes(path: string, from?: Place): Promise<Uint8Array> {
     await this.exists(path, from);
-    const place = from ?? this.#whole(path);
-    const bytes = this.#known.get(path) ?? refuse(place, `no such file${from ? `: ${this.name(path)}` : ""}`);
+    const place = from ?? this.#filePlace(path);
+    const bytes = this.#cache.get(path) ?? refuse(place, `no such file${from ? `: ${this.name(path)}` : ""}`);
     this.#budget.spend(place, bytes.length);
     return bytes;
   }
@@ -50,12 +50,12 @@ export class Files {
     try {
       return decodeText(await this.bytes(path, from));
     } catch (error) {
-      if (error instanceof TextError) refuse(this.#whole(path), error.message);
+      if (error instanceof TextError) refuse(this.#filePlace(path), error.message);
       throw error;
     }
   }
 
-  #whole(path: string): Place {
+  #filePlace(path: string): Place {
     return { file: this.name(path), line: 0, key: "" };
   }
 }

@@ -5,10 +5,10 @@ import {
   itemsOf,
   mapChildren,
   mapping,
+  scalarText,
   type Tree,
   textAt,
-  textOf,
-  treeOf,
+  toTree,
   withDefaults,
   withKeys,
 } from "../tree.js";
@@ -22,7 +22,7 @@ export function normalize(project: Tree, stack: string | undefined): Tree {
   const named = (section: Tree | undefined): Tree | undefined =>
     section && mapChildren(section, (each, key) => withName(each, key, stack));
   return withKeys(project, {
-    name: stack === undefined ? undefined : treeOf(project.place, stack),
+    name: stack === undefined ? undefined : toTree(project.place, stack),
     services,
     networks: named(usesDefault ? withDefaults(networks ?? mapping(project.place), { default: {} }) : networks),
     volumes: named(child(project, "volumes")),
@@ -40,7 +40,7 @@ function normalService(service: Tree): Tree {
   const hasNetwork = entriesOf(networks).length > 0 || Boolean(textAt(service, "network_mode"));
   const dockerfile = child(build, "dockerfile_inline") ? undefined : "Dockerfile";
   return withKeys(service, {
-    networks: hasNetwork ? networks : treeOf(service.place, { default: {} }),
+    networks: hasNetwork ? networks : toTree(service.place, { default: {} }),
     build: build && withDefaults(build, { context: ".", dockerfile }),
     pre_start: hooks && mapChildren(hooks, (hook) => withDefaults(hook, { image: textAt(service, "image") })),
     depends_on: dependencies(service),
@@ -50,8 +50,8 @@ function normalService(service: Tree): Tree {
 function dependencies(service: Tree): Tree | undefined {
   const all = new Map(entriesOf(child(service, "depends_on")));
   const imply = (from: Tree | undefined, pattern: RegExp, restart: boolean): void => {
-    const name = pattern.exec(textOf(from) ?? "")?.[1];
-    if (from !== undefined && name !== undefined && !all.has(name)) all.set(name, treeOf(from.place, { restart }));
+    const name = pattern.exec(scalarText(from) ?? "")?.[1];
+    if (from !== undefined && name !== undefined && !all.has(name)) all.set(name, toTree(from.place, { restart }));
   };
   for (const key of ["network_mode", "ipc", "pid", "uts", "cgroup"]) imply(child(service, key), /^service:(.+)/, true);
   for (const link of itemsOf(child(service, "links"))) imply(link, /^([^:=]+)/, true);

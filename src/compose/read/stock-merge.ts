@@ -1,7 +1,18 @@
 // Merges two files as `docker stack deploy` does. Skep imitates this only to name what a deploy changes.
 import { project } from "../schema/project.js";
 import { merge } from "../schema/shape.js";
-import { child, entriesOf, isNull, itemsOf, list, mapChildren, type Tree, textAt, textOf, withKeys } from "../tree.js";
+import {
+  child,
+  entriesOf,
+  isNull,
+  itemsOf,
+  list,
+  mapChildren,
+  scalarText,
+  type Tree,
+  textAt,
+  withKeys,
+} from "../tree.js";
 
 export function stockMerge(base: Tree, over: Tree): Tree {
   const merged = merge(project, base, over);
@@ -44,4 +55,4 @@ function stockService(merged: Tree, base: Tree, over: Tree): Tree {
 }
 
 const joined = (one: Tree, other: Tree): Tree => list(other.place, [...itemsOf(one), ...itemsOf(other)]);
-const isEmpty = (tree: Tree | undefined): boolean => tree !== undefined && (isNull(tree) || textOf(tree) === "");
+const isEmpty = (tree: Tree | undefined): boolean => tree !== undefined && (isNull(tree) || scalarText(tree) === "");

@@ -11,14 +11,14 @@ export interface Parsed {
 
 export function parseSyntax(text: string, file: string): Parsed {
   const first = parse(text, file);
-  const mended = first.error && repaired(text);
-  const second = mended === undefined || mended === text ? first : parse(mended, file);
+  const repairedText = first.error && repaired(text);
+  const second = repairedText === undefined || repairedText === text ? first : parse(repairedText, file);
   if (second.error === undefined) return second;
   // After an unclosed quote, the repair swallows the next lines and only moves the error.
   const parsed = first.error?.code === "MISSING_CHAR" ? first : second;
   const error = parsed.error ?? second.error;
   const line = parsed.lineAt(startOf(error, parsed));
-  const reason = pastingFault(text.split("\n")[line - 1] ?? "") ?? explain(error);
+  const reason = pasteErrorHint(text.split("\n")[line - 1] ?? "") ?? explain(error);
   return refuse({ file, line, key: "" }, `invalid YAML: ${reason}`);
 }
 
@@ -71,7 +71,7 @@ function explain({ code, message }: YAMLError): string {
   return `${message.replace(/: .*/s, "")}. ${hints[code] ?? ""}`.trim();
 }
 
-function pastingFault(line: string): string | undefined {
+function pasteErrorHint(line: string): string | undefined {
   if (line.startsWith("```")) return "``` belongs to Markdown. Delete the line.";
   return /^ *\u00a0|[:-]\u00a0/.test(line)
     ? "the line has a no-break space. Type it again with plain spaces."

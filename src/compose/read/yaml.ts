@@ -3,7 +3,7 @@
 import { isAlias, isMap, isScalar, isSeq, type ParsedNode, type YAMLMap } from "yaml";
 import { type Budget, checkDepth } from "../budget.js";
 import { quoted, refuse } from "../messages.js";
-import { isNull, list, mapChildren, mapping, type Place, scalar, type Tree, textOf } from "../tree.js";
+import { isNull, list, mapChildren, mapping, type Place, scalar, scalarText, type Tree } from "../tree.js";
 import { parseSyntax } from "./yaml-syntax.js";
 
 /** One tree for each document that is not empty. */
@@ -58,12 +58,12 @@ class TreeBuilder {
     const inherited = new Map<string, Tree>();
     for (const pair of node.items) {
       const at = this.#at(pair.key, place, place.key);
-      const key = textOf(this.build(pair.key, at, depth));
+      const key = scalarText(this.build(pair.key, at, depth));
       if (key === undefined) refuse(at, "a key must be a text. Put a value that starts with { in quotes.");
-      const value = this.build(pair.value, { ...at, key: below(place.key, key) }, depth);
-      const twin = own.get(key);
-      if (twin !== undefined)
-        refuse(value.place, `duplicate key: line ${twin.place.line} has it already. Keep one of the two.`);
+      const value = this.build(pair.value, { ...at, key: childKey(place.key, key) }, depth);
+      const duplicate = own.get(key);
+      if (duplicate !== undefined)
+        refuse(value.place, `duplicate key: line ${duplicate.place.line} has it already. Keep one of the two.`);
       if (key === "<<" && isScalar(pair.key) && pair.key.type === "PLAIN")
         this.#inherit(inherited, value, place.key, depth);
       else own.set(key, value);
@@ -76,7 +76,7 @@ class TreeBuilder {
     for (const source of sources.kind === "list" ? sources.items : [sources]) {
       if (source.kind !== "mapping") refuse(source.place, "must be a mapping, or a list of mappings");
       for (const [key, value] of source.entries) {
-        if (!entries.has(key)) entries.set(key, this.#copy(value, below(parent, key), depth));
+        if (!entries.has(key)) entries.set(key, this.#copy(value, childKey(parent, key), depth));
       }
     }
   }
@@ -85,9 +85,9 @@ class TreeBuilder {
   #copy(tree: Tree, key: string, depth: number): Tree {
     const place = { ...tree.place, key };
     checkDepth(place, depth);
-    this.#budget.spend(place, key.length + (textOf(tree)?.length ?? 0));
+    this.#budget.spend(place, key.length + (scalarText(tree)?.length ?? 0));
     return mapChildren({ ...tree, place }, (each, name) =>
-      this.#copy(each, tree.kind === "list" ? `${key}[${name}]` : below(key, name), depth + 1),
+      this.#copy(each, tree.kind === "list" ? `${key}[${name}]` : childKey(key, name), depth + 1),
     );
   }
 
@@ -96,7 +96,7 @@ class TreeBuilder {
   }
 }
 
-const below = (parent: string, key: string): string => (parent === "" ? key : `${parent}.${key}`);
+const childKey = (parent: string, key: string): string => (parent === "" ? key : `${parent}.${key}`);
 
 function tagOf(tag: string | undefined, place: Place): Tree["tag"] {
   if (tag === undefined || tag === "!reset" || tag === "!override") return tag;

@@ -7,7 +7,7 @@ import { words } from "./values.js";
 
 export const command = orText(words, (line, place, context) => {
   try {
-    return context.quirks?.has("command") ? splitCommand(line) : wordsOf(line, place, context);
+    return context.quirks?.has("command") ? splitCommand(line) : splitWords(line, place, context);
   } catch {
     return refuse(place, "a quote or a backslash is not closed. Close it, or write the command as a list.");
   }
@@ -17,7 +17,7 @@ export const command = orText(words, (line, place, context) => {
  * Compose has no comments, and drops all from `;`, `&`, `|`, `<` or `>` on. `docker stack` keeps these characters,
  * and drops all from `#` on. Here nothing is lost, except text that looks like a comment. Both cases get a warning.
  */
-function wordsOf(line: string, place: Place, { warnings }: Context): readonly string[] {
+function splitWords(line: string, place: Place, { warnings }: Context): readonly string[] {
   const found: string[] = [];
   let word: string | undefined;
   let isLineStart = false;

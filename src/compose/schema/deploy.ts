@@ -1,5 +1,5 @@
 // `deploy` of a service.
-import { scalar, textOf } from "../tree.js";
+import { scalar, scalarText } from "../tree.js";
 import { ignored, orText, prepared, setOf, struct } from "./shape.js";
 import { bytes, count, cpus, duration, integer, oneOf, pairs, ratio, text, texts } from "./values.js";
 
@@ -34,7 +34,7 @@ export const restartConditions: ReadonlyMap<string | undefined, "any" | "none" |
 ] as const);
 
 const condition = prepared(oneOf("any", "on-failure", "none"), (tree) => {
-  const word = restartConditions.get(textOf(tree));
+  const word = restartConditions.get(scalarText(tree));
   return word === undefined ? tree : scalar(tree.place, word);
 });
 

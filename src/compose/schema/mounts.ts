@@ -1,7 +1,7 @@
 // `volumes` of a service: the long form, and `[SOURCE:]TARGET[:OPTIONS]`.
 import { quoted, refuse, suggestion } from "../messages.js";
 import { resolvePath } from "../paths.js";
-import { child, type Place, type Plain, textAt, textOf, withDefaults, withKeys } from "../tree.js";
+import { child, type Place, type Plain, scalarText, textAt, withDefaults, withKeys } from "../tree.js";
 import { type Context, expand, orText, type Shape, setOf, struct } from "./shape.js";
 import { bytes, fileMode, flag, oneOf, pairs, path, text } from "./values.js";
 
@@ -31,7 +31,7 @@ const fields = struct(
 
 const longMount: Shape = {
   expand: (tree, context) => {
-    const mount = withDefaults(fields.expand(tree, context), { type: typeOf(textAt(tree, "source")) });
+    const mount = withDefaults(fields.expand(tree, context), { type: mountType(textAt(tree, "source")) });
     if (textAt(mount, "type") !== "bind") return mount;
     const source = child(mount, "source") ?? refuse(tree.place, 'a bind mount needs the key "source"');
     return withKeys(mount, { source: expand(path, source, context) });
@@ -40,10 +40,10 @@ const longMount: Shape = {
 
 export const mounts = setOf(
   orText(longMount, shortMount),
-  (mount) => textOf(mount) ?? resolvePath("/", textAt(mount, "target") ?? ""),
+  (mount) => scalarText(mount) ?? resolvePath("/", textAt(mount, "target") ?? ""),
 );
 
-const typeOf = (source = ""): string => (/^([./~\\]|[a-zA-Z]:\\)/.test(source) ? "bind" : "volume");
+const mountType = (source = ""): string => (/^([./~\\]|[a-zA-Z]:\\)/.test(source) ? "bind" : "volume");
 
 function shortMount(typed: string, place: Place, { warnings }: Context): Plain {
   // `C:\data` is a Windows path, but `v:/data` is a volume.
@@ -60,7 +60,7 @@ function shortMount(typed: string, place: Place, { warnings }: Context): Plain {
     });
   }
   const chosen = (...words: readonly string[]): string | undefined => options.findLast((each) => words.includes(each));
-  const type = typeOf(source);
+  const type = mountType(source);
   const bind = {
     propagation: chosen(...propagations),
     selinux: chosen("z", "Z"),

@@ -2,8 +2,8 @@
 import { portMax, portRange, splitShortPort } from "../../base/index.js";
 import { portsMax } from "../../model/index.js";
 import { refuse } from "../messages.js";
-import { itemsOf, list, scalar, type Tree, textAt, textOf, treeOf, withDefaults } from "../tree.js";
-import { type Context, needless, prepared, refuseValue, type Shape, setOf, struct } from "./shape.js";
+import { itemsOf, list, scalar, scalarText, type Tree, textAt, toTree, withDefaults } from "../tree.js";
+import { type Context, prepared, refuseValue, type Shape, setOf, silentlyIgnored, struct } from "./shape.js";
 import { address, integer, oneOf, single, text } from "./values.js";
 
 const valuesPerPort = 4;
@@ -19,19 +19,19 @@ const longPort = struct(
       return range && (range.length === 1 ? range.first : typed);
     }),
     protocol: oneOf("tcp", "udp", "sctp"),
-    app_protocol: needless(),
+    app_protocol: silentlyIgnored(),
   },
   { required: ["target"] },
 );
 
 const port: Shape = {
   expand: (tree, context) => {
-    const { first, length } = runOf(tree);
-    context.budget.spend(tree.place, 0, (length + publishedOf(first)) * valuesPerPort);
+    const { first, length } = toPortRun(tree);
+    context.budget.spend(tree.place, 0, (length + publishedPort(first)) * valuesPerPort);
     const long = withDefaults(longPort.expand(first, context), { protocol: "tcp", mode: "ingress" });
     if (length === 1) return long;
     const [target, published] = [Number(textAt(long, "target")), textAt(long, "published")];
-    const all = offsetsOf(length, context).map((at) => {
+    const all = rangeOffsets(length, context).map((at) => {
       const entries = new Map(long.entries).set("target", scalar(tree.place, target + at));
       if (published !== undefined) entries.set("published", scalar(tree.place, Number(published) + at));
       return { ...long, entries };
@@ -41,7 +41,7 @@ const port: Shape = {
 };
 
 /** The ports of a range, as distances from its first port. */
-export function offsetsOf(length: number, { shortensRanges }: Context): readonly number[] {
+export function rangeOffsets(length: number, { shortensRanges }: Context): readonly number[] {
   return shortensRanges && length > 2 ? [0, length - 1] : Array.from({ length }, (_, at) => at);
 }
 
@@ -50,7 +50,7 @@ const identityKeys = ["host_ip", "published", "target", "protocol"];
 const portSet = setOf(
   port,
   (each) =>
-    textOf(each) ??
+    scalarText(each) ??
     identityKeys
       .map((key) => textAt(each, key))
       .filter((part) => part !== undefined)
@@ -61,29 +61,29 @@ const portSet = setOf(
 export const ports = prepared(portSet, (tree) => {
   const counts = new Map<string, number>();
   for (const item of tree.kind === "scalar" ? [tree] : itemsOf(tree)) {
-    const typed = textOf(item) ?? textAt(item, "published") ?? "";
+    const typed = scalarText(item) ?? textAt(item, "published") ?? "";
     if (!typed.includes("-") || typed.includes("$") || item.tag === "!reset") continue;
-    const { first, length } = runOf(item);
+    const { first, length } = toPortRun(item);
     const key = [length, ...["published", "target", "protocol"].map((each) => textAt(first, each))].join();
-    counts.set(key, Math.max(length, publishedOf(first)));
+    counts.set(key, Math.max(length, publishedPort(first)));
   }
   const count = [...counts.values()].reduce((sum, each) => sum + each, 0);
   if (count <= portsMax) return tree;
   return refuse(tree.place, `${count} ports exceed the limit of ${portsMax} for a service. Use network_mode: host.`);
 });
 
-const publishedOf = (long: Tree): number => portRange(textAt(long, "published") ?? "")?.length ?? 0;
+const publishedPort = (long: Tree): number => portRange(textAt(long, "published") ?? "")?.length ?? 0;
 
 /** Ports with consecutive targets, by the long form of the first port. */
-interface Run {
+interface PortRun {
   readonly first: Tree;
   readonly length: number;
 }
 
-const runOf = (tree: Tree): Run => (tree.kind === "mapping" ? { first: tree, length: 1 } : shortPorts(tree));
+const toPortRun = (tree: Tree): PortRun => (tree.kind === "mapping" ? { first: tree, length: 1 } : shortPorts(tree));
 
-function shortPorts(tree: Tree): Run {
-  const [numbers = "", protocol] = (textOf(tree) ?? "").trim().split(/\/(.*)/s);
+function shortPorts(tree: Tree): PortRun {
+  const [numbers = "", protocol] = (scalarText(tree) ?? "").trim().split(/\/(.*)/s);
   const parts = splitShortPort(numbers);
   const targets = portRange(parts.target);
   const published = parts.published || undefined;
@@ -100,5 +100,5 @@ function shortPorts(tree: Tree): Run {
     published: isPaired ? outer.first : published,
     protocol: protocol || undefined,
   };
-  return { first: treeOf(tree.place, first), length: targets.length };
+  return { first: toTree(tree.place, first), length: targets.length };
 }

@@ -1,6 +1,6 @@
 // The top level of a Compose file, with its networks, volumes, secrets and configs.
 import { refuse } from "../messages.js";
-import { child, entriesOf, scalar, type Tree, textAt, textOf, withKeys } from "../tree.js";
+import { child, entriesOf, scalar, scalarText, type Tree, textAt, withKeys } from "../tree.js";
 import { service } from "./service.js";
 import { expand, ignored, orText, prepared, type Shape, setOf, struct } from "./shape.js";
 import { flag, pairs, path, section, text } from "./values.js";
@@ -13,7 +13,7 @@ function resource(fields: Readonly<Record<string, Shape>>): Shape {
     const external = child(tree, "external");
     if (external?.kind !== "mapping") return tree;
     const name = child(expand(struct({ name: text }), external, context), "name");
-    if (name && (textAt(tree, "name") ?? textOf(name)) !== textOf(name))
+    if (name && (textAt(tree, "name") ?? scalarText(name)) !== scalarText(name))
       refuse(name.place, "name and external.name conflict. Use only name.");
     return withKeys(tree, { name: name ?? child(tree, "name"), external: scalar(external.place, true) });
   });

@@ -2,23 +2,23 @@
 import { isAddress } from "../../base/index.js";
 import { quoted, refuse } from "../messages.js";
 import { resolvePath } from "../paths.js";
-import { entriesOf, list, scalar, textAt, textOf, treeOf } from "../tree.js";
+import { entriesOf, list, scalar, scalarText, textAt, toTree } from "../tree.js";
 import { command } from "./command.js";
 import { deploy, deviceRequests } from "./deploy.js";
 import { mounts } from "./mounts.js";
 import { ports } from "./ports.js";
 import {
+  atomic,
   ignored,
   mapOf,
   merge,
-  needless,
   orText,
   prepared,
   refuseValue,
   type Shape,
   setOf,
+  silentlyIgnored,
   struct,
-  whole,
 } from "./shape.js";
 import {
   address,
@@ -51,7 +51,7 @@ const extraHost: Shape = {
     const ips = listed.split(",").map((ip) => ip.trim().replace(/^\[(.*)\]$/, "$1"));
     if (!name || !ips.every((ip) => ip === "host-gateway" || isAddress(ip)))
       refuseValue(tree, "NAME=IP, as db=10.0.0.5");
-    return treeOf(
+    return toTree(
       tree.place,
       ips.map((ip) => `${name}=${ip}`),
     );
@@ -93,7 +93,7 @@ const device = orText(
 );
 
 const envFile = struct({ path, required: flag, format: oneOf("raw", "dotenv") }, { required: ["path"] });
-const envFiles = setOf(whole(orText(envFile, (typed) => ({ path: typed }))), (each) => textAt(each, "path"));
+const envFiles = setOf(atomic(orText(envFile, (typed) => ({ path: typed }))), (each) => textAt(each, "path"));
 
 /** `folder`: where a relative target lies in the container. */
 function fileReferences(folder: string): Shape {
@@ -101,8 +101,8 @@ function fileReferences(folder: string): Shape {
     { source: text, target: text, uid: text, gid: text, mode: fileMode },
     { required: ["source"] },
   );
-  return setOf(whole(orText(reference, (source) => ({ source }))), (each) =>
-    resolvePath(folder, textAt(each, "target") ?? textAt(each, "source") ?? textOf(each) ?? ""),
+  return setOf(atomic(orText(reference, (source) => ({ source }))), (each) =>
+    resolvePath(folder, textAt(each, "target") ?? textAt(each, "source") ?? scalarText(each) ?? ""),
   );
 }
 
@@ -159,8 +159,8 @@ const otherPullPolicy = ignored(
 );
 const pullPolicy: Shape = {
   expand: (tree, context) => {
-    const isUsual = ["always", "missing", "if_not_present"].includes(textOf(tree) ?? "");
-    return (isUsual ? needless() : otherPullPolicy).expand(tree, context);
+    const isUsual = ["always", "missing", "if_not_present"].includes(scalarText(tree) ?? "");
+    return (isUsual ? silentlyIgnored() : otherPullPolicy).expand(tree, context);
   },
 };
 
@@ -171,7 +171,7 @@ const hooks = (advice: string): Shape =>
 
 export const service = struct({
   annotations: ignored("containers get no annotations. Use labels", pairs),
-  attach: needless(flag),
+  attach: silentlyIgnored(flag),
   blkio_config: ignored("disk access is not limited"),
   build: ignored("Skep builds no images. The nodes must have the image, or pull it", build),
   cap_add: texts,
@@ -194,9 +194,9 @@ export const service = struct({
   credential_spec: struct({ config: text, file: text, registry: text }),
   depends_on: namesWith(dependency),
   deploy,
-  develop: needless(),
+  develop: silentlyIgnored(),
   device_cgroup_rules: texts,
-  devices: setOf(whole(device), (each) => textAt(each, "target") ?? textAt(each, "source")),
+  devices: setOf(atomic(device), (each) => textAt(each, "target") ?? textAt(each, "source")),
   dns: setOf(address),
   dns_opt: texts,
   dns_search: texts,
@@ -204,7 +204,7 @@ export const service = struct({
   entrypoint: command,
   env_file: envFiles,
   environment: pairs,
-  expose: needless(texts),
+  expose: silentlyIgnored(texts),
   extends: orText(struct({ service: text, file: path }, { required: ["service"] }), (name) => ({ service: name })),
   external_links: ignored("other services are found by their own names on a shared network", texts),
   extra_hosts: extraHosts,
@@ -218,7 +218,7 @@ export const service = struct({
   isolation: oneOf("default", "process", "hyperv"),
   label_file: envFiles,
   labels: pairs,
-  links: setOf(text, (each) => textOf(each)?.split("=")[0]),
+  links: setOf(text, (each) => scalarText(each)?.split("=")[0]),
   logging,
   mac_address: chosenMac,
   mem_limit: bytes,
@@ -257,10 +257,10 @@ export const service = struct({
   stop_signal: text,
   storage_opt: engineDefault,
   sysctls: pairs,
-  tmpfs: setOf(text, (each) => textOf(each)?.split(":")[0]),
+  tmpfs: setOf(text, (each) => scalarText(each)?.split(":")[0]),
   tty: flag,
   ulimits: mapOf(
-    whole(orText(struct({ soft: integer(-1), hard: integer(-1) }), (both) => ({ soft: both, hard: both }))),
+    atomic(orText(struct({ soft: integer(-1), hard: integer(-1) }), (both) => ({ soft: both, hard: both }))),
   ),
   use_api_socket: ignored("the container gets no socket. Mount the socket under volumes", flag),
   user: text,

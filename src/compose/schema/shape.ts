@@ -11,10 +11,10 @@ import {
   mapping,
   type Place,
   type Plain,
-  plainOf,
+  scalarText,
   type Tree,
-  textOf,
-  treeOf,
+  toPlain,
+  toTree,
 } from "../tree.js";
 
 export interface Context extends Variables {
@@ -35,8 +35,8 @@ export interface Shape {
 }
 
 export function expand(shape: Shape, tree: Tree, context: Context): Tree {
-  if (tree.tag === "!reset") return { ...treeOf(tree.place, null), tag: tree.tag };
-  if (!context.interpolates && textOf(tree)?.includes("$")) return tree;
+  if (tree.tag === "!reset") return { ...toTree(tree.place, null), tag: tree.tag };
+  if (!context.interpolates && scalarText(tree)?.includes("$")) return tree;
   const long = shape.expand(tree, context);
   return tree.tag === undefined ? long : { ...long, tag: tree.tag };
 }
@@ -60,7 +60,7 @@ function hasTags(tree: Tree): boolean {
 }
 
 export function refuseValue(tree: Tree, wanted: string): never {
-  const text = textOf(tree);
+  const text = scalarText(tree);
   const found = tree.kind !== "scalar" ? `a ${tree.kind}` : text ? quoted(text) : "empty";
   return refuse(tree.place, `must be ${wanted}, not ${found}`);
 }
@@ -70,7 +70,7 @@ export const anything: Shape = {
   expand: (tree, context) => {
     if (tree.kind !== "scalar") return mapChildren(tree, (each) => expand(anything, each, context));
     const text = tree.isUnquoted ? String(tree.value) : "";
-    return /^(true|false|0|[1-9]\d{0,14})$/.test(text) ? treeOf(tree.place, JSON.parse(text) as Plain) : tree;
+    return /^(true|false|0|[1-9]\d{0,14})$/.test(text) ? toTree(tree.place, JSON.parse(text) as Plain) : tree;
   },
   merge: (base, over) => (over.kind === "mapping" ? mergeKeys(base, over, () => anything) : over),
 };
@@ -90,7 +90,7 @@ export function struct(fields: Readonly<Record<string, Shape>>, { required = [],
       const long = mapChildren(asMapping(tree), (value, key) => {
         if (!shapes.has(key) && !isOpen && !key.startsWith("x-"))
           refuse(value.place, unknownKey(key, [...shapes.keys()]));
-        const isAbsent = isNull(value) || (shapeOf(key).mayBeEmpty && textOf(value) === "");
+        const isAbsent = isNull(value) || (shapeOf(key).mayBeEmpty && scalarText(value) === "");
         return isAbsent && value.tag !== "!reset" ? undefined : expand(shapeOf(key), value, context);
       });
       const missing = required.find((key) => child(long, key) === undefined || child(long, key)?.tag === "!reset");
@@ -135,11 +135,11 @@ function mergeKeys(base: Tree, over: Tree, shapeOf: (key: string) => Shape): Tre
  * one. An item may expand to several items, as a range of ports does.
  */
 export function setOf(shape: Shape, identity?: (item: Tree) => string | undefined): Shape {
-  const idOf = (item: Tree): string => identity?.(item) ?? JSON.stringify(plainOf(item));
+  const idOf = (item: Tree): string => identity?.(item) ?? JSON.stringify(toPlain(item));
   return {
     expand: (tree, context) => {
       if (tree.kind === "mapping") refuseValue(tree, 'a list with lines of "- item"');
-      const given = (tree.kind === "list" ? tree.items : [tree]).filter((item) => textOf(item) !== "");
+      const given = (tree.kind === "list" ? tree.items : [tree]).filter((item) => scalarText(item) !== "");
       const items = new Map<string, Tree>();
       for (const long of given.map((item) => expand(shape, item, context))) {
         for (const item of long.kind === "list" ? long.items : [long]) setLast(items, idOf(item), item, context);
@@ -157,7 +157,7 @@ export function setOf(shape: Shape, identity?: (item: Tree) => string | undefine
 /** Warns if the value replaces a different value of the same list. */
 export function setLast(values: Map<string, Tree>, key: string, value: Tree, { warnings }: Context): void {
   const earlier = values.get(key);
-  if (earlier !== undefined && JSON.stringify(plainOf(earlier)) !== JSON.stringify(plainOf(value))) {
+  if (earlier !== undefined && JSON.stringify(toPlain(earlier)) !== JSON.stringify(toPlain(value))) {
     warnings.add(value.place, `replaces line ${earlier.place.line}, which also sets ${quoted(key)}`, {
       kind: "set twice",
       subject: value.place.key,
@@ -174,13 +174,13 @@ export function prepared(shape: Shape, prepare: Shape["expand"]): Shape {
 /** Accepts a text as the short form of the shape. */
 export function orText(shape: Shape, longForm: (text: string, place: Place, context: Context) => Plain): Shape {
   return prepared(shape, (tree, context) => {
-    const text = textOf(tree);
-    return text === undefined ? tree : treeOf(tree.place, longForm(text, tree.place, context));
+    const text = scalarText(tree);
+    return text === undefined ? tree : toTree(tree.place, longForm(text, tree.place, context));
   });
 }
 
 /** A later file replaces the value as a whole. */
-export const whole = (shape: Shape): Shape => ({ expand: shape.expand });
+export const atomic = (shape: Shape): Shape => ({ expand: shape.expand });
 
 /** `instead` says what happens if the conversion does not read the key. */
 export function ignored(instead: string, shape: Shape = anything): Shape {
@@ -188,4 +188,4 @@ export function ignored(instead: string, shape: Shape = anything): Shape {
 }
 
 /** For a key that a swarm does not need. It gets no warning. */
-export const needless = (shape: Shape = anything): Shape => ignored("", shape);
+export const silentlyIgnored = (shape: Shape = anything): Shape => ignored("", shape);

@@ -5,19 +5,20 @@ import { isAddress } from "../../model/index.js";
 import { quoted, refuse } from "../messages.js";
 import { resolvePath } from "../paths.js";
 import { stockNumber } from "../quirks.js";
-import { isNull, mapChildren, mapping, type Place, type Scalar, scalar, type Tree, textOf } from "../tree.js";
+import { isNull, mapChildren, mapping, type Place, type Scalar, scalar, scalarText, type Tree } from "../tree.js";
 import { type Context, mapOf, prepared, refuseValue, type Shape, setLast, setOf } from "./shape.js";
 
 /** `read` returns undefined for a wrong text. */
 export function single(wanted: string, read: (text: string) => Scalar["value"] | undefined): Shape {
   return {
-    expand: (tree) => scalar(tree.place, read(textOf(tree) ?? refuseValue(tree, wanted)) ?? refuseValue(tree, wanted)),
+    expand: (tree) =>
+      scalar(tree.place, read(scalarText(tree) ?? refuseValue(tree, wanted)) ?? refuseValue(tree, wanted)),
   };
 }
 
 export function requireText(tree: Tree): string {
   if (tree.kind === "mapping") refuse(tree.place, 'must be a text, not a mapping. Put a text with ": " in quotes.');
-  return textOf(tree) ?? refuseValue(tree, "a text");
+  return scalarText(tree) ?? refuseValue(tree, "a text");
 }
 
 export const text: Shape = { expand: (tree) => scalar(tree.place, requireText(tree)) };
@@ -82,7 +83,7 @@ export const cpus = quantity("a number of CPUs, as 0.5", parseNanoCpus, inNanos)
  */
 export const fileMode: Shape = {
   expand: (tree, { warnings }) => {
-    const typed = textOf(tree) ?? "";
+    const typed = scalarText(tree) ?? "";
     const octal = /^(?:0o?)?([0-7]{1,4})$/.exec(typed)?.[1];
     const isBare = tree.kind === "scalar" && tree.isUnquoted === true;
     const fitsDecimal = /^[1-9]\d*$/.test(typed) && (Number(typed) <= 0o777 || Number(typed) === 0o1777);
@@ -130,7 +131,7 @@ const textOrNull: Shape = {
 export const pairs = prepared(mapOf(textOrNull), (tree, context) => {
   if (tree.kind !== "list") return tree;
   const entries = new Map<string, Tree>();
-  for (const item of tree.items.filter((each) => textOf(each) !== "")) {
+  for (const item of tree.items.filter((each) => scalarText(each) !== "")) {
     if (item.kind === "mapping") refuse(item.place, 'must be NAME=value. Put a text with ": " in quotes.');
     const [key = "", value = null] = requireText(item).split(/=(.*)/s);
     if (key === "") refuse(item.place, "must be NAME=value, but the name is empty");

@@ -1,17 +1,17 @@
 // The warnings of `system status` about the containers of this node. Pure.
 
 import { listSome } from "../../base/index.js";
-import type { Leftover, Standing } from "../../worker/index.js";
+import type { Leftover, TaskSummary } from "../../worker/index.js";
 
 /** The most tasks or containers that one warning names. */
 const namedMax = 10;
 
 /** `standing` is undefined when the engine does not answer. */
-export function noSessionText(standing: Standing | undefined): string {
+export function noSessionText(standing: TaskSummary | undefined): string {
   return `This node has no session with a manager. ${standingText(standing)}`;
 }
 
-function standingText(standing: Standing | undefined): string {
+function standingText(standing: TaskSummary | undefined): string {
   if (standing === undefined) return "Its engine does not say which containers run.";
   const { running, notRunning } = standing;
   if (notRunning.length === 0) return running === 0 ? "It runs no tasks." : "Its containers keep running.";

@@ -53,7 +53,7 @@ const segmentBytes = 64 * 1024;
 const requestMaxMs = 60_000;
 const startMaxMs = 30_000;
 /** Time between two checks while nothing happens. */
-const lookMs = 500;
+const checkIntervalMs = 500;
 
 export class SimCluster {
   readonly clock = new VirtualClock();
@@ -62,7 +62,7 @@ export class SimCluster {
   readonly user: User;
   readonly #machines: Machines;
   #joined = 0;
-  #looked = { happened: -1, atMs: 0 };
+  #lastChecked = { happened: -1, atMs: 0 };
   /** The latest term with a leader. */
   #ledTerm = 0;
 
@@ -197,7 +197,7 @@ export class SimCluster {
 
   /** Runs until the request is answered. */
   do<T>(request: Promise<T>, limitMs: number = requestMaxMs): Promise<T> {
-    return this.#watched(this.clock.finish(request, limitMs, "the answer"));
+    return this.#awaitChecked(this.clock.finish(request, limitMs, "the answer"));
   }
 
   /** Lets time pass. */
@@ -213,10 +213,10 @@ export class SimCluster {
   async eventually(what: string, predicate: () => boolean, withinMs = 30_000): Promise<number> {
     const startMs = this.clock.monotonic();
     const asked = (): boolean => {
-      this.#look();
+      this.#runChecks();
       return this.checks.violations.length > 0 || predicate();
     };
-    await this.#watched(this.clock.runUntil(asked, withinMs, what));
+    await this.#awaitChecked(this.clock.runUntil(asked, withinMs, what));
     return this.clock.monotonic() - startMs;
   }
 
@@ -287,37 +287,37 @@ export class SimCluster {
     await this.do(this.manager.restart());
     await this.eventually("the manager leads again", () => this.leading !== undefined, startMaxMs);
     this.#machines.observer.checkNothingLost(this.store);
-    this.#refuseViolations();
+    this.#throwOnViolations();
   }
 
   /**
    * Whether a leader leads, measured by a correct clock. With a slow clock, a leader that reaches nobody still leads,
    * but cannot write any reason.
    */
-  #isLedInTime(leader: string | undefined): boolean {
+  #hasTimelyLeader(leader: string | undefined): boolean {
     const host = this.members.find(({ name }) => name === leader);
-    return leader !== undefined && (host?.clock.isRight ?? true);
+    return leader !== undefined && (host?.clock.isAccurate ?? true);
   }
 
   /**
    * Runs the checks if anything happened since the last time. It also runs them periodically, for rules that time alone
    * can break.
    */
-  #look(): void {
+  #runChecks(): void {
     const nowMs = this.clock.monotonic();
     const { happened } = this;
-    if (happened === this.#looked.happened && nowMs < this.#looked.atMs + lookMs) return;
-    this.#looked = { happened, atMs: nowMs };
+    if (happened === this.#lastChecked.happened && nowMs < this.#lastChecked.atMs + checkIntervalMs) return;
+    this.#lastChecked = { happened, atMs: nowMs };
     const { store, leader } = this.managers;
-    this.#lookAtLeaders(leader);
-    this.checks.look(this.hosts, store, this.#machines.instant, {
+    this.#checkLeaders(leader);
+    this.checks.check(this.hosts, store, this.#machines.instant, {
       isLed: leader !== undefined,
-      inTime: this.#isLedInTime(leader?.name),
+      inTime: this.#hasTimelyLeader(leader?.name),
     });
   }
 
   /** A new leader must have everything that was ever applied, and each term has only one leader. */
-  #lookAtLeaders(leader: SimManager | undefined): void {
+  #checkLeaders(leader: SimManager | undefined): void {
     for (const { name, manager, leading } of this.managers.all) {
       if (manager && leading) this.checks.leads(name, manager.raftStatus.term);
     }
@@ -330,18 +330,18 @@ export class SimCluster {
   }
 
   /** The result of a wait, unless a check failed meanwhile. */
-  async #watched<T>(wait: Promise<T>): Promise<T> {
+  async #awaitChecked<T>(wait: Promise<T>): Promise<T> {
     try {
       const value = await wait;
-      this.#refuseViolations();
+      this.#throwOnViolations();
       return value;
     } catch (error) {
-      this.#refuseViolations(error);
+      this.#throwOnViolations(error);
       throw error;
     }
   }
 
-  #refuseViolations(cause?: unknown): void {
+  #throwOnViolations(cause?: unknown): void {
     const { violations } = this.checks;
     if (violations.length > 0) throw new Error(violations.join("\n"), { cause });
   }

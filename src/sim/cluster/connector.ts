@@ -8,10 +8,10 @@ import type { Connection } from "../../worker/index.js";
 import type { SimProgram } from "./program.js";
 
 /** If a manager has not answered by then, the next one is asked, too. */
-const patienceMs = 250;
+const dialTimeoutMs = 250;
 
 /** The facts that the manager on the same machine knows. */
-export interface OwnManager {
+export interface LocalManager {
   readonly address: string;
   readonly isLeading: boolean;
   /** "" for none. */
@@ -20,7 +20,7 @@ export interface OwnManager {
 
 export interface ConnectorModules {
   readonly clock: Clock;
-  readonly own: () => OwnManager | undefined;
+  readonly own: () => LocalManager | undefined;
   readonly open: (address: string, program: SimProgram, signal: AbortSignal) => Promise<Connection>;
 }
 
@@ -57,7 +57,7 @@ export class SimConnector {
     const candidates = this.#candidates();
     for (const [at, address] of candidates.entries()) {
       try {
-        const connection = await this.#open(address, program, { isImpatient: at < candidates.length - 1, signal });
+        const connection = await this.#open(address, program, { hasTimeout: at < candidates.length - 1, signal });
         this.#last = address;
         return connection;
       } catch (error) {
@@ -73,16 +73,16 @@ export class SimConnector {
   async #open(
     address: string,
     program: SimProgram,
-    { isImpatient, signal }: { readonly isImpatient: boolean; readonly signal: AbortSignal },
+    { hasTimeout, signal }: { readonly hasTimeout: boolean; readonly signal: AbortSignal },
   ): Promise<Connection> {
-    if (!isImpatient) return this.#modules.open(address, program, signal);
+    if (!hasTimeout) return this.#modules.open(address, program, signal);
     const dial = new AbortController();
     const unlisten = onAbort(signal, (reason) => dial.abort(reason));
-    const patience = this.#modules.clock.after(patienceMs, () => dial.abort(new Error("it does not answer")));
+    const timeoutFactor = this.#modules.clock.after(dialTimeoutMs, () => dial.abort(new Error("it does not answer")));
     try {
       return await this.#modules.open(address, program, dial.signal);
     } finally {
-      patience.cancel();
+      timeoutFactor.cancel();
       unlisten();
     }
   }

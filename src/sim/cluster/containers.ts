@@ -21,7 +21,10 @@ export interface SimContainer {
 }
 
 /** The containers of a host after this number of changes. */
-const seen = new WeakMap<SimHost, { readonly changes: number; readonly containers: readonly SimContainer[] }>();
+const containerCache = new WeakMap<
+  SimHost,
+  { readonly changes: number; readonly containers: readonly SimContainer[] }
+>();
 /** The addresses of a host's containers that have ever ended or been unhealthy. */
 const downAddresses = new WeakMap<SimHost, Set<string>>();
 
@@ -39,10 +42,10 @@ export function containersOf(hosts: readonly SimHost[]): readonly SimContainer[]
   const all: SimContainer[] = [];
   for (const host of hosts) {
     const { changes } = host.engine;
-    let known = seen.get(host);
+    let known = containerCache.get(host);
     if (known?.changes !== changes) {
       known = { changes, containers: containersOn(host) };
-      seen.set(host, known);
+      containerCache.set(host, known);
     }
     for (const container of known.containers) all.push(container);
   }
@@ -58,7 +61,7 @@ function containersOn(host: SimHost): readonly SimContainer[] {
     const taskId = labels[taskLabel];
     if (taskId === undefined) return [];
     const isUnhealthy = machine.phase.kind === "running" && machine.phase.health?.status === "unhealthy";
-    const places = placesOf(machine.config, bridges);
+    const places = overlayAddresses(machine.config, bridges);
     if (isUnhealthy || machine.phase.kind === "exited") for (const { ip } of places) down.add(ip);
     return [
       {
@@ -77,7 +80,10 @@ function containersOn(host: SimHost): readonly SimContainer[] {
   });
 }
 
-function placesOf({ NetworkingConfig }: CreateContainer, bridges: ReadonlyMap<string, number>): SimContainer["places"] {
+function overlayAddresses(
+  { NetworkingConfig }: CreateContainer,
+  bridges: ReadonlyMap<string, number>,
+): SimContainer["places"] {
   return Object.entries(NetworkingConfig?.EndpointsConfig ?? {}).map(([id, { IPAMConfig }]) => ({
     vni: bridges.get(id) ?? 0,
     ip: IPAMConfig?.IPv4Address ?? "",

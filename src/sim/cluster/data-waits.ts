@@ -6,44 +6,52 @@ import { taskSpecOf } from "../../store/index.js";
 import { homeOf, policyOf } from "./checks/homes.js";
 import { satisfiesAll } from "./checks/placement.js";
 import type { SimCluster } from "./cluster.js";
-import { isJob, type ServiceWish } from "./spec.js";
+import { isJob, type SimServiceOptions } from "./spec.js";
 
 /** Longer than the delay and the monitor of any update that a workload asks for. */
-const restMs = 6_000;
+const stableMs = 6_000;
 
-interface Seen {
+interface Observation {
   readonly states: string;
   readonly sinceMs: number;
 }
 
 /** By the name of the service. */
-const lastSeen = new WeakMap<SimCluster, Map<string, Seen>>();
+const lastSeen = new WeakMap<SimCluster, Map<string, Observation>>();
 
 /** Whether some tasks wait for a home that cannot take them, and all others are at rest. */
-export function waitsForData(wish: ServiceWish, tasks: readonly Task[], cluster: SimCluster): boolean {
-  if (wish.volume === undefined) return false;
+export function waitsForData(serviceOptions: SimServiceOptions, tasks: readonly Task[], cluster: SimCluster): boolean {
+  if (serviceOptions.volume === undefined) return false;
   const open = tasks.filter((task) => isWanted(task) && stateOf(task) < TaskState.RUNNING);
   const here = open.filter(({ nodeId }) => nodeId === "" || isMember(nodeId, cluster));
-  if (here.length === 0 || !here.every((task) => waitsRightly(task, wish, tasks, cluster))) return false;
-  const isEnding = (task: Task): boolean => isOnNode(task) && (isJob(wish) || !isWanted(task));
-  return !tasks.some((task) => isEnding(task) && isMember(task.nodeId, cluster)) && isAtRest(wish.name, tasks, cluster);
+  if (here.length === 0 || !here.every((task) => isWaitJustified(task, serviceOptions, tasks, cluster))) return false;
+  const isEnding = (task: Task): boolean => isOnNode(task) && (isJob(serviceOptions) || !isWanted(task));
+  return (
+    !tasks.some((task) => isEnding(task) && isMember(task.nodeId, cluster)) &&
+    isStable(serviceOptions.name, tasks, cluster)
+  );
 }
 
 /** Whether the same tasks have been wanted for a while. Until then, an update or a job may still go on with others. */
-function isAtRest(name: string, tasks: readonly Task[], cluster: SimCluster): boolean {
+function isStable(name: string, tasks: readonly Task[], cluster: SimCluster): boolean {
   const states = tasks
     .flatMap((task) => (isWanted(task) ? `${task.id} ${stateOf(task)}` : []))
     .toSorted()
     .join();
-  const seen = lastSeen.get(cluster) ?? new Map<string, Seen>();
+  const seen = lastSeen.get(cluster) ?? new Map<string, Observation>();
   const nowMs = cluster.clock.monotonic();
   const before = seen.get(name);
-  if (before?.states === states) return nowMs - before.sinceMs >= restMs;
+  if (before?.states === states) return nowMs - before.sinceMs >= stableMs;
   lastSeen.set(cluster, seen.set(name, { states, sinceMs: nowMs }));
   return false;
 }
 
-function waitsRightly(task: Task, wish: ServiceWish, tasks: readonly Task[], cluster: SimCluster): boolean {
+function isWaitJustified(
+  task: Task,
+  serviceOptions: SimServiceOptions,
+  tasks: readonly Task[],
+  cluster: SimCluster,
+): boolean {
   const { store } = cluster;
   const home = homeOf(task, store);
   if (home === undefined || stateOf(task) !== TaskState.PENDING || policyOf(task, store) === "prefer") return false;
@@ -52,7 +60,7 @@ function waitsRightly(task: Task, wish: ServiceWish, tasks: readonly Task[], clu
   if (node === undefined || !isMember(home, cluster)) return true;
   const hasFailedMove = [...store.table("volume").by("home", home)].some(({ failure }) => failure !== undefined);
   if (!satisfiesAll(taskSpecOf(store, task), node)) return policyOf(task, store) === "pin" || hasFailedMove;
-  const isAlone = wish.hostPort !== undefined || wish.maxReplicasPerNode !== undefined;
+  const isAlone = serviceOptions.hostPort !== undefined || serviceOptions.maxReplicasPerNode !== undefined;
   return isAlone && tasks.some((other) => other.nodeId === home && isWanted(other) && isOnNode(other));
 }
 

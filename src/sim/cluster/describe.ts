@@ -8,11 +8,11 @@ import { changedFields } from "./checks/ownership.js";
 export function describe(change: RowChange): string {
   const { table, id, row, previous } = change;
   if (row === undefined) return `${table} ${id} deleted`;
-  if (table === "task") return `task ${id} ${previous ? taskChanges(row, previous) : taskMade(row)}`;
+  if (table === "task") return `task ${id} ${previous ? taskChanges(row, previous) : taskCreatedText(row)}`;
   if (table === "service" && previous) return `service ${id}: ${serviceChanges(row, previous)}`;
   if (table === "node" && previous) {
     const fields = changedFields(row, previous).map((field) =>
-      field === "status" ? `status ${nameOf(NodeState, row.status?.state)}` : field,
+      field === "status" ? `status ${rowName(NodeState, row.status?.state)}` : field,
     );
     return `node ${id}: ${fields.join(", ")}`;
   }
@@ -23,15 +23,15 @@ export function describe(change: RowChange): string {
 /** `RUNNING "started"`, with the error if there is one. */
 export function statusText(status: TaskStatus | undefined): string {
   const err = status?.err ? ` (${status.err})` : "";
-  return `${nameOf(TaskState, status?.state)} "${status?.message ?? ""}"${err}`;
+  return `${rowName(TaskState, status?.state)} "${status?.message ?? ""}"${err}`;
 }
 
-export function nameOf(names: Readonly<Record<string, number>>, value: number | undefined): string {
+export function rowName(names: Readonly<Record<string, number>>, value: number | undefined): string {
   return Object.entries(names).find(([, each]) => each === value)?.[0] ?? "NONE";
 }
 
-function taskMade(task: Task): string {
-  return `created: ${statusText(task.status)}, desired ${nameOf(TaskState, task.desiredState)}`;
+function taskCreatedText(task: Task): string {
+  return `created: ${statusText(task.status)}, desired ${rowName(TaskState, task.desiredState)}`;
 }
 
 function taskChanges(row: Task, previous: Task): string {
@@ -40,7 +40,7 @@ function taskChanges(row: Task, previous: Task): string {
       case "status":
         return statusText(row.status);
       case "desiredState":
-        return `desired ${nameOf(TaskState, row.desiredState)}`;
+        return `desired ${rowName(TaskState, row.desiredState)}`;
       case "nodeId":
         return `node ${row.nodeId}`;
       case "wait":
@@ -54,7 +54,7 @@ function taskChanges(row: Task, previous: Task): string {
 
 function serviceChanges(row: Service, previous: Service): string {
   const fields = changedFields(row, previous).map((field) => {
-    if (field === "updateStatus") return `update ${nameOf(UpdateState, row.updateStatus?.state)}`;
+    if (field === "updateStatus") return `update ${rowName(UpdateState, row.updateStatus?.state)}`;
     return field === "revision" ? `revision ${row.revision}` : field;
   });
   return fields.join(", ");

@@ -16,10 +16,10 @@ import {
 } from "../../worker/index.js";
 import { OwnClock } from "../own-clock.js";
 import type { SeededRandom } from "../random.js";
-import { type OwnManager, SimConnector } from "./connector.js";
+import { type LocalManager, SimConnector } from "./connector.js";
 import { engineSeenBy, type OnEngineCall } from "./engine.js";
 import { SimKernel } from "./kernel.js";
-import { type Accept, Link, type LinkEvents, type Way } from "./link.js";
+import { type Accept, type Direction, Link, type LinkEvents } from "./link.js";
 import { logOf } from "./log.js";
 import { SimProgram } from "./program.js";
 
@@ -37,20 +37,20 @@ export interface SimHostOptions {
 }
 
 /** The managers from the view of a host. */
-export interface ManagersSeen {
+export interface ManagerEndpoints {
   /** The host:port of the managers known at the join. */
   readonly addresses: readonly string[];
   /** Accepts a session at the manager with this address. */
-  readonly accept: (to: string, nodeId: string, address: string, ...ends: Ends) => ReturnType<Accept>;
+  readonly accept: (to: string, nodeId: string, address: string, ...ends: AcceptArguments) => ReturnType<Accept>;
   /** Whether the network carries messages between the host and this manager. */
-  readonly isOpen?: (address: string, way: Way) => boolean;
+  readonly isOpen?: (address: string, way: Direction) => boolean;
   /** Called when the host's line works again. */
   readonly healed?: () => void;
   /** The manager on the same machine. */
-  readonly own?: () => OwnManager | undefined;
+  readonly own?: () => LocalManager | undefined;
 }
 
-type Ends = Parameters<Accept> extends [string, ...infer Rest] ? Rest : never;
+type AcceptArguments = Parameters<Accept> extends [string, ...infer Rest] ? Rest : never;
 
 export type DaemonEvent = "started" | "stopping" | "killed" | "power lost" | "paused" | "resumed";
 
@@ -60,7 +60,7 @@ export interface SimHostModules extends LinkEvents {
   readonly ownClock?: OwnClock;
   readonly random: SeededRandom;
   readonly log: Log;
-  readonly managers: ManagersSeen;
+  readonly managers: ManagerEndpoints;
   /** What happens to the daemon. */
   readonly onDaemon?: (event: DaemonEvent) => Promise<void> | void;
   /** Called with the cluster's state from the leader, which includes the node's own row. */
@@ -86,7 +86,7 @@ export class SimHost {
   readonly kernel: SimKernel;
   readonly link: Link;
   /** The digests of its overlay networks that leaders sent last. */
-  readonly toldDigests = new Map<string, number>();
+  readonly receivedDigests = new Map<string, number>();
   /** The open connections that each of its containers has from clients. */
   connections = 0;
   /** The clock of the daemon and the engine. */
@@ -104,7 +104,7 @@ export class SimHost {
   #isMember = true;
   #hasLeft = false;
   #leavingDaemon: Daemon | undefined;
-  #isEngineOut = false;
+  #isEngineDown = false;
   /** The monotonic time of the last disturbance of the host. */
   #disturbedMs = Number.NEGATIVE_INFINITY;
 
@@ -142,12 +142,12 @@ export class SimHost {
   }
 
   /** Ids of the tasks the node's own memory holds. */
-  async remembered(): Promise<readonly string[]> {
+  async storedTaskIds(): Promise<readonly string[]> {
     return (await this.#state.load()).tasks.map(({ assignment }) => assignment.id);
   }
 
   /** The overlay networks it remembers, with their encoded rows. */
-  async rememberedNetworks(): Promise<LocalContent["networks"]> {
+  async storedNetworks(): Promise<LocalContent["networks"]> {
     return (await this.#state.load()).networks;
   }
 
@@ -184,16 +184,21 @@ export class SimHost {
   }
 
   /** Whether the host has no fault now. */
-  get isWell(): boolean {
+  get isHealthy(): boolean {
     const isPaused = this.#daemon?.program.isPaused ?? false;
     return (
-      this.#isPowered && this.isDaemonUp && this.clock.isRight && !isPaused && !this.link.isCut && !this.#isEngineOut
+      this.#isPowered &&
+      this.isDaemonUp &&
+      this.clock.isAccurate &&
+      !isPaused &&
+      !this.link.isCut &&
+      !this.#isEngineDown
     );
   }
 
   /** Whether the host has a fault, or had one until a short while ago. */
   get isDisturbed(): boolean {
-    return !this.isWell || this.#modules.clock.monotonic() - this.#disturbedMs < recoveryMs;
+    return !this.isHealthy || this.#modules.clock.monotonic() - this.#disturbedMs < recoveryMs;
   }
 
   /** Changes the speed of its clock: a millisecond of its own takes `rate`; 1 is correct. */
@@ -208,24 +213,24 @@ export class SimHost {
   }
 
   freezeEngine(): void {
-    this.#isEngineOut = true;
+    this.#isEngineDown = true;
     this.engine.freeze();
   }
 
   crashEngine(): void {
-    this.#isEngineOut = true;
+    this.#isEngineDown = true;
     this.engine.crash();
   }
 
   /** Like `systemctl stop docker`: the engine stops its containers. */
   shutDownEngine(): void {
-    this.#isEngineOut = true;
+    this.#isEngineDown = true;
     this.engine.shutDown();
   }
 
   /** frozen, crashed, stopped → up. */
   recoverEngine(options: { readonly killed?: boolean } = {}): void {
-    this.#isEngineOut = false;
+    this.#isEngineDown = false;
     this.disturb();
     this.engine.recover(options);
   }

@@ -9,5 +9,5 @@
 export { SimCluster, type SimClusterOptions } from "./cluster.js";
 export { drawPlan, type Plan } from "./plan.js";
 export { runPlan, type SeedResult } from "./run.js";
-export type { ServiceWish } from "./spec.js";
+export type { SimServiceOptions } from "./spec.js";
 export { Totals } from "./totals.js";

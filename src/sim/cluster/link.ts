@@ -14,8 +14,8 @@ const connectMs = 5_000;
 /** The longest message in the protocol (dispatcher.proto), with its frame. */
 const messageBytesMax = 64 * 1024;
 
-export type AgentSays = NonNullable<AgentMessage["message"]>;
-export type ManagerSays = NonNullable<ManagerMessage["message"]>;
+export type AgentMessageBody = NonNullable<AgentMessage["message"]>;
+export type ManagerMessageBody = NonNullable<ManagerMessage["message"]>;
 
 /** The manager at `address`: answers a session, or returns undefined when it does not listen. */
 export type Accept = (
@@ -33,8 +33,8 @@ export interface Accepted {
 
 /** Called for each message when it arrives. */
 export interface LinkEvents {
-  readonly agentSaid: (message: AgentSays) => void;
-  readonly managerSaid: (message: ManagerSays) => void;
+  readonly onAgentMessage: (message: AgentMessageBody) => void;
+  readonly onManagerMessage: (message: ManagerMessageBody) => void;
   /** A message broke a rule of the protocol. */
   readonly wrong: (what: string) => void;
 }
@@ -44,26 +44,26 @@ export interface LinkOptions {
 }
 
 /** From the host to a manager, or back. */
-export type Way = "there" | "back";
+export type Direction = "outbound" | "inbound";
 
 export interface LinkModules extends LinkEvents {
   readonly clock: Clock;
   readonly accept: Accept;
   /** Whether the network carries messages between the host and this manager. */
-  readonly isOpen?: (address: string, way: Way) => boolean;
+  readonly isOpen?: (address: string, direction: Direction) => boolean;
 }
 
-type Carry = (way: Way, fn: () => void) => void;
+type Deliver = (direction: Direction, fn: () => void) => void;
 
 export class Link {
   readonly #delayMs: number;
   readonly #clock: Clock;
   readonly #accept: Accept;
   readonly #events: LinkEvents;
-  readonly #isOpen: (address: string, way: Way) => boolean;
+  readonly #isOpen: (address: string, direction: Direction) => boolean;
   readonly #wires = new Set<Wire>();
   /** Messages that wait because the line is cut. */
-  #held: { readonly address: string; readonly way: Way; readonly deliver: () => void }[] = [];
+  #held: { readonly address: string; readonly way: Direction; readonly deliver: () => void }[] = [];
   #isCut = false;
 
   constructor(options: LinkOptions, modules: LinkModules) {
@@ -97,7 +97,7 @@ export class Link {
   /** The network may work again, so waiting messages are tried. */
   flush(): void {
     for (const held of this.#held.splice(0)) {
-      if (this.#passes(held.address, held.way)) held.deliver();
+      if (this.#isOpenTo(held.address, held.way)) held.deliver();
       else this.#held.push(held);
     }
   }
@@ -109,10 +109,10 @@ export class Link {
 
   /** Opens a connection to the manager at `address`, for a program of the host. */
   async connect(program: SimProgram, signal: AbortSignal, address: string): Promise<Connection> {
-    const carry: Carry = (way, fn) => this.#carry(address, way, fn);
-    const wire = new Wire(carry, this.#events);
+    const transmit: Deliver = (direction, fn) => this.#transmit(address, direction, fn);
+    const wire = new Wire(transmit, this.#events);
     const accept: WireAccept = (...ends) => this.#accept(address, ...ends);
-    const isOpen = await program.call(() => this.#dial({ wire, accept, carry }, program, signal));
+    const isOpen = await program.call(() => this.#dial({ wire, accept, transmit }, program, signal));
     signal.throwIfAborted();
     if (!isOpen) {
       wire.reset();
@@ -120,7 +120,7 @@ export class Link {
     }
     this.#wires.add(wire);
     const forget = program.onEnd(() => wire.reset());
-    wire.onOver(() => {
+    wire.onClose(() => {
       this.#wires.delete(wire);
       forget();
     });
@@ -129,7 +129,7 @@ export class Link {
 
   /** Makes one round trip; false when nobody listens, or nobody answers in time. */
   #dial(
-    { wire, accept, carry }: { readonly wire: Wire; readonly accept: WireAccept; readonly carry: Carry },
+    { wire, accept, transmit }: { readonly wire: Wire; readonly accept: WireAccept; readonly transmit: Deliver },
     program: SimProgram,
     signal: AbortSignal,
   ): Promise<boolean> {
@@ -142,22 +142,22 @@ export class Link {
       const giveUp = (): void => end(false);
       const timer = program.clock.after(connectMs, giveUp);
       signal.addEventListener("abort", giveUp, { once: true });
-      carry("there", () => {
+      transmit("outbound", () => {
         const isOpen = !program.isDead && !signal.aborted && wire.open(accept);
-        carry("back", () => end(isOpen));
+        transmit("inbound", () => end(isOpen));
       });
     });
   }
 
-  #carry(address: string, way: Way, deliver: () => void): void {
+  #transmit(address: string, direction: Direction, deliver: () => void): void {
     this.#clock.after(this.#delayMs, () => {
-      if (this.#passes(address, way)) deliver();
-      else this.#held.push({ address, way, deliver });
+      if (this.#isOpenTo(address, direction)) deliver();
+      else this.#held.push({ address, way: direction, deliver });
     });
   }
 
-  #passes(address: string, way: Way): boolean {
-    return !this.#isCut && this.#isOpen(address, way);
+  #isOpenTo(address: string, direction: Direction): boolean {
+    return !this.#isCut && this.#isOpen(address, direction);
   }
 }
 
@@ -166,35 +166,35 @@ type WireAccept = (incoming: AsyncIterable<AgentMessage>, signal: AbortSignal) =
 
 /** One connection, both ends of it. */
 class Wire {
-  readonly #carry: Carry;
+  readonly #transmit: Deliver;
   readonly #events: LinkEvents;
   readonly #toManager = new Queue<AgentMessage>("messages to the manager", queueMax);
   readonly #toAgent = new Queue<ManagerMessage>("messages to the agent", queueMax);
-  readonly #managerGone = new AbortController();
-  readonly #overListeners: (() => void)[] = [];
+  readonly #managerClosed = new AbortController();
+  readonly #closeListeners: (() => void)[] = [];
   #manager: SimProgram | undefined;
   #publish: PublishAccept | undefined;
-  #isAgentOver = false;
+  #isAgentClosed = false;
   #isReset = false;
 
-  constructor(carry: Carry, events: LinkEvents) {
-    this.#carry = carry;
+  constructor(transmit: Deliver, events: LinkEvents) {
+    this.#transmit = transmit;
     this.#events = events;
   }
 
-  onOver(fn: () => void): void {
-    this.#overListeners.push(fn);
+  onClose(fn: () => void): void {
+    this.#closeListeners.push(fn);
   }
 
   /** The manager's side begins; false when nobody listens. */
   open(accept: WireAccept): boolean {
     if (this.#isReset) return false;
-    const { signal } = this.#managerGone;
+    const { signal } = this.#managerClosed;
     const accepted = accept(this.#toManager, signal);
     if (!accepted) return false;
     this.#manager = accepted.program;
     this.#publish = accepted.publish;
-    this.onOver(accepted.program.onEnd(() => this.reset()));
+    this.onClose(accepted.program.onEnd(() => this.reset()));
     void this.#serve(accepted.program, accepted.answer, signal);
     return true;
   }
@@ -203,21 +203,21 @@ class Wire {
     return {
       send: (message) => {
         if (program.isDead) return new Promise(() => {});
-        if (this.#isAgentOver) return Promise.reject(brokenOff());
+        if (this.#isAgentClosed) return Promise.reject(connectionLost());
         const bytes = AgentMessage.encode(message).finish();
-        this.#check(bytes, "an agent");
-        this.#carry("there", () => this.#hear(bytes));
+        this.#checkMessageSize(bytes, "an agent");
+        this.#transmit("outbound", () => this.#receiveFromAgent(bytes));
         return Promise.resolve();
       },
       messages: program.stream(this.#toAgent),
       publish: (batches, signal) => {
         const [manager, accept] = [this.#manager, this.#publish];
-        if (!manager || !accept || this.#isAgentOver) return Promise.reject(brokenOff());
-        return publishOver({ agent: program, manager, accept, carry: this.#carry }, batches, signal);
+        if (!manager || !accept || this.#isAgentClosed) return Promise.reject(connectionLost());
+        return publishOver({ agent: program, manager, accept, transmit: this.#transmit }, batches, signal);
       },
       close: () => {
-        this.#isAgentOver = true;
-        this.#carry("there", () => this.#endManager(new SwarmError("Unavailable", "the other side is gone")));
+        this.#isAgentClosed = true;
+        this.#transmit("outbound", () => this.#endManager(new SwarmError("Unavailable", "the other side is gone")));
       },
     };
   }
@@ -225,14 +225,14 @@ class Wire {
   reset(): void {
     if (this.#isReset) return;
     this.#isReset = true;
-    this.#carry("back", () => this.#endAgent(brokenOff()));
-    this.#carry("there", () => this.#endManager(brokenOff()));
+    this.#transmit("inbound", () => this.#endAgent(connectionLost()));
+    this.#transmit("outbound", () => this.#endManager(connectionLost()));
   }
 
-  #hear(bytes: Uint8Array): void {
-    if (this.#manager?.isDead || this.#managerGone.signal.aborted) return;
+  #receiveFromAgent(bytes: Uint8Array): void {
+    if (this.#manager?.isDead || this.#managerClosed.signal.aborted) return;
     const message = AgentMessage.decode(bytes);
-    if (message.message) this.#events.agentSaid(message.message);
+    if (message.message) this.#events.onAgentMessage(message.message);
     this.#manager?.run(() => this.#toManager.push(message));
   }
 
@@ -244,52 +244,52 @@ class Wire {
         const step = await orAborted(iterator.next(), signal);
         if (program.isDead) return;
         if (step.done) break;
-        this.#tell(step.value);
+        this.#sendToAgent(step.value);
       }
-      this.#carry("back", () => this.#endAgent(undefined));
+      this.#transmit("inbound", () => this.#endAgent(undefined));
     } catch (error) {
       if (program.isDead) return;
-      const told = asError(error);
-      this.#carry("back", () => this.#endAgent(told));
+      const agentError = asError(error);
+      this.#transmit("inbound", () => this.#endAgent(agentError));
     } finally {
       void iterator.return?.().then(undefined, () => undefined);
     }
   }
 
-  #tell(message: ManagerMessage): void {
+  #sendToAgent(message: ManagerMessage): void {
     const bytes = ManagerMessage.encode(message).finish();
-    this.#check(bytes, "the manager");
-    this.#carry("back", () => {
-      if (this.#isAgentOver) return;
-      const told = ManagerMessage.decode(bytes);
-      if (told.message) this.#events.managerSaid(told.message);
-      this.#toAgent.push(told);
+    this.#checkMessageSize(bytes, "the manager");
+    this.#transmit("inbound", () => {
+      if (this.#isAgentClosed) return;
+      const agentError = ManagerMessage.decode(bytes);
+      if (agentError.message) this.#events.onManagerMessage(agentError.message);
+      this.#toAgent.push(agentError);
     });
   }
 
   #endAgent(error: Error | undefined): void {
-    this.#isAgentOver = true;
+    this.#isAgentClosed = true;
     this.#toAgent.end(error);
-    this.#over();
+    this.#notifyClosed();
   }
 
   #endManager(reason: Error): void {
-    this.#over();
+    this.#notifyClosed();
     this.#manager?.run(() => {
-      this.#managerGone.abort(reason);
+      this.#managerClosed.abort(reason);
       this.#toManager.end(reason);
     });
   }
 
-  #over(): void {
-    for (const listener of this.#overListeners.splice(0)) listener();
+  #notifyClosed(): void {
+    for (const listener of this.#closeListeners.splice(0)) listener();
   }
 
-  #check(bytes: Uint8Array, who: string): void {
+  #checkMessageSize(bytes: Uint8Array, who: string): void {
     if (bytes.length > messageBytesMax) this.#events.wrong(`${who} sent ${bytes.length} bytes in one message`);
   }
 }
 
-function brokenOff(): SwarmError {
+function connectionLost(): SwarmError {
   return new SwarmError("Unavailable", "the connection broke off");
 }

@@ -17,7 +17,7 @@ import { SimManagers } from "./managers.js";
 import { addressOf, firstManager, SimNetwork } from "./network.js";
 import { Observer } from "./observer.js";
 import { simPki } from "./pki.js";
-import { probesOf } from "./probes.js";
+import { simProbes } from "./probes.js";
 import { RaftLines } from "./raft-lines.js";
 import type { Trace } from "./trace.js";
 
@@ -44,7 +44,7 @@ const managerPort = 2377;
 /** The worker's log text when it finds its overlay networks altered. */
 const repairText = "repairing overlay networks";
 /** Errors that a part may log: its disk failed, or it no longer leads. */
-const isHonest = /EIO|ENOSPC|does not lead the swarm|leadership was lost/;
+const isExpectedError = /EIO|ENOSPC|does not lead the swarm|leadership was lost/;
 
 export class Machines {
   readonly network = new SimNetwork((machine) => this.#hosts.get(machine)?.link.isCut ?? false);
@@ -137,23 +137,23 @@ export class Machines {
           healed: () => this.#flushLinks(),
           own: () => this.managers.seenBy(name),
         },
-        onDaemon: (event) => this.managers.daemonDid(name, event),
-        stateChanged: ({ node }) => node && this.managers.roleIs(host, node.role),
+        onDaemon: (event) => this.managers.onDaemonEvent(name, event),
+        stateChanged: ({ node }) => node && this.managers.onRoleChange(host, node.role),
         onEngineCall: (verb, what) => {
-          trace.say(`${name} engine`, `${verb} ${shown(host, what)}`);
+          trace.say(`${name} engine`, `${verb} ${withTaskNames(host, what)}`);
           if (verb === "stop") checks.stops(host, what, this.hosts, this.instant);
         },
-        sendProbes: probesOf(name, this.#hosts, this.network),
+        sendProbes: simProbes(name, this.#hosts, this.network),
         onKernelChange: (what) => {
           trace.say(`${name} kernel`, what);
           checks.kernelChanged(host, this.managers.store);
         },
         onBroken: (error) => checks.add("daemons live", `${name}: ${messageOf(error)}`),
-        agentSaid: (message) => trace.agentSaid(name, message),
-        managerSaid: (message) => {
-          trace.managerSaid(name, message);
+        onAgentMessage: (message) => trace.onAgentMessage(name, message),
+        onManagerMessage: (message) => {
+          trace.onManagerMessage(name, message);
           if (message?.$case !== "networks") return;
-          for (const { networkId, digest } of message.value.parts) host.toldDigests.set(networkId, digest);
+          for (const { networkId, digest } of message.value.parts) host.receivedDigests.set(networkId, digest);
         },
         wrong: (what) => checks.add("the protocol is kept", `${name}: ${what}`),
       },
@@ -220,7 +220,7 @@ export class Machines {
       (message, fields) => {
         const host = this.#hosts.get(String(fields["program"]));
         const isRemoved = host && (!host.isMember || !this.managers.store?.table("node").get(host.nodeId));
-        if (!isRemoved && !isHonest.test(String(fields["error"])))
+        if (!isRemoved && !isExpectedError.test(String(fields["error"])))
           this.#modules.checks.add("no part fails", `${message} ${JSON.stringify(fields)}`);
       },
       onInfo,
@@ -233,6 +233,6 @@ export class Machines {
 }
 
 /** Containers by the name of their task. */
-function shown(host: SimHost, what: string): string {
+function withTaskNames(host: SimHost, what: string): string {
   return host.engine.containers.find(({ id }) => id === what)?.name ?? what;
 }

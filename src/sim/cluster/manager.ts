@@ -12,16 +12,16 @@ import { newestLevel, type Store } from "../../store/index.js";
 import { SimDisk, type Survival } from "../disk.js";
 import { placeToFlip } from "../raft/flip.js";
 import type { SeededRandom } from "../random.js";
-import { belong } from "./belonging.js";
 import type { Accepted } from "./link.js";
-import { type Beginning, newProcess, type Process, type Surroundings } from "./process.js";
+import { maintainMembership } from "./membership.js";
+import { type Bootstrap, type MachineEnvironment, newProcess, type Process } from "./process.js";
 import type { SimProgram } from "./program.js";
 
 /** The time for one write to the disk and its sync: a good SSD. */
 export const diskMs = 0.5;
 export const electionMs = 1_000;
 /** After an error of its disk a manager starts again after this time. */
-const brokenMs = 1_500;
+const restartDelayMs = 1_500;
 
 export interface SimManagerOptions {
   /** The name of its machine. */
@@ -31,7 +31,7 @@ export interface SimManagerOptions {
   readonly raftSizes?: NonNullable<ManagerOptions["raftSizes"]>;
 }
 
-export interface SimManagerModules extends Surroundings {
+export interface SimManagerModules extends MachineEnvironment {
   readonly clock: Clock;
   readonly random: SeededRandom;
   /** Asks the leader to let this manager join. */
@@ -56,19 +56,19 @@ export class SimManager {
   readonly #random: SeededRandom;
   #running: Running | undefined;
   /** Rises with each start, so that each process draws other random numbers. */
-  #lives = 0;
+  #incarnations = 0;
   #nodeId = "";
   #raftId = 1;
   #peers: readonly KnownManager[] = [];
   /** Whether it has never been part of the consensus yet. */
   #isJoining = false;
   /** Whether it will never be part of the consensus again. */
-  #isOver = false;
+  #isStopped = false;
   /** The raft id under which it lost its log. That member never comes back. */
   #lostRaftId: number | undefined;
   /** Whether a bit of its files was flipped, and it is not known yet whether the manager noticed. */
   #isFlipped = false;
-  #isDoubtful = false;
+  #mayBeDamaged = false;
 
   constructor(options: SimManagerOptions, modules: SimManagerModules) {
     this.#options = options;
@@ -149,7 +149,7 @@ export class SimManager {
   enter(nodeId: string, peers: readonly KnownManager[]): void {
     this.#nodeId = nodeId;
     this.#peers = peers;
-    this.#becomeAnother();
+    this.#resetIdentity();
     void this.#start();
   }
 
@@ -157,7 +157,7 @@ export class SimManager {
   wipe(): void {
     this.crash();
     this.#lostRaftId = this.#raftId;
-    this.#becomeAnother();
+    this.#resetIdentity();
   }
 
   /**
@@ -169,7 +169,7 @@ export class SimManager {
     const place = placeToFlip(this.disk, at);
     if (place) {
       this.disk.flipBit(place.path, place.bit);
-      this.#isFlipped = this.#isDoubtful = true;
+      this.#isFlipped = this.#mayBeDamaged = true;
     }
     void this.restart();
     return place !== undefined;
@@ -179,9 +179,9 @@ export class SimManager {
    * Whether it is missing, or nobody knows, while the others need it. `voters` is their list; undefined without a
    * leader.
    */
-  isInDoubt(voters: readonly number[] | undefined): boolean {
+  mayBeUnavailable(voters: readonly number[] | undefined): boolean {
     const lost = this.#lostRaftId;
-    return this.#isDoubtful || (lost !== undefined && (voters?.includes(lost) ?? true));
+    return this.#mayBeDamaged || (lost !== undefined && (voters?.includes(lost) ?? true));
   }
 
   /** `--force-new-cluster`: continues alone with its own data. */
@@ -193,14 +193,14 @@ export class SimManager {
 
   /** Kills the process. With `survival` the whole machine dies, and it says what the disk keeps of unsynced writes. */
   crash(survival?: Survival): void {
-    this.#die();
-    if (survival) this.disk.crash(survival, this.#random.fork(`crash ${this.#lives}`));
+    this.#terminate();
+    if (survival) this.disk.crash(survival, this.#random.fork(`crash ${this.#incarnations}`));
     else this.disk.kill();
   }
 
   /** down → up, from what is on the disk. */
   async restart(): Promise<void> {
-    if (this.#running || this.#isOver) return;
+    if (this.#running || this.#isStopped) return;
     if (this.disk.isDead) this.crash("torn");
     await this.#start();
   }
@@ -215,7 +215,7 @@ export class SimManager {
 
   /** The node is a worker now, so all files of the manager are removed. */
   async retire(): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await this.stop();
   }
 
@@ -228,7 +228,7 @@ export class SimManager {
   }
 
   /** Repairs the disk: it has room again and is quick. */
-  mendDisk(): void {
+  repairDisk(): void {
     this.disk.capacityBytes = Number.POSITIVE_INFINITY;
     this.disk.failNext = undefined;
     Object.assign(this.disk.delayMs, { sync: diskMs });
@@ -251,7 +251,7 @@ export class SimManager {
     };
   }
 
-  #die(): void {
+  #terminate(): void {
     this.#running?.program.kill();
     this.#running = undefined;
   }
@@ -262,16 +262,16 @@ export class SimManager {
     return disk;
   }
 
-  #becomeAnother(): void {
+  #resetIdentity(): void {
     this.disk = this.#newDisk();
     this.#raftId = 1 + this.#random.int(2 ** 31);
     this.#isJoining = true;
-    this.#isFlipped = this.#isDoubtful = false;
+    this.#isFlipped = this.#mayBeDamaged = false;
   }
 
-  async #start(beginning: Beginning = {}): Promise<void> {
-    this.#lives += 1;
-    const { program, manager, isToldRemoved } = this.#newProcess(beginning);
+  async #start(beginning: Bootstrap = {}): Promise<void> {
+    this.#incarnations += 1;
+    const { program, manager, isReportedRemoved } = this.#newProcess(beginning);
     const life = new AbortController();
     program.onEnd(() => life.abort(new Error("the process died")));
     this.#modules.onStore(manager.store, life.signal);
@@ -281,18 +281,18 @@ export class SimManager {
     } catch (error) {
       return this.#failed(program, error, "does not start");
     }
-    this.#isDoubtful = false;
-    void belong({
+    this.#mayBeDamaged = false;
+    void maintainMembership({
       clock: program.clock,
       manager,
       raftId: this.#raftId,
-      isToldRemoved,
+      isReportedRemoved,
       join: () => this.#join(),
       replaced: () => this.#replaced(program),
     });
   }
 
-  #newProcess(beginning: Beginning): Process {
+  #newProcess(beginning: Bootstrap): Process {
     const { name, address, disk } = this;
     const { raftSizes } = this.#options;
     return newProcess(
@@ -301,7 +301,7 @@ export class SimManager {
         address,
         nodeId: this.#nodeId,
         raftId: this.#raftId,
-        life: this.#lives,
+        life: this.#incarnations,
         ...beginning,
         peers: this.#peers,
         isJoining: this.#isJoining,
@@ -310,7 +310,7 @@ export class SimManager {
       {
         ...this.#modules,
         disk,
-        random: this.#random.fork(`life ${this.#lives}`),
+        random: this.#random.fork(`life ${this.#incarnations}`),
         onDiskFailed: (program) => this.#running?.program === program && disk.isDead && this.#machineDied(),
         onFatal: (program, error) => this.#failed(program, error, "ended"),
       },
@@ -335,7 +335,7 @@ export class SimManager {
   }
 
   #machineDied(): void {
-    this.#die();
+    this.#terminate();
     this.#modules.onMachineDead();
   }
 
@@ -345,10 +345,10 @@ export class SimManager {
    */
   #failed(program: SimProgram, error: unknown, what: string): void {
     if (program.isDead) return;
-    const reason = reasonOf(error);
+    const reason = failureReason(error);
     if (reason === "disk") {
       this.crash();
-      this.#modules.clock.after(brokenMs, () => void this.restart());
+      this.#modules.clock.after(restartDelayMs, () => void this.restart());
     } else if (reason === "damage" && this.#isFlipped) {
       this.#modules.onDamaged();
       this.wipe();
@@ -361,11 +361,11 @@ export class SimManager {
 }
 
 /** Why a manager ended or did not start. */
-function reasonOf(error: unknown): "disk" | "damage" | undefined {
+function failureReason(error: unknown): "disk" | "damage" | undefined {
   const { code, cause } = Object(error) as { readonly code?: unknown; readonly cause?: unknown };
   if (code === "ENOSPC" || code === "EIO" || code === "CRASHED") return "disk";
   if (error instanceof LogDamagedError) return "damage";
-  return cause === undefined ? undefined : reasonOf(cause);
+  return cause === undefined ? undefined : failureReason(cause);
 }
 
 async function* notLeader(manager: Manager): AsyncGenerator<ManagerMessage> {

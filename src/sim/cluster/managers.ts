@@ -6,13 +6,13 @@ import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { Leading } from "../../manager/index.js";
 import type { Store } from "../../store/index.js";
 import type { SeededRandom } from "../random.js";
-import type { OwnManager } from "./connector.js";
+import type { LocalManager } from "./connector.js";
 import type { DaemonEvent } from "./host.js";
 import type { SimManager } from "./manager.js";
 import type { SimNetwork } from "./network.js";
 
 /** A request without an answer is given up after this time. */
-const answerMaxMs = 5_000;
+const requestTimeoutMs = 5_000;
 
 export interface ManagersModules {
   readonly clock: Clock;
@@ -83,7 +83,7 @@ export class SimManagers {
   }
 
   /** Reacts to an event of a daemon, as the manager part of a real one does. */
-  daemonDid(name: string, event: DaemonEvent): Promise<void> | void {
+  onDaemonEvent(name: string, event: DaemonEvent): Promise<void> | void {
     const manager = this.get(name);
     switch (event) {
       case "started":
@@ -104,7 +104,7 @@ export class SimManagers {
   }
 
   /** The leader sent a daemon its node's role: the manager part begins or ends. */
-  roleIs({ name, nodeId }: { readonly name: string; readonly nodeId: string }, role: NodeRole): void {
+  onRoleChange({ name, nodeId }: { readonly name: string; readonly nodeId: string }, role: NodeRole): void {
     const manager = this.get(name);
     if (role === NodeRole.MANAGER && !manager) {
       const next = this.#modules.newManager(name);
@@ -118,7 +118,7 @@ export class SimManagers {
   }
 
   /** What the agent of the same machine sees. */
-  seenBy(name: string): OwnManager | undefined {
+  seenBy(name: string): LocalManager | undefined {
     const own = this.get(name);
     if (!own) return undefined;
     const { address, leading, manager } = own;
@@ -132,16 +132,16 @@ export class SimManagers {
   mayLose(manager: SimManager): boolean {
     const voters = votersOf(this.leader);
     const others = this.all.filter(({ name }) => name !== manager.name);
-    const areWell = others.every(({ isUp, isPaused, raftId }) => isUp && !isPaused && voters.includes(raftId));
+    const areHealthy = others.every(({ isUp, isPaused, raftId }) => isUp && !isPaused && voters.includes(raftId));
     const areAgreed = others.every((each) => String(votersOf(each)) === String(voters));
-    const isSettled = this.#changes === 0 && this.areAllThere && areAgreed && this.#isNobodyMoving(voters);
-    return voters.length >= 3 && voters.length === this.all.length && areWell && isSettled;
+    const isSettled = this.#changes === 0 && this.areAllAccountedFor && areAgreed && this.#isMembershipStable(voters);
+    return voters.length >= 3 && voters.length === this.all.length && areHealthy && isSettled;
   }
 
   /** Whether the others know of every manager that lost its log. */
-  get areAllThere(): boolean {
+  get areAllAccountedFor(): boolean {
     const voters = this.leader && votersOf(this.leader);
-    return this.all.every((manager) => !manager.isInDoubt(voters));
+    return this.all.every((manager) => !manager.mayBeUnavailable(voters));
   }
 
   /** Follows a request that changes who is a manager. */
@@ -159,7 +159,7 @@ export class SimManagers {
     this.#byName.delete(name);
   }
 
-  #isNobodyMoving(voters: readonly number[]): boolean {
+  #isMembershipStable(voters: readonly number[]): boolean {
     const rows = [...(this.store?.table("node").all() ?? [])];
     const wanted = rows.filter(({ spec, role }) => spec?.desiredRole === NodeRole.MANAGER || role === NodeRole.MANAGER);
     return wanted.every(({ spec, manager: place }) => {
@@ -170,9 +170,9 @@ export class SimManagers {
   /** A request by a user: any running manager gets it and forwards it. */
   askAny<T>(request: (leading: Leading) => Promise<T>): Promise<T> {
     const all = this.all.filter(({ isUp, isPaused }) => isUp && !isPaused);
-    const door = all.length > 1 ? this.#modules.random.pick(all) : all[0];
-    if (!door) return Promise.reject(unavailable("no manager is up"));
-    return this.ask(door, request);
+    const entryManager = all.length > 1 ? this.#modules.random.pick(all) : all[0];
+    if (!entryManager) return Promise.reject(unavailable("no manager is up"));
+    return this.ask(entryManager, request);
   }
 
   /** A request by a manager. It asks itself if it knows the leader, otherwise any other that it reaches. */
@@ -181,10 +181,12 @@ export class SimManagers {
     const reached = this.all.filter(
       ({ name, isUp }) => isUp && network.carries(from.name, name) && network.carries(name, from.name),
     );
-    const doors = [from, ...reached].filter((door) => door.leading ?? door.manager?.leaderAddr());
-    const door = doors.find(({ leading }) => leading) ?? doors[0];
-    if (!door) throw unavailable("no manager that leads is known");
-    return this.ask(door, request);
+    const entryManagers = [from, ...reached].filter(
+      (entryManager) => entryManager.leading ?? entryManager.manager?.leaderAddr(),
+    );
+    const entryManager = entryManagers.find(({ leading }) => leading) ?? entryManagers[0];
+    if (!entryManager) throw unavailable("no manager that leads is known");
+    return this.ask(entryManager, request);
   }
 
   /**
@@ -195,13 +197,15 @@ export class SimManagers {
     const target = through.leading ? through : this.at(through.isPaused ? "" : (through.manager?.leaderAddr() ?? ""));
     if (!through.program || !target) throw unavailable("no manager that leads is known");
     const wires = [through.program];
-    if (target !== through) await this.#hop(through, target);
+    if (target !== through) await this.#networkDelay(through, target);
     const { leading, program } = target;
     if (!leading || !program) throw unavailable("the manager that led does not answer");
     if (program !== through.program) wires.push(program);
     return new Promise<T>((resolve, reject) => {
       const forgets = wires.map((end) => end.onEnd(() => over(() => reject(unavailable("the connection broke")))));
-      const timer = this.#modules.clock.after(answerMaxMs, () => over(() => reject(unavailable("no answer in time"))));
+      const timer = this.#modules.clock.after(requestTimeoutMs, () =>
+        over(() => reject(unavailable("no answer in time"))),
+      );
       const over = (end: () => void): void => {
         timer.cancel();
         for (const forget of forgets) forget();
@@ -220,7 +224,7 @@ export class SimManagers {
     });
   }
 
-  async #hop(from: SimManager, to: SimManager): Promise<void> {
+  async #networkDelay(from: SimManager, to: SimManager): Promise<void> {
     const { clock, delayMs, network } = this.#modules;
     await new Promise<void>((resolve) => void clock.after(delayMs, resolve));
     if (!network.carries(from.name, to.name)) throw unavailable("the manager that leads cannot be reached");

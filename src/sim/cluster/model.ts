@@ -1,39 +1,39 @@
 // The desired state of a simulated cluster, which it must reach once the faults are over. If the user abandoned a
 // request, both results are possible until the next read.
 
-import type { ServiceWish } from "./spec.js";
-import { GaveUp } from "./user.js";
+import type { SimServiceOptions } from "./spec.js";
+import { RequestAbandoned } from "./user.js";
 
-export interface Wanted {
-  readonly wish: ServiceWish;
+export interface DesiredService {
+  readonly options: SimServiceOptions;
   readonly replicas: number;
   readonly image: string;
 }
 
 /** A possible state of a service; undefined: the service does not exist. */
-export type Candidate = Wanted | undefined;
+export type Candidate = DesiredService | undefined;
 
 export class Model {
-  readonly services = new Map<string, Wanted>();
+  readonly services = new Map<string, DesiredService>();
   /** Services after a request that was given up: the earlier state and the requested one. */
-  readonly doubts = new Map<string, readonly Candidate[]>();
+  readonly uncertain = new Map<string, readonly Candidate[]>();
   /** The services (by name) and nodes (by id) with open requests. */
   readonly #busy = new Set<string>();
   /** The states that open requests will bring. */
-  readonly #underWay = new Set<Candidate>();
+  readonly #pending = new Set<Candidate>();
   /** The existing overlay networks, and the number of addresses that each has for nodes, services and tasks. */
   readonly networks = new Map<string, number>();
-  #made = 0;
+  #createdCount = 0;
 
   /** A name that no service has had. */
   newName(): string {
-    this.#made += 1;
-    return `s${this.#made}`;
+    this.#createdCount += 1;
+    return `s${this.#createdCount}`;
   }
 
   /** The names of services without open requests or doubts. */
   get idle(): readonly string[] {
-    return [...this.services.keys()].filter((name) => !this.#busy.has(name) && !this.doubts.has(name));
+    return [...this.services.keys()].filter((name) => !this.#busy.has(name) && !this.uncertain.has(name));
   }
 
   isBusy(what: string): boolean {
@@ -42,14 +42,14 @@ export class Model {
 
   /** A name that no network has had. */
   newNetworkName(): string {
-    this.#made += 1;
-    return `n${this.#made}`;
+    this.#createdCount += 1;
+    return `n${this.#createdCount}`;
   }
 
   /** Whether a service is in the network, or may be. */
   isUsed(network: string): boolean {
-    const all = [...this.services.values(), ...[...this.doubts.values()].flat(), ...this.#underWay];
-    return all.some((wanted) => wanted?.wish.networks?.includes(network));
+    const all = [...this.services.values(), ...[...this.uncertain.values()].flat(), ...this.#pending];
+    return all.some((wanted) => wanted?.options.networks?.includes(network));
   }
 
   /** Marks `what` as busy until the request ends, so that it has only one open request at a time. */
@@ -67,12 +67,12 @@ export class Model {
     const asked = request.then(
       () => this.set(name, next),
       (error: unknown) => {
-        if (!(error instanceof GaveUp)) throw error;
-        this.doubts.set(name, [this.services.get(name), next]);
+        if (!(error instanceof RequestAbandoned)) throw error;
+        this.uncertain.set(name, [this.services.get(name), next]);
       },
     );
-    this.#underWay.add(next);
-    await this.busyWith(name, asked).finally(() => this.#underWay.delete(next));
+    this.#pending.add(next);
+    await this.busyWith(name, asked).finally(() => this.#pending.delete(next));
   }
 
   set(name: string, next: Candidate): void {
@@ -82,7 +82,7 @@ export class Model {
 
   /** The user looked, so the state is known again. */
   known(name: string, actual: Candidate): void {
-    this.doubts.delete(name);
+    this.uncertain.delete(name);
     this.set(name, actual);
   }
 }

@@ -1,6 +1,6 @@
 // The network between the machines of a simulated cluster: which machine reaches which, for each direction.
 
-import type { Way } from "./link.js";
+import type { Direction } from "./link.js";
 
 export const firstManager = "m1";
 
@@ -22,18 +22,18 @@ export class SimNetwork {
   }
 
   /** The forward direction is from the first machine to the second. */
-  carriesBetween(one: string, other: string, way: Way): boolean {
-    return way === "there" ? this.carries(one, other) : this.carries(other, one);
+  carriesBetween(one: string, other: string, direction: Direction): boolean {
+    return direction === "outbound" ? this.carries(one, other) : this.carries(other, one);
   }
 
   /** Stops all messages from `from` to `to` until the returned function is called. */
   cut(from: string, to: string): () => void {
-    const way = `${from}→${to}`;
-    this.#cuts.set(way, (this.#cuts.get(way) ?? 0) + 1);
+    const direction = `${from}→${to}`;
+    this.#cuts.set(direction, (this.#cuts.get(direction) ?? 0) + 1);
     return () => {
-      const left = (this.#cuts.get(way) ?? 0) - 1;
-      if (left > 0) this.#cuts.set(way, left);
-      else if (left === 0) this.#cuts.delete(way);
+      const left = (this.#cuts.get(direction) ?? 0) - 1;
+      if (left > 0) this.#cuts.set(direction, left);
+      else if (left === 0) this.#cuts.delete(direction);
       for (const listener of this.#listeners) listener();
     };
   }

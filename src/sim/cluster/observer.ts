@@ -16,7 +16,7 @@ export class Observer {
   readonly #rows = new Map<string, AnyRow>();
   #version = 0;
   /** The store that reported last. */
-  #teller: Store | undefined;
+  #lastSource: Store | undefined;
 
   constructor(events: ObserverEvents) {
     this.#events = events;
@@ -33,12 +33,12 @@ export class Observer {
     const read = async (): Promise<void> => {
       let isLoading = true;
       for await (const { changes, resync, version } of batches) {
-        if (store.version < this.#version || (this.#teller !== store && version <= this.#version)) continue;
-        const isOther = this.#teller !== store;
-        const news = isLoading || isOther || resync ? this.#difference(store) : changes;
+        if (store.version < this.#version || (this.#lastSource !== store && version <= this.#version)) continue;
+        const isOther = this.#lastSource !== store;
+        const newChanges = isLoading || isOther || resync ? this.#difference(store) : changes;
         isLoading = false;
-        this.#teller = store;
-        this.#take(news, store);
+        this.#lastSource = store;
+        this.#recordChanges(newChanges, store);
       }
     };
     read().catch((error: unknown) => {
@@ -53,7 +53,7 @@ export class Observer {
     this.#version = store.version;
   }
 
-  #take(changes: readonly RowChange[], store: Store): void {
+  #recordChanges(changes: readonly RowChange[], store: Store): void {
     for (const { table, id, row } of changes) {
       if (row) this.#rows.set(`${table} ${id}`, row);
       else this.#rows.delete(`${table} ${id}`);

@@ -45,12 +45,12 @@ const pausesMs = [20, 100, 400, 1_500, 4_000];
 const hugeShare = 1 / 50;
 const largeShare = 1 / 12;
 const encodedShare = 1 / 16;
-const patientShare = 1 / 16;
-const finelyTickedShare = 1 / 8;
+const longStableShare = 1 / 16;
+const shortTickShare = 1 / 8;
 const forcedShare = 1 / 8;
 const networkedShare = 2 / 3;
 /** The longest delays of messages between managers, with an election timeout of a second. */
-const heldUpMs = [0, 0, 20, 200];
+const stallDelaysMs = [0, 0, 20, 200];
 
 export function drawPlan(seed: number, stepsWanted?: number): Plan {
   const random = new SeededRandom(seed).fork("plan");
@@ -66,11 +66,11 @@ export function drawPlan(seed: number, stepsWanted?: number): Plan {
     linkDelayMs: 1 + random.int(20),
     isEncoded: random.chance(encodedShare),
     hasSlowEngines: random.fork("engines").chance(0.5),
-    mix: drawMix(heldUpMs, random.fork("mix")),
+    mix: drawMix(stallDelaysMs, random.fork("mix")),
     isForced: managers > 1 && random.fork("forced").chance(forcedShare),
     snapshotEntries: random.pick([20, 60, 10_000]) ?? 60,
-    tickMs: random.chance(finelyTickedShare) ? 100 : 200,
-    stableMs: random.chance(patientShare) ? 12_000 : 1_500,
+    tickMs: random.chance(shortTickShare) ? 100 : 200,
+    stableMs: random.chance(longStableShare) ? 12_000 : 1_500,
     steps: drawSteps(random, count),
   };
 }

@@ -6,9 +6,9 @@ import type { SimHost } from "./host.js";
 import { addressOf, type SimNetwork } from "./network.js";
 
 /** The time until a real probe gives up. */
-const lostMs = 2_000;
+const probeTimeoutMs = 2_000;
 
-export function probesOf(name: string, hosts: ReadonlyMap<string, SimHost>, network: SimNetwork): SendProbes {
+export function simProbes(name: string, hosts: ReadonlyMap<string, SimHost>, network: SimNetwork): SendProbes {
   const isAnswered = (from: SimHost, vni: number, ip: string): boolean => {
     const address = from.kernel.networks.get(vni)?.remote.get(ip);
     const to = [...hosts.values()].find((host) => addressOf(host.name) === address);
@@ -19,7 +19,7 @@ export function probesOf(name: string, hosts: ReadonlyMap<string, SimHost>, netw
     const from = hosts.get(name);
     if (!from) return [];
     const answers = () => targets.map(({ vni, ip }) => (isAnswered(from, vni, ip) ? "all" : "none"));
-    if (answers().includes("none")) await sleep(from.clock, lostMs);
+    if (answers().includes("none")) await sleep(from.clock, probeTimeoutMs);
     return answers();
   };
 }

@@ -14,12 +14,12 @@ import { type OnWritten, recordedWriter } from "./recorder.js";
 import { watchedDisk } from "./watched-disk.js";
 
 /** How the process begins, if not from the data on its disk. */
-export interface Beginning {
+export interface Bootstrap {
   readonly newSwarm?: NewSwarm;
   readonly forceNewCluster?: boolean;
 }
 
-export interface ProcessOptions extends Beginning {
+export interface ProcessOptions extends Bootstrap {
   /** The name of its machine. */
   readonly name: string;
   /** host:port. */
@@ -40,7 +40,7 @@ export interface AppliedEntry {
 }
 
 /** The parts of the manager's machine that each of its processes uses, and the functions to call. */
-export interface Surroundings {
+export interface MachineEnvironment {
   /** The clock of its machine. */
   readonly ownClock: Clock;
   readonly log: Log;
@@ -55,7 +55,7 @@ export interface Surroundings {
   readonly onSynced: () => void;
 }
 
-export interface ProcessModules extends Surroundings {
+export interface ProcessModules extends MachineEnvironment {
   readonly disk: SimDisk;
   readonly random: Random;
   /** A disk operation failed, perhaps because the machine is gone. */
@@ -67,7 +67,7 @@ export interface Process {
   readonly program: SimProgram;
   readonly manager: Manager;
   /** Another member said that this one was removed. */
-  readonly isToldRemoved: () => boolean;
+  readonly isReportedRemoved: () => boolean;
 }
 
 /** Not started yet. */
@@ -75,19 +75,19 @@ export function newProcess(options: ProcessOptions, modules: ProcessModules): Pr
   const { name, raftId, life } = options;
   const program = new SimProgram(`manager ${name} ${life}`, modules.ownClock);
   const manager = newManager(options, program, modules);
-  tellOfEntries(manager, program, modules);
-  let isToldRemoved = false;
+  reportAppliedEntries(manager, program, modules);
+  let isReportedRemoved = false;
   modules.lines.join({
     machine: name,
     raftId,
     program,
     manager,
     isRemoved: (other) => manager.isRemoved(other),
-    toldRemoved: () => {
-      isToldRemoved = true;
+    onReportedRemoved: () => {
+      isReportedRemoved = true;
     },
   });
-  return { program, manager, isToldRemoved: () => isToldRemoved };
+  return { program, manager, isReportedRemoved: () => isReportedRemoved };
 }
 
 function newManager(options: ProcessOptions, program: SimProgram, modules: ProcessModules): Manager {
@@ -125,7 +125,7 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
   );
 }
 
-function tellOfEntries({ store }: Manager, program: SimProgram, { onApply }: ProcessModules): void {
+function reportAppliedEntries({ store }: Manager, program: SimProgram, { onApply }: ProcessModules): void {
   const apply = store.apply.bind(store);
   store.apply = (entry) => {
     const before = store.version;

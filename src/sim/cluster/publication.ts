@@ -13,14 +13,14 @@ export interface PublicationEnds {
   readonly agent: SimProgram;
   readonly manager: SimProgram;
   readonly accept: PublishAccept;
-  readonly carry: (way: "there" | "back", fn: () => void) => void;
+  readonly transmit: (way: "outbound" | "inbound", fn: () => void) => void;
 }
 
 /**
  * Does the work of `rpc` with gRPC. Resolves when the manager has everything, or wants no more; `signal` ends it early.
  */
 export function publishOver(
-  { agent, manager, accept, carry }: PublicationEnds,
+  { agent, manager, accept, transmit }: PublicationEnds,
   batches: AsyncIterable<LogBatch>,
   signal: AbortSignal,
 ): Promise<void> {
@@ -34,31 +34,33 @@ export function publishOver(
         const end = (settle: () => void): void => {
           isOver = true;
           for (const forget of forgets) forget();
-          signal.removeEventListener("abort", breakOff);
+          signal.removeEventListener("abort", disconnect);
           answered();
           settle();
         };
-        const breakOff = (): void => {
-          carry("there", () => manager.run(() => abandon(signal.reason)));
+        const disconnect = (): void => {
+          transmit("outbound", () => manager.run(() => abandon(signal.reason)));
           end(() => reject(signal.reason as Error));
         };
         const abandon = (reason: unknown): void => {
           gone.abort(reason);
           toManager.end(asError(reason));
         };
-        signal.addEventListener("abort", breakOff, { once: true });
+        signal.addEventListener("abort", disconnect, { once: true });
         const forgets = [
-          agent.onEnd(() => carry("there", () => manager.run(() => abandon(brokenOff())))),
-          manager.onEnd(() => carry("back", () => agent.run(() => isOver || end(() => reject(brokenOff()))))),
+          agent.onEnd(() => transmit("outbound", () => manager.run(() => abandon(connectionLost())))),
+          manager.onEnd(() =>
+            transmit("inbound", () => agent.run(() => isOver || end(() => reject(connectionLost())))),
+          ),
         ];
-        carry("there", () =>
+        transmit("outbound", () =>
           manager.run(() => {
             accept(
-              read(toManager, () => carry("back", () => agent.run(answered))),
+              read(toManager, () => transmit("inbound", () => agent.run(answered))),
               gone.signal,
             ).then(
-              () => carry("back", () => agent.run(() => isOver || end(resolve))),
-              (error: Error) => carry("back", () => agent.run(() => isOver || end(() => reject(error)))),
+              () => transmit("inbound", () => agent.run(() => isOver || end(resolve))),
+              (error: Error) => transmit("inbound", () => agent.run(() => isOver || end(() => reject(error)))),
             );
           }),
         );
@@ -67,11 +69,11 @@ export function publishOver(
             if (isOver || agent.isDead) return;
             const bytes = LogBatch.encode(batch).finish();
             const taken = new Promise<void>((taken) => (answered = taken));
-            carry("there", () => manager.run(() => toManager.push(LogBatch.decode(bytes))));
+            transmit("outbound", () => manager.run(() => toManager.push(LogBatch.decode(bytes))));
             await taken;
             if (isOver || agent.isDead) return;
           }
-          carry("there", () => manager.run(() => toManager.end()));
+          transmit("outbound", () => manager.run(() => toManager.end()));
         };
         send().catch((error: unknown) => isOver || end(() => reject(error as Error)));
       }),
@@ -85,6 +87,6 @@ async function* read(batches: AsyncIterable<LogBatch>, onDone: () => void): Asyn
   }
 }
 
-function brokenOff(): SwarmError {
+function connectionLost(): SwarmError {
   return new SwarmError("Unavailable", "the connection broke off");
 }

@@ -10,13 +10,13 @@ import type { SeededRandom } from "../random.js";
 import type { SimProgram } from "./program.js";
 
 /** A line without faults. */
-export const calm: Mix = { loss: 0, repeat: 0, delayMsMax: 0, isUnordered: false, lies: 0 };
+export const faultFreeMix: Mix = { loss: 0, repeat: 0, delayMsMax: 0, isUnordered: false, lies: 0 };
 
 /** A snapshot takes this many times as long as a message. */
 const snapshotDelays = 3;
 
 /** A manager's process, as the lines see it. */
-export interface RaftEnd {
+export interface RaftEndpoint {
   /** Its machine. */
   readonly machine: string;
   readonly raftId: number;
@@ -25,7 +25,7 @@ export interface RaftEnd {
   /** Whether this member was removed for good, as far as this manager knows. */
   readonly isRemoved: (raftId: number) => boolean;
   /** Called when another member says that this one was removed. */
-  readonly toldRemoved: () => void;
+  readonly onReportedRemoved: () => void;
 }
 
 export interface RaftLinesModules {
@@ -37,13 +37,13 @@ export interface RaftLinesModules {
 export class RaftLines {
   readonly #options: { readonly delayMs: number; readonly isEncoded: boolean };
   readonly #modules: RaftLinesModules;
-  readonly #ends = new Map<number, RaftEnd>();
+  readonly #endpoints = new Map<number, RaftEndpoint>();
   readonly #mixer: Mixer;
 
   constructor(options: { readonly delayMs: number; readonly isEncoded: boolean }, modules: RaftLinesModules) {
     this.#options = options;
     this.#modules = modules;
-    this.#mixer = new Mixer(calm, modules.random);
+    this.#mixer = new Mixer(faultFreeMix, modules.random);
   }
 
   /** Sets the faults of the lines from now on. */
@@ -53,7 +53,7 @@ export class RaftLines {
 
   /** Delivers some old messages again. */
   replay(count: number): void {
-    this.#mixer.replay(count, (message) => this.#carry(message));
+    this.#mixer.replay(count, (message) => this.#deliver(message));
   }
 
   /**
@@ -61,41 +61,41 @@ export class RaftLines {
    * it.
    */
   breakConnections(machine: string, isNoticing: () => boolean): void {
-    const broken = [...this.#ends.values()].filter((end) => end.machine === machine && !end.program.isDead);
+    const broken = [...this.#endpoints.values()].filter((end) => end.machine === machine && !end.program.isDead);
     for (const { raftId } of broken) {
-      for (const { machine: other, program, manager } of this.#ends.values()) {
+      for (const { machine: other, program, manager } of this.#endpoints.values()) {
         if (other !== machine && isNoticing()) program.run(() => manager.connectionBroken(raftId));
       }
     }
   }
 
   /** A process begins. */
-  join(end: RaftEnd): void {
-    this.#ends.set(end.raftId, end);
-    end.program.onEnd(() => this.#broke(end));
+  join(end: RaftEndpoint): void {
+    this.#endpoints.set(end.raftId, end);
+    end.program.onEnd(() => this.#dropConnections(end));
   }
 
   /** The transport for the process of this member. */
   transport(raftId: number, program: SimProgram): Transport {
     return {
       send: (messages) => {
-        if (!program.isDead) for (const message of messages) this.#mixer.send(message, (each) => this.#carry(each));
+        if (!program.isDead) for (const message of messages) this.#mixer.send(message, (each) => this.#deliver(each));
       },
       sendSnapshot: (message, chunks, signal) => this.#sendSnapshot(message, chunks, signal),
       probe: (member) => program.call(() => this.#probe(this.#machineOf(raftId), member)),
     };
   }
 
-  #carry(carried: Message): void {
+  #deliver(carried: Message): void {
     const { clock } = this.#modules;
-    const message = this.#copied(carried);
+    const message = this.#copyMessage(carried);
     const machine = this.#machineOf(message.from);
     const delayMs = this.#mixer.delayMs(`${message.from}→${message.to}`, clock.monotonic(), this.#options.delayMs);
     clock.after(delayMs, () => {
-      const end = this.#reached(machine, message.to);
-      if (!end) return this.#lost(message);
+      const end = this.#reachableEndpoint(machine, message.to);
+      if (!end) return this.#reportLoss(message);
       end.program.run(() => {
-        if (end.isRemoved(message.from)) return this.#ends.get(message.from)?.toldRemoved();
+        if (end.isRemoved(message.from)) return this.#endpoints.get(message.from)?.onReportedRemoved();
         end.manager.step(message);
       });
     });
@@ -106,24 +106,24 @@ export class RaftLines {
     for await (const chunk of chunks) all.push(chunk);
     const arriving = this.#mixer.snapshot(all);
     await this.#delay(snapshotDelays);
-    const end = this.#reached(this.#machineOf(message.from), message.to);
+    const end = this.#reachableEndpoint(this.#machineOf(message.from), message.to);
     if (!end || end.program.isPaused || signal.aborted) throw new Error("not reached");
-    await takenBy(end, this.#copied(message), arriving());
+    await deliverSnapshot(end, this.#copyMessage(message), arriving());
   }
 
   async #probe(machine: string, member: number): Promise<ProbeOutcome> {
     await this.#delay(2);
     const lie = this.#mixer.lie();
     if (lie !== undefined) return lie;
-    const end = this.#ends.get(member);
+    const end = this.#endpoints.get(member);
     const { isOpen } = this.#modules;
     if (!end || !isOpen(machine, end.machine) || !isOpen(end.machine, machine)) return "unknown";
     return end.program.isDead ? "gone" : "alive";
   }
 
   /** Breaks the connections of a dead process. Other members notice it if the network reaches them. */
-  #broke({ raftId, machine }: RaftEnd): void {
-    for (const other of this.#ends.values()) {
+  #dropConnections({ raftId, machine }: RaftEndpoint): void {
+    for (const other of this.#endpoints.values()) {
       if (other.raftId === raftId) continue;
       this.#modules.clock.after(this.#options.delayMs, () => {
         if (this.#modules.isOpen(machine, other.machine)) {
@@ -134,20 +134,20 @@ export class RaftLines {
   }
 
   #machineOf(raftId: number): string {
-    return this.#ends.get(raftId)?.machine ?? "";
+    return this.#endpoints.get(raftId)?.machine ?? "";
   }
 
-  #reached(machine: string, raftId: number): RaftEnd | undefined {
-    const end = this.#ends.get(raftId);
+  #reachableEndpoint(machine: string, raftId: number): RaftEndpoint | undefined {
+    const end = this.#endpoints.get(raftId);
     return end && !end.program.isDead && this.#modules.isOpen(machine, end.machine) ? end : undefined;
   }
 
-  #lost({ from, to }: Message): void {
-    const end = this.#ends.get(from);
+  #reportLoss({ from, to }: Message): void {
+    const end = this.#endpoints.get(from);
     if (end && this.#mixer.isNoticed()) end.program.run(() => end.manager.unreachable(to));
   }
 
-  #copied(message: Message): Message {
+  #copyMessage(message: Message): Message {
     return this.#options.isEncoded ? Message.decode(Message.encode(message).finish()) : message;
   }
 
@@ -158,7 +158,11 @@ export class RaftLines {
 }
 
 /** The connection breaks when the receiver dies. */
-function takenBy({ manager, program }: RaftEnd, message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+function deliverSnapshot(
+  { manager, program }: RaftEndpoint,
+  message: Message,
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const stop = program.onEnd(() => reject(new Error("the receiver is gone")));
     manager.receiveSnapshot(message, chunks).then(resolve, reject).finally(stop);

@@ -62,17 +62,17 @@ class RecordingTransaction implements Transaction {
   table: Transaction["table"] = (name) => this.#tx.table(name);
 
   put<T extends TableName>(table: T, row: Rows[T]): void {
-    this.#note(table, row.id);
+    this.#recordBefore(table, row.id);
     this.#tx.put(table, row);
   }
 
   delete(table: TableName, id: string): void {
-    this.#note(table, id);
+    this.#recordBefore(table, id);
     this.#tx.delete(table, id);
   }
 
   setStatus: Transaction["setStatus"] = (taskId, status) => {
-    this.#note("task", taskId);
+    this.#recordBefore("task", taskId);
     this.#tx.setStatus(taskId, status);
   };
 
@@ -83,7 +83,7 @@ class RecordingTransaction implements Transaction {
     });
   }
 
-  #note(table: TableName, id: string): void {
+  #recordBefore(table: TableName, id: string): void {
     const key = `${table} ${id}`;
     if (!this.#before.has(key)) this.#before.set(key, { table, id, row: this.#tx.table(table).get(id) });
   }

@@ -5,17 +5,24 @@ import { messageOf } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { hasKilledEngines } from "../../model/index.js";
 import { SeededRandom } from "../random.js";
-import { unequalDigests } from "./checks/network.js";
-import { strayPacket } from "./checks/packets.js";
+import { digestMismatch } from "./checks/network.js";
+import { misroutedPacket } from "./checks/packets.js";
 import { checkSameRows } from "./checks/same.js";
 import { SimCluster } from "./cluster.js";
-import { type End, faultNamed } from "./faults/index.js";
+import { type EndFault, faultNamed } from "./faults/index.js";
 import { loseAllButOne } from "./forced.js";
 import { Model } from "./model.js";
 import { type Plan, type Step } from "./plan.js";
-import { calm } from "./raft-lines.js";
-import { actual, behind, eligible, standings, unsettled, unsettledNetworks } from "./settled.js";
-import { isRestless, longestGraceMs, zoneLabel } from "./wishes.js";
+import { faultFreeMix } from "./raft-lines.js";
+import { isCrashLooping, longestGraceMs, zoneLabel } from "./service-options.js";
+import {
+  convergenceProblem,
+  eligible,
+  laggingManagers,
+  resolveCandidate,
+  statusSummary,
+  unsettledNetworks,
+} from "./settled.js";
 import { workNamed } from "./workload.js";
 
 export interface SeedResult {
@@ -37,13 +44,13 @@ const requestMaxMs = 60_000 + longestGraceMs;
 /** A slot that failed often waits up to 5 minutes, and so does a pull that hangs. */
 const convergeMaxMs = 15 * 60_000;
 /** The time for nodes to come back before any of them gets a request. */
-const backMaxMs = 60_000;
+const nodesReturnMaxMs = 60_000;
 /** The time in which the leader begins with the last requests. Before that, everything may seem to be done. */
-const noticedMs = 300;
+const leaderReactionMs = 300;
 /** The time in which the last follower applies the leader's entries. */
 const catchUpMaxMs = 5_000;
 /** The final state is checked after every event, and this often: changes of the voters are no events. */
-const lookAgainMs = 1_000;
+const recheckMs = 1_000;
 /** The time from a commit to the kernels of all nodes. */
 const programmedMs = 1_000;
 /** The mover repeats a failed move after a wait. If that disturbs the final state, the state must come again. */
@@ -52,12 +59,12 @@ const outstandingMax = 6;
 /** Enough for nine replicas of four services with their reservations on one node. */
 const cpus = 16;
 
-interface Seen {
+interface Observation {
   readonly happened: number;
   readonly atMs: number;
   readonly problem: string | undefined;
   /** That problem, or otherwise a problem of the overlay networks, which is more costly to find. */
-  readonly unequal: string | undefined;
+  readonly mismatch: string | undefined;
 }
 
 /** Never rejects: a failure is in the result. */
@@ -113,9 +120,9 @@ class Run {
   #requests = 0;
   #forced = 0;
   #endedMs = 0;
-  #unequalSinceMs: number | undefined;
-  #seen: Seen = { happened: Number.NaN, atMs: 0, problem: undefined, unequal: undefined };
-  #ends: { readonly atMs: number; readonly what: string; readonly end: End }[] = [];
+  #mismatchSinceMs: number | undefined;
+  #seen: Observation = { happened: Number.NaN, atMs: 0, problem: undefined, mismatch: undefined };
+  #faultEnds: { readonly atMs: number; readonly what: string; readonly end: EndFault }[] = [];
 
   constructor(cluster: SimCluster) {
     this.cluster = cluster;
@@ -139,43 +146,43 @@ class Run {
   }
 
   async step(step: Step): Promise<void> {
-    await this.#pass(step.afterMs);
+    await this.#advance(step.afterMs);
     const random = new SeededRandom(step.detail);
-    if (step.kind === "user") this.#work(step.what, random);
-    else this.#fail(step, random);
+    if (step.kind === "user") this.#startRequest(step.what, random);
+    else this.#injectFault(step, random);
   }
 
   /** Ends every fault, lets every node take tasks, and resumes everything that a fault paused. */
   async endAll(): Promise<void> {
     const { cluster } = this;
-    for (const { what, end } of this.#ends.splice(0)) this.#end(what, end);
-    cluster.lines.mix = calm;
-    for (const host of cluster.members) this.#mend(host.name);
+    for (const { what, end } of this.#faultEnds.splice(0)) this.#end(what, end);
+    cluster.lines.mix = faultFreeMix;
+    for (const host of cluster.members) this.#repair(host.name);
     cluster.disturb();
     cluster.trace.say("simulation", "all faults are over");
     this.#endedMs = cluster.clock.monotonic();
     await cluster
       .eventually("every request is answered", () => this.#outstanding.size === 0, requestMaxMs)
       .catch((error: unknown) => {
-        throw new Error(`${messageOf(error)}: ${standings(cluster).join("; ")}`, { cause: error });
+        throw new Error(`${messageOf(error)}: ${statusSummary(cluster).join("; ")}`, { cause: error });
       });
-    this.#refuseRefusals();
+    this.#throwOnRejectedRequests();
     await cluster
-      .eventually("every node is back", () => this.#areNodesBack(), backMaxMs)
+      .eventually("every node is back", () => this.#areNodesBack(), nodesReturnMaxMs)
       .catch((error: unknown) => {
-        throw new Error(`${messageOf(error)}: ${standings(cluster).join("; ")}`, { cause: error });
+        throw new Error(`${messageOf(error)}: ${statusSummary(cluster).join("; ")}`, { cause: error });
       });
-    for (const [name, candidates] of this.#model.doubts) {
-      this.#model.known(name, actual(name, candidates, cluster));
+    for (const [name, candidates] of this.#model.uncertain) {
+      this.#model.known(name, resolveCandidate(name, candidates, cluster));
     }
-    await this.#makeItPossible();
-    await cluster.advance(noticedMs);
+    await this.#makeSchedulable();
+    await cluster.advance(leaderReactionMs);
   }
 
   /** Waits until the cluster reaches the desired state, and checks that it stays there. */
   async converge(stableMs: number, retriesLeft = moveRetriesMax): Promise<number> {
     const { cluster } = this;
-    const isFinal = (): boolean => (this.#problem() ?? this.#unequal()) === undefined;
+    const isFinal = (): boolean => (this.#problem() ?? this.#mismatch()) === undefined;
     const untilFinal = () => cluster.eventually("every service is what its user wants", isFinal, convergeMaxMs);
     await untilFinal()
       .catch(async (error: unknown) => {
@@ -183,7 +190,7 @@ class Run {
         return untilFinal();
       })
       .catch((error: unknown) => {
-        const problem = unsettled(cluster, this.#model) ?? unsettledNetworks(cluster, this.#model);
+        const problem = convergenceProblem(cluster, this.#model) ?? unsettledNetworks(cluster, this.#model);
         throw new Error(`${messageOf(error)}: ${problem}`, { cause: error });
       });
     const tookMs = cluster.clock.monotonic() - this.#endedMs;
@@ -196,14 +203,14 @@ class Run {
     } catch (error) {
       const isRetry = [...cluster.store.table("volume").all()].some(({ move, failure }) => move && failure);
       if (isRetry && retriesLeft > 0) return this.converge(stableMs, retriesLeft - 1);
-      throw new Error(`${messageOf(error)}: ${this.#problem() ?? this.#unequal()}`, { cause: error });
+      throw new Error(`${messageOf(error)}: ${this.#problem() ?? this.#mismatch()}`, { cause: error });
     }
-    await cluster.eventually("every kernel has what the rows say", () => this.#unequal() === undefined, catchUpMaxMs);
-    const stray = strayPacket(cluster.members, cluster.store);
+    await cluster.eventually("every kernel has what the rows say", () => this.#mismatch() === undefined, catchUpMaxMs);
+    const stray = misroutedPacket(cluster.members, cluster.store);
     if (stray !== undefined) throw new Error(stray);
-    await cluster.eventually("all managers have all", () => behind(cluster).length === 0, catchUpMaxMs);
+    await cluster.eventually("all managers have all", () => laggingManagers(cluster).length === 0, catchUpMaxMs);
     await cluster.eventually("who leads is sure of it", () => cluster.leading !== undefined, catchUpMaxMs);
-    await this.#checkMemories();
+    await this.#checkLocalState();
     checkSameRows(cluster.managers.all);
     return tookMs;
   }
@@ -215,31 +222,31 @@ class Run {
     this.#forced += 1;
     await loseAllButOne(cluster, random);
     this.#endedMs = cluster.clock.monotonic();
-    await this.#makeItPossible();
-    await cluster.advance(noticedMs);
+    await this.#makeSchedulable();
+    await cluster.advance(leaderReactionMs);
     await this.converge(stableMs);
   }
 
   /** Lets time pass, and ends faults that are due. */
-  async #pass(ms: number): Promise<void> {
+  async #advance(ms: number): Promise<void> {
     const untilMs = this.cluster.clock.monotonic() + ms;
     for (;;) {
-      const due = this.#ends.filter(({ atMs }) => atMs <= untilMs).sort((a, b) => a.atMs - b.atMs)[0];
+      const due = this.#faultEnds.filter(({ atMs }) => atMs <= untilMs).sort((a, b) => a.atMs - b.atMs)[0];
       const restMs = (due?.atMs ?? untilMs) - this.cluster.clock.monotonic();
       if (restMs > 0) await this.cluster.advance(restMs);
-      this.#refuseRefusals();
+      this.#throwOnRejectedRequests();
       if (!due) return;
-      this.#ends = this.#ends.filter((each) => each !== due);
+      this.#faultEnds = this.#faultEnds.filter((each) => each !== due);
       this.#end(due.what, due.end);
     }
   }
 
-  #end(what: string, end: End): void {
+  #end(what: string, end: EndFault): void {
     this.cluster.trace.say("simulation", `over: ${what}`);
     end();
   }
 
-  #work(name: string, random: SeededRandom): void {
+  #startRequest(name: string, random: SeededRandom): void {
     // With many open requests, the user waits for an answer.
     if (this.#outstanding.size >= outstandingMax || !this.cluster.managers.store) return;
     const request = workNamed(name)?.(this.cluster, this.#model, random);
@@ -254,17 +261,17 @@ class Run {
       .finally(() => this.#outstanding.delete(request));
   }
 
-  #fail({ what, lastsMs }: Step, random: SeededRandom): void {
+  #injectFault({ what, lastsMs }: Step, random: SeededRandom): void {
     const begun = faultNamed(what)?.(this.cluster, random);
     if (!begun) return;
     this.#faults += 1;
     this.cluster.trace.say("simulation", begun.what);
     const { end, extraMs = 0 } = begun;
-    if (end) this.#ends.push({ atMs: this.cluster.clock.monotonic() + lastsMs + extraMs, what: begun.what, end });
+    if (end) this.#faultEnds.push({ atMs: this.cluster.clock.monotonic() + lastsMs + extraMs, what: begun.what, end });
   }
 
   /** Repairs what several faults have left behind together. */
-  #mend(name: string): void {
+  #repair(name: string): void {
     const host = this.cluster.host(name);
     host.powerOn();
     if (host.link.isCut) host.healLine();
@@ -272,7 +279,7 @@ class Run {
     host.resumeDaemon();
     host.skew(1);
     host.startDaemon();
-    this.cluster.managers.get(name)?.mendDisk();
+    this.cluster.managers.get(name)?.repairDisk();
     void this.cluster.managers.get(name)?.restart();
   }
 
@@ -285,29 +292,32 @@ class Run {
   }
 
   /** Gives room or a node to services that have none, and calms services that never rest. */
-  async #makeItPossible(): Promise<void> {
+  async #makeSchedulable(): Promise<void> {
     const { cluster } = this;
     const { user } = cluster;
     const asked: Promise<void>[] = cluster.members.map(({ nodeId }) => user.setAvailability(nodeId, "ACTIVE"));
     const [first] = cluster.members.filter(({ name }) => name !== "m1");
-    const needsZone = [...this.#model.services.values()].some(({ wish }) => eligible(wish, cluster).length === 0);
+    const needsZone = [...this.#model.services.values()].some(
+      ({ options: serviceOptions }) => eligible(serviceOptions, cluster).length === 0,
+    );
     await cluster.do(Promise.all(asked));
     if (first && needsZone) await cluster.do(user.setLabel(first.nodeId, zoneLabel, "a"));
-    await this.#makeRoom();
+    await this.#freeAddresses();
     for (const [name, wanted] of this.#model.services) {
-      const { wish, replicas, image } = wanted;
-      const room = eligible(wish, cluster).length;
-      const isBounded = (wish.hostPort !== undefined || wish.maxReplicasPerNode !== undefined) && replicas > room;
+      const { options: serviceOptions, replicas, image } = wanted;
+      const room = eligible(serviceOptions, cluster).length;
+      const isBounded =
+        (serviceOptions.hostPort !== undefined || serviceOptions.maxReplicasPerNode !== undefined) && replicas > room;
       if (room === 0) {
         await cluster.do(user.remove(name));
         this.#model.set(name, undefined);
         continue;
       }
-      if (wish.mode === "replicated" && isBounded) {
+      if (serviceOptions.mode === "replicated" && isBounded) {
         await cluster.do(user.scale(name, room));
         this.#model.set(name, { ...wanted, replicas: room });
       }
-      await cluster.do(isRestless(wish) ? user.calm(name, image) : user.setImage(name, image));
+      await cluster.do(isCrashLooping(serviceOptions) ? user.stabilize(name, image) : user.setImage(name, image));
       // After an engine crashed twice soon after a task's start, the task waits until a user asks for it again.
       if (cluster.tasks(name).some(hasKilledEngines)) await cluster.do(user.force(name));
     }
@@ -320,18 +330,18 @@ class Run {
       cluster.tasks(name).some((task) => task.revision === revision && hasKilledEngines(task)),
     );
     for (const { name } of held) await cluster.do(cluster.user.force(name));
-    if (held.length > 0) await cluster.advance(noticedMs);
+    if (held.length > 0) await cluster.advance(leaderReactionMs);
     return held.length > 0;
   }
 
   /** Removes services from networks that are too small for all of them. */
-  async #makeRoom(): Promise<void> {
+  async #freeAddresses(): Promise<void> {
     const { cluster } = this;
     for (const [network, size] of this.#model.networks) {
       let left = size - cluster.members.length;
-      for (const [name, { wish, replicas }] of this.#model.services) {
-        if (!wish.networks?.includes(network)) continue;
-        const tasks = wish.mode?.startsWith("global") ? cluster.members.length : replicas;
+      for (const [name, { options: serviceOptions, replicas }] of this.#model.services) {
+        if (!serviceOptions.networks?.includes(network)) continue;
+        const tasks = serviceOptions.mode?.startsWith("global") ? cluster.members.length : replicas;
         // During an update a task may have another one beside it.
         left -= 1 + 2 * tasks;
         if (left >= 0) continue;
@@ -342,50 +352,50 @@ class Run {
   }
 
   /** Checks that a node remembers its own tasks, and no others. */
-  async #checkMemories(): Promise<void> {
+  async #checkLocalState(): Promise<void> {
     const tasks = this.cluster.store.table("task");
     for (const host of this.cluster.members) {
-      const foreign = (await host.remembered()).filter((id) => tasks.get(id)?.nodeId !== host.nodeId);
+      const foreign = (await host.storedTaskIds()).filter((id) => tasks.get(id)?.nodeId !== host.nodeId);
       if (foreign.length > 0)
         throw new Error(`${host.name} remembers tasks that are not its own: ${foreign.join(" ")}`);
-      const unequal = await unequalDigests(host, this.cluster.store);
-      if (unequal !== undefined) throw new Error(unequal);
+      const mismatch = await digestMismatch(host, this.cluster.store);
+      if (mismatch !== undefined) throw new Error(mismatch);
     }
   }
 
   /** Expired addresses are deleted at any time, and each node learns it a little later. */
   #areNetworksLate(): boolean {
     const nowMs = this.cluster.clock.monotonic();
-    if (this.#unequal() === undefined) this.#unequalSinceMs = undefined;
-    else this.#unequalSinceMs ??= nowMs;
-    return this.#unequalSinceMs !== undefined && nowMs - this.#unequalSinceMs > programmedMs;
+    if (this.#mismatch() === undefined) this.#mismatchSinceMs = undefined;
+    else this.#mismatchSinceMs ??= nowMs;
+    return this.#mismatchSinceMs !== undefined && nowMs - this.#mismatchSinceMs > programmedMs;
   }
 
   /** Called after every timer, so it checks only when something has happened. */
   #problem(): string | undefined {
-    return this.#look().problem;
+    return this.#observe().problem;
   }
 
-  #unequal(): string | undefined {
-    return this.#look().unequal;
+  #mismatch(): string | undefined {
+    return this.#observe().mismatch;
   }
 
-  #look(): Seen {
+  #observe(): Observation {
     const { happened, clock } = this.cluster;
-    const isOld = happened !== this.#seen.happened || clock.monotonic() >= this.#seen.atMs + lookAgainMs;
+    const isOld = happened !== this.#seen.happened || clock.monotonic() >= this.#seen.atMs + recheckMs;
     if (isOld) {
-      const problem = unsettled(this.cluster, this.#model);
+      const problem = convergenceProblem(this.cluster, this.#model);
       this.#seen = {
         happened,
         atMs: clock.monotonic(),
         problem,
-        unequal: problem ?? unsettledNetworks(this.cluster, this.#model),
+        mismatch: problem ?? unsettledNetworks(this.cluster, this.#model),
       };
     }
     return this.#seen;
   }
 
-  #refuseRefusals(): void {
+  #throwOnRejectedRequests(): void {
     if (this.#refused !== undefined) throw this.#refused;
   }
 }

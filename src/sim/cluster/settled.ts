@@ -5,23 +5,23 @@ import { type Service, type Task, TaskState, UpdateState } from "../../gen/skep/
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { specOf } from "../../store/index.js";
 import { leakedAddress } from "./checks/network.js";
-import { unequalTables } from "./checks/network-tables.js";
+import { tableMismatch } from "./checks/network-tables.js";
 import { satisfiesAll } from "./checks/placement.js";
 import { misplacedSecret } from "./checks/secrets.js";
 import type { SimCluster } from "./cluster.js";
 import type { SimContainer } from "./containers.js";
 import { waitsForData } from "./data-waits.js";
 import type { SimHost } from "./host.js";
-import type { Candidate, Model, Wanted } from "./model.js";
-import { isJob, type ServiceWish, serviceSpec } from "./spec.js";
+import type { Candidate, DesiredService, Model } from "./model.js";
+import { isJob, type SimServiceOptions, serviceSpec } from "./spec.js";
 
 const historyMax = 5;
 /** The number of older specs kept per service, besides those that tasks use. */
 const revisionsMax = 10;
 
 /** The hosts on which the service may run when all are healthy. */
-export function eligible(wish: ServiceWish, cluster: SimCluster): readonly SimHost[] {
-  const spec = serviceSpec(wish);
+export function eligible(serviceOptions: SimServiceOptions, cluster: SimCluster): readonly SimHost[] {
+  const spec = serviceSpec(serviceOptions);
   return cluster.members.filter((host) => satisfiesAll(spec, cluster.node(host.name)));
 }
 
@@ -29,21 +29,21 @@ export function eligible(wish: ServiceWish, cluster: SimCluster): readonly SimHo
  * Finds out which of the candidates the service is. Throws when it is none of them: then a request had an unintended
  * effect.
  */
-export function actual(name: string, candidates: readonly Candidate[], { store }: SimCluster): Candidate {
+export function resolveCandidate(name: string, candidates: readonly Candidate[], { store }: SimCluster): Candidate {
   const service = [...store.table("service").by("name", name)][0];
   const spec = service && specOf(store, service);
   const image = spec?.task?.container?.image;
   const replicas = spec?.mode?.$case === "replicated" ? spec.mode.value.replicas : undefined;
-  const isIt = (candidate: Candidate): boolean =>
+  const isMatch = (candidate: Candidate): boolean =>
     candidate ? candidate.image === image && candidate.replicas === (replicas ?? candidate.replicas) : !spec;
-  const found = candidates.find(isIt);
+  const found = candidates.find(isMatch);
   if (!found && spec) throw new Error(`${name} is ${image} × ${replicas}, and nobody ever asked for that`);
   if (!found && !candidates.includes(undefined)) throw new Error(`${name} is gone, and nobody ever asked for that`);
   return found;
 }
 
 /** The first thing that is still missing; undefined when the state is final. */
-export function unsettled(cluster: SimCluster, model: Model): string | undefined {
+export function convergenceProblem(cluster: SimCluster, model: Model): string | undefined {
   // A leader that stalled continues while it confirms its leadership.
   if (!cluster.managers.raftLeader) return "nobody leads";
   return (
@@ -56,7 +56,7 @@ export function unsettled(cluster: SimCluster, model: Model): string | undefined
 }
 
 /** The state of each host and manager, to find out why one does not come back. */
-export function standings({ members, managers }: SimCluster): readonly string[] {
+export function statusSummary({ members, managers }: SimCluster): readonly string[] {
   return members.map(({ name, isConnected, isDaemonUp, knownManagers }) => {
     const { manager, raftId } = managers.get(name) ?? {};
     const { role, term, leader, membership } = manager?.raftStatus ?? {};
@@ -68,7 +68,7 @@ export function standings({ members, managers }: SimCluster): readonly string[] 
 }
 
 /** Managers that have not applied everything. */
-export function behind({ managers, store }: SimCluster): readonly string[] {
+export function laggingManagers({ managers, store }: SimCluster): readonly string[] {
   return managers.all.filter((each) => each.store?.version !== store.version).map(({ name }) => name);
 }
 
@@ -79,7 +79,7 @@ function unsettledMoves({ store }: SimCluster): string | undefined {
 
 function unsettledServices(cluster: SimCluster, model: Model): string | undefined {
   for (const [name, wanted] of model.services) {
-    const problem = problemOf(name, wanted, cluster);
+    const problem = serviceProblem(name, wanted, cluster);
     if (problem !== undefined) return `${name} ${problem}`;
   }
   return undefined;
@@ -93,7 +93,7 @@ export function unsettledNetworks({ store, members }: SimCluster, { networks }: 
     return `there are the networks ${names.join(" ")}, and not ${[...networks.keys()].join(" ")}`;
   }
   for (const host of members) {
-    const problem = unequalTables(host, store);
+    const problem = tableMismatch(host, store);
     if (problem !== undefined) return problem;
     const stored = store.table("node").get(host.nodeId)?.description?.overlay?.warnings?.texts ?? [];
     const [warning] = [...host.networkWarnings, ...stored];
@@ -140,13 +140,13 @@ function tasksMax(tasks: readonly Task[], services: Model["services"]): number {
 }
 
 /** The first thing that a service still lacks. */
-function problemOf(name: string, wanted: Wanted, cluster: SimCluster): string | undefined {
+function serviceProblem(name: string, wanted: DesiredService, cluster: SimCluster): string | undefined {
   const service = [...cluster.store.table("service").by("name", name)][0];
   if (!service) return "is not there, although it was acknowledged";
   const tasks = [...cluster.store.table("task").by("service", service.id)];
-  if (waitsForData(wanted.wish, tasks, cluster)) return undefined;
+  if (waitsForData(wanted.options, tasks, cluster)) return undefined;
   const running = cluster.running(name);
-  return isJob(wanted.wish)
+  return isJob(wanted.options)
     ? jobProblem(service, tasks, wanted, running, cluster)
     : runningProblem(service, tasks, wanted, running, cluster);
 }
@@ -154,14 +154,15 @@ function problemOf(name: string, wanted: Wanted, cluster: SimCluster): string | 
 function runningProblem(
   service: Service,
   tasks: readonly Task[],
-  { wish, replicas, image }: Wanted,
+  { options: serviceOptions, replicas, image }: DesiredService,
   running: readonly SimContainer[],
   cluster: SimCluster,
 ): string | undefined {
-  const hosts = eligible(wish, cluster);
-  const count = wish.mode === "global" ? hosts.length : replicas;
+  const hosts = eligible(serviceOptions, cluster);
+  const count = serviceOptions.mode === "global" ? hosts.length : replicas;
   if (running.length !== count) return `runs ${running.length} of ${count}`;
-  if (wish.mode === "global" && new Set(running.map(({ host }) => host)).size !== count) return "is not on every node";
+  if (serviceOptions.mode === "global" && new Set(running.map(({ host }) => host)).size !== count)
+    return "is not on every node";
   const waiting = tasks.filter(
     (task) => task.desiredState <= TaskState.COMPLETE && task.status?.state !== TaskState.RUNNING,
   );
@@ -185,7 +186,7 @@ function isStopping({ desiredState, status }: Task): boolean {
 function jobProblem(
   service: Service,
   tasks: readonly Task[],
-  { wish, replicas, image }: Wanted,
+  { options: serviceOptions, replicas, image }: DesiredService,
   running: readonly SimContainer[],
   cluster: SimCluster,
 ): string | undefined {
@@ -194,10 +195,10 @@ function jobProblem(
   const done = tasks.filter(
     (task) => (task.jobIteration ?? 0) === iteration && task.status?.state === TaskState.COMPLETE,
   );
-  if (wish.mode === "replicated-job") {
+  if (serviceOptions.mode === "replicated-job") {
     return done.length === replicas ? undefined : `${done.length} of ${replicas} are complete, of ${image}`;
   }
   const nodes = new Set(done.map(({ nodeId }) => nodeId));
-  const missing = eligible(wish, cluster).filter(({ nodeId }) => !nodes.has(nodeId));
+  const missing = eligible(serviceOptions, cluster).filter(({ nodeId }) => !nodes.has(nodeId));
   return missing.length > 0 ? `is not complete on ${missing.map(({ name }) => name).join(", ")}` : undefined;
 }

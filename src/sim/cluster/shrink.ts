@@ -2,22 +2,22 @@
 
 import { shrinker } from "../shrink.js";
 import type { Plan } from "./plan.js";
-import { calm } from "./raft-lines.js";
+import { faultFreeMix } from "./raft-lines.js";
 
 /** The maximum number of tries. One takes a tenth of a second, or a few seconds if the wanted state never comes. */
 const runsMax = 120;
 
 /** The part of a failure that stays the same in smaller plans: the broken rule without names and numbers. */
-export function wayOf(failure: string): string {
+export function failureSignature(failure: string): string {
   const [first = ""] = failure.split("\n");
   const rule = first.replace(/^at [\d.]+ s: /, "");
   return rule.split(": ")[0]?.replace(/[\d.]+/g, "#") ?? "";
 }
 
-const calmer: readonly ((plan: Plan) => Partial<Plan>)[] = [
+const simplifications: readonly ((plan: Plan) => Partial<Plan>)[] = [
   () => ({ isEncoded: false }),
   () => ({ isForced: false }),
-  () => ({ mix: calm }),
+  () => ({ mix: faultFreeMix }),
   () => ({ linkDelayMs: 1 }),
   () => ({ snapshotEntries: 10_000 }),
   () => ({ stableMs: 1_500 }),
@@ -37,4 +37,10 @@ function without(plan: Plan, at: number, size: number): Plan {
   return { ...plan, steps: [...steps.slice(0, at), ...merged, ...rest] };
 }
 
-export const shrink = shrinker({ runsMax, wayOf, stepsIn: ({ steps }) => steps.length, without, calmer });
+export const shrink = shrinker({
+  runsMax,
+  failureSignature,
+  stepsIn: ({ steps }) => steps.length,
+  without,
+  simplifications,
+});

@@ -16,7 +16,7 @@ import { clientAddressLabel, type DataPolicy, dataLabel } from "../../model/inde
 
 export type Mode = "replicated" | "global" | "replicated-job" | "global-job";
 
-export interface ServiceWish {
+export interface SimServiceOptions {
   readonly name: string;
   /** Replicated unless said otherwise. */
   readonly mode?: Mode;
@@ -58,55 +58,67 @@ export interface ServiceWish {
   readonly dataPolicy?: DataPolicy;
 }
 
-export function serviceSpec(wish: ServiceWish, secretId?: string): ServiceSpec {
+export function serviceSpec(serviceOptions: SimServiceOptions, secretId?: string): ServiceSpec {
   const spec: DeepPartial<ServiceSpec> = {
-    annotations: { name: wish.name, labels: labelsOf(wish) },
+    annotations: { name: serviceOptions.name, labels: specLabels(serviceOptions) },
     task: {
       container: {
-        image: wish.image ?? "nginx:latest",
-        secrets: secretId === undefined ? [] : [{ id: secretId, name: wish.name, file: { name: "key" } }],
-        mounts: mountsOf(wish),
-        args: Array.from(wish.command ?? []),
-        labels: { ...wish.containerLabels, ...(wish.sim !== undefined && { [simLabel]: wish.sim }) },
-        ...(wish.stopGraceMs !== undefined && { stopGracePeriod: wallTime(wish.stopGraceMs) }),
+        image: serviceOptions.image ?? "nginx:latest",
+        secrets: secretId === undefined ? [] : [{ id: secretId, name: serviceOptions.name, file: { name: "key" } }],
+        mounts: specMounts(serviceOptions),
+        args: Array.from(serviceOptions.command ?? []),
+        labels: {
+          ...serviceOptions.containerLabels,
+          ...(serviceOptions.sim !== undefined && { [simLabel]: serviceOptions.sim }),
+        },
+        ...(serviceOptions.stopGraceMs !== undefined && { stopGracePeriod: wallTime(serviceOptions.stopGraceMs) }),
       },
-      ...((wish.nanoCpus ?? wish.memoryBytes) !== undefined && {
-        resources: { reservations: { nanoCpus: wish.nanoCpus ?? 0, memoryBytes: wish.memoryBytes ?? 0, generic: [] } },
-      }),
-      ...((wish.restart ?? wish.restartDelayMs ?? wish.maxAttempts) !== undefined && {
-        restart: {
-          condition: RestartCondition[wish.restart ?? "ANY"],
-          delay: wallTime(wish.restartDelayMs ?? 5_000),
-          maxAttempts: wish.maxAttempts ?? 0,
+      ...((serviceOptions.nanoCpus ?? serviceOptions.memoryBytes) !== undefined && {
+        resources: {
+          reservations: {
+            nanoCpus: serviceOptions.nanoCpus ?? 0,
+            memoryBytes: serviceOptions.memoryBytes ?? 0,
+            generic: [],
+          },
         },
       }),
-      networks: (wish.networks ?? []).map((target) => ({ target })),
-      placement: { constraints: Array.from(wish.constraints ?? []), maxReplicas: wish.maxReplicasPerNode ?? 0 },
+      ...((serviceOptions.restart ?? serviceOptions.restartDelayMs ?? serviceOptions.maxAttempts) !== undefined && {
+        restart: {
+          condition: RestartCondition[serviceOptions.restart ?? "ANY"],
+          delay: wallTime(serviceOptions.restartDelayMs ?? 5_000),
+          maxAttempts: serviceOptions.maxAttempts ?? 0,
+        },
+      }),
+      networks: (serviceOptions.networks ?? []).map((target) => ({ target })),
+      placement: {
+        constraints: Array.from(serviceOptions.constraints ?? []),
+        maxReplicas: serviceOptions.maxReplicasPerNode ?? 0,
+      },
     },
-    mode: modeOf(wish),
+    mode: specMode(serviceOptions),
     update: {
-      parallelism: wish.parallelism ?? 1,
-      delay: wallTime(wish.updateDelayMs ?? 0),
-      monitor: wallTime(wish.monitorMs ?? 5_000),
-      order: UpdateOrder[wish.order ?? "STOP_FIRST"],
+      parallelism: serviceOptions.parallelism ?? 1,
+      delay: wallTime(serviceOptions.updateDelayMs ?? 0),
+      monitor: wallTime(serviceOptions.monitorMs ?? 5_000),
+      order: UpdateOrder[serviceOptions.order ?? "STOP_FIRST"],
     },
-    endpoint: endpointOf(wish),
+    endpoint: specEndpoint(serviceOptions),
   };
-  if (isJob(wish)) return ServiceSpec.fromPartial({ ...spec, update: undefined });
+  if (isJob(serviceOptions)) return ServiceSpec.fromPartial({ ...spec, update: undefined });
   return ServiceSpec.fromPartial(spec);
 }
 
-function labelsOf({ dataPolicy, keepsClients }: ServiceWish): Record<string, string> {
+function specLabels({ dataPolicy, keepsClients }: SimServiceOptions): Record<string, string> {
   return { ...(dataPolicy && { [dataLabel]: dataPolicy }), ...(keepsClients && { [clientAddressLabel]: "keep" }) };
 }
 
-function mountsOf({ volume, isVolumeReadOnly = false }: ServiceWish): DeepPartial<Mount>[] {
+function specMounts({ volume, isVolumeReadOnly = false }: SimServiceOptions): DeepPartial<Mount>[] {
   return volume === undefined
     ? []
     : [{ type: MountType.VOLUME, source: volume, target: "/data", readOnly: isVolumeReadOnly }];
 }
 
-function endpointOf({ hostPort, ports = [], isDnsrr }: ServiceWish): DeepPartial<ServiceSpec>["endpoint"] {
+function specEndpoint({ hostPort, ports = [], isDnsrr }: SimServiceOptions): DeepPartial<ServiceSpec>["endpoint"] {
   const all = ports.map((publishedPort) => ({
     targetPort: 80,
     publishedPort,
@@ -116,11 +128,11 @@ function endpointOf({ hostPort, ports = [], isDnsrr }: ServiceWish): DeepPartial
   return all.length > 0 || isDnsrr ? { mode: EndpointMode[isDnsrr ? "DNSRR" : "VIP"], ports: all } : undefined;
 }
 
-export function isJob({ mode = "replicated" }: ServiceWish): boolean {
+export function isJob({ mode = "replicated" }: SimServiceOptions): boolean {
   return mode.endsWith("job");
 }
 
-function modeOf({ mode = "replicated", replicas = 1, maxConcurrent = 1 }: ServiceWish): ServiceSpec["mode"] {
+function specMode({ mode = "replicated", replicas = 1, maxConcurrent = 1 }: SimServiceOptions): ServiceSpec["mode"] {
   switch (mode) {
     case "replicated":
       return { $case: "replicated", value: { replicas } };

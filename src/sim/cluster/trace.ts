@@ -4,8 +4,8 @@
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { TransferStep } from "../../gen/skep/v1/transfer.js";
 import type { RowChange, View } from "../../store/index.js";
-import { describe, nameOf, statusText } from "./describe.js";
-import type { AgentSays, ManagerSays } from "./link.js";
+import { describe, rowName, statusText } from "./describe.js";
+import type { AgentMessageBody, ManagerMessageBody } from "./link.js";
 import { Names } from "./names.js";
 import type { Written } from "./recorder.js";
 
@@ -56,23 +56,23 @@ export class Trace {
     for (const each of due) {
       const written = this.#written.get(each);
       this.#written.delete(each);
-      if (written) this.#sayWritten(written);
+      if (written) this.#recordWritten(written);
     }
   }
 
-  agentSaid(host: string, message: AgentSays): void {
+  onAgentMessage(host: string, message: AgentMessageBody): void {
     if (this.#isSilent) return;
     const text = agentText(message);
     if (text !== undefined) this.say(`${host} says`, text);
   }
 
-  managerSaid(host: string, message: ManagerSays): void {
+  onManagerMessage(host: string, message: ManagerMessageBody): void {
     if (this.#isSilent) return;
     const text = managerText(message);
     if (text !== undefined) this.say(`${host} hears`, text);
   }
 
-  #sayWritten({ part, version, changes }: Written): void {
+  #recordWritten({ part, version, changes }: Written): void {
     changes.forEach((change, at) => {
       this.say(at === 0 ? part : "", `${at === 0 ? `v${version}` : ""}`.padEnd(5) + describe(change));
     });
@@ -80,7 +80,7 @@ export class Trace {
 }
 
 /** Leaves out heartbeats and their answers, because they always come. */
-function agentText(message: AgentSays): string | undefined {
+function agentText(message: AgentMessageBody): string | undefined {
   switch (message.$case) {
     case "heartbeat":
       return undefined;
@@ -115,7 +115,7 @@ function agentText(message: AgentSays): string | undefined {
   }
 }
 
-function managerText(message: ManagerSays): string | undefined {
+function managerText(message: ManagerMessageBody): string | undefined {
   switch (message.$case) {
     case "heartbeat":
       return undefined;
@@ -123,7 +123,7 @@ function managerText(message: ManagerSays): string | undefined {
       return "welcome";
     case "assignments": {
       const { number, update, remove, firstSetComplete } = message.value;
-      const updates = update.map(({ id, desiredState }) => `${id} desired ${nameOf(TaskState, desiredState)}`);
+      const updates = update.map(({ id, desiredState }) => `${id} desired ${rowName(TaskState, desiredState)}`);
       const parts = [...updates, ...remove.map((id) => `${id} removed`), ...(firstSetComplete ? ["that is all"] : [])];
       return `assignments ${number}: ${parts.join("; ")}`;
     }
@@ -138,7 +138,7 @@ function managerText(message: ManagerSays): string | undefined {
     case "pruneVolumes":
       return "prune volumes";
     case "transfer":
-      return `${nameOf(TransferStep, message.value.step)} ${message.value.volume}`;
+      return `${rowName(TransferStep, message.value.step)} ${message.value.volume}`;
     case "exec":
       return "exec offered";
     case "logs":

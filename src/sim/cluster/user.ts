@@ -8,7 +8,7 @@ import { NetworkSpec, NodeAvailability, NodeRole, type NodeSpec, type ServiceSpe
 import { type Control, findNode, findService, lostLeadership } from "../../manager/control/index.js";
 import type { Leading } from "../../manager/index.js";
 import { specOf } from "../../store/index.js";
-import { type ServiceWish, serviceSpec } from "./spec.js";
+import { type SimServiceOptions, serviceSpec } from "./spec.js";
 
 /** Time between two tries while there is no leader. */
 const retryMs = 250;
@@ -20,7 +20,7 @@ export interface UserModules {
 }
 
 /** The user gave up: the request may have taken effect or not. */
-export class GaveUp extends Error {
+export class RequestAbandoned extends Error {
   override readonly name = "GaveUp";
 }
 
@@ -29,44 +29,54 @@ export class User {
   #requests = 0;
   /** A prefix for the ids of its requests. */
   #name = "";
-  #hurried = 0;
+  #timeoutUsers = 0;
   /** How long a request without an answer is repeated. */
-  #patienceMs = Number.POSITIVE_INFINITY;
+  #timeoutMs = Number.POSITIVE_INFINITY;
 
   constructor(modules: UserModules) {
     this.#modules = modules;
   }
 
-  /** The same user with less patience: after this time without an answer, a request rejects with GaveUp. */
-  impatient(patienceMs: number): User {
+  /** The same user with less patience: after this time without an answer, a request rejects with RequestAbandoned. */
+  withTimeout(timeoutMs: number): User {
     const user = new User(this.#modules);
-    user.#patienceMs = patienceMs;
-    user.#name = `${this.#name}hurried-${(this.#hurried += 1)}-`;
+    user.#timeoutMs = timeoutMs;
+    user.#name = `${this.#name}hurried-${(this.#timeoutUsers += 1)}-`;
     return user;
   }
 
   /** Returns the service's id. */
-  async create(wish: ServiceWish): Promise<string> {
-    const secretId = wish.secret === undefined ? undefined : await this.#createSecret(wish.name, wish.secret);
-    return this.#ask((control, requestId) => control.services.create(requestId, serviceSpec(wish, secretId)));
+  async create(serviceOptions: SimServiceOptions): Promise<string> {
+    const secretId =
+      serviceOptions.secret === undefined
+        ? undefined
+        : await this.#createSecret(serviceOptions.name, serviceOptions.secret);
+    return this.#request((control, requestId) =>
+      control.services.create(requestId, serviceSpec(serviceOptions, secretId)),
+    );
   }
 
   #createSecret(name: string, content: string): Promise<string> {
     const spec = { annotations: { name, labels: {} }, data: Buffer.from(content), templating: undefined };
-    return this.#ask((control, requestId) => control.payloads.create(requestId, "secret", spec));
+    return this.#request((control, requestId) => control.payloads.create(requestId, "secret", spec));
   }
 
   async rotateSecret(name: string, content: string): Promise<void> {
-    const wish = { data: Buffer.from(content), labels: undefined, templating: undefined, except: new Set<string>() };
-    await this.#ask((control, requestId) => control.rotations.rotate(requestId, "secret", name, wish));
+    const serviceOptions = {
+      data: Buffer.from(content),
+      labels: undefined,
+      templating: undefined,
+      except: new Set<string>(),
+    };
+    await this.#request((control, requestId) => control.rotations.rotate(requestId, "secret", name, serviceOptions));
   }
 
   async rollBackSecret(name: string): Promise<void> {
-    await this.#ask((control, requestId) => control.rotations.rollBack(requestId, "secret", name));
+    await this.#request((control, requestId) => control.rotations.rollBack(requestId, "secret", name));
   }
 
   async update(name: string, change: (spec: ServiceSpec) => ServiceSpec): Promise<void> {
-    await this.#ask(async (control, requestId) => {
+    await this.#request(async (control, requestId) => {
       const service = findService(control.view, name);
       const spec = change(specOf(control.view, service));
       await control.services.update(requestId, service.id, versionOf(service), spec, {
@@ -91,7 +101,7 @@ export class User {
   }
 
   /** `service update --image`, with containers that do nothing by themselves from now on. */
-  calm(name: string, image: string): Promise<void> {
+  stabilize(name: string, image: string): Promise<void> {
     return this.update(name, (spec) => {
       const { task } = spec;
       if (!task?.container) throw rpcError("InvalidArgument", `${name} runs no container`);
@@ -109,7 +119,7 @@ export class User {
   }
 
   async rollback(name: string): Promise<void> {
-    await this.#ask(async (control, requestId) => {
+    await this.#request(async (control, requestId) => {
       const service = findService(control.view, name);
       await control.services.update(requestId, service.id, versionOf(service), specOf(control.view, service), {
         rollback: true,
@@ -120,23 +130,23 @@ export class User {
   }
 
   async remove(name: string): Promise<void> {
-    await this.#ask((control, requestId) => control.services.remove(requestId, name));
+    await this.#request((control, requestId) => control.services.remove(requestId, name));
   }
 
   /** `network create -d overlay`; without `subnet` the swarm chooses one. */
   async createNetwork(name: string, subnet?: string): Promise<void> {
     const spec = NetworkSpec.fromPartial({});
     const ipam = subnet === undefined ? [] : [{ subnet, ipRange: "", gateway: "", auxiliaryAddresses: {} }];
-    const wish = { name, driver: "overlay", labels: {}, spec: { ...spec, ipam } };
-    await this.#ask((control, requestId) => control.networks.create(requestId, wish));
+    const serviceOptions = { name, driver: "overlay", labels: {}, spec: { ...spec, ipam } };
+    await this.#request((control, requestId) => control.networks.create(requestId, serviceOptions));
   }
 
   async removeNetwork(name: string): Promise<void> {
-    await this.#ask((control, requestId) => control.networks.remove(requestId, name));
+    await this.#request((control, requestId) => control.networks.remove(requestId, name));
   }
 
   async updateNode(name: string, change: (spec: NodeSpec) => NodeSpec): Promise<void> {
-    await this.#ask(async (control, requestId) => {
+    await this.#request(async (control, requestId) => {
       const node = findNode(control.view, name);
       if (node.spec) await control.nodes.update(requestId, node.id, versionOf(node), change(node.spec));
     });
@@ -145,11 +155,13 @@ export class User {
   /** Returns the id of the move. */
   moveVolume(name: string, node: string): Promise<string> {
     const requestId = this.#newRequestId();
-    return this.#askLeader(({ control, mover }) => control.change(() => mover.begin(requestId, name, node)));
+    return this.#requestLeader(({ control, mover }) => control.change(() => mover.begin(requestId, name, node)));
   }
 
   async forgetVolume(name: string): Promise<void> {
-    await this.#ask((control, requestId) => control.volumeRecords.forget(requestId, name, { force: false, home: "" }));
+    await this.#request((control, requestId) =>
+      control.volumeRecords.forget(requestId, name, { force: false, home: "" }),
+    );
   }
 
   setAvailability(name: string, availability: keyof typeof NodeAvailability): Promise<void> {
@@ -170,7 +182,7 @@ export class User {
 
   /** `node rm`. A repeated request finds that the node is gone, and returns the first answer. */
   async removeNode(id: string, force = false): Promise<void> {
-    await this.#ask((control, requestId) => control.nodes.remove(requestId, id, force));
+    await this.#request((control, requestId) => control.nodes.remove(requestId, id, force));
   }
 
   /** The request of `join` with a token. If it is repeated, it makes another node. */
@@ -179,7 +191,7 @@ export class User {
     address: string,
     role: "manager" | "worker" = "worker",
   ): Promise<{ readonly nodeId: string; readonly clusterId: string }> {
-    return this.#askLeader(({ ca, control }) => {
+    return this.#requestLeader(({ ca, control }) => {
       const joinToken = control.view.cluster?.rootCa?.joinTokens?.[role] ?? "";
       const shown = { joinToken, expiredCertificate: "", expiredProof: Buffer.alloc(0) };
       return ca.issue({ address }, { ...shown, csr: "simulated", hostname, availability: NodeAvailability.ACTIVE });
@@ -187,9 +199,9 @@ export class User {
   }
 
   /** Never waits for a leader that died with the request: the next one gets the same request. */
-  #ask<T>(request: (control: Control, requestId: string) => Promise<T>): Promise<T> {
+  #request<T>(request: (control: Control, requestId: string) => Promise<T>): Promise<T> {
     const requestId = this.#newRequestId();
-    return this.#askLeader(({ control }) => control.change(() => request(control, requestId)));
+    return this.#requestLeader(({ control }) => control.change(() => request(control, requestId)));
   }
 
   #newRequestId(): string {
@@ -197,16 +209,16 @@ export class User {
     return `request-${this.#name}${this.#requests}`;
   }
 
-  async #askLeader<T>(request: (leader: Leading) => Promise<T>): Promise<T> {
+  async #requestLeader<T>(request: (leader: Leading) => Promise<T>): Promise<T> {
     const { ask, clock } = this.#modules;
-    const endMs = clock.monotonic() + this.#patienceMs;
+    const endMs = clock.monotonic() + this.#timeoutMs;
     for (;;) {
       const askedMs = clock.monotonic();
       try {
         return await ask(request);
       } catch (error) {
         if (!mayRetry(error) && !isEarlyTimeout(error, clock.monotonic() - askedMs)) throw error;
-        if (clock.monotonic() > endMs) throw new GaveUp(messageOf(error));
+        if (clock.monotonic() > endMs) throw new RequestAbandoned(messageOf(error));
       }
       await sleep(clock, retryMs);
     }

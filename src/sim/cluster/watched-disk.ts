@@ -11,7 +11,7 @@ export interface DiskEvents {
 }
 
 export function watchedDisk(program: SimProgram, disk: Disk, events: DiskEvents): Disk {
-  const call = caller(program, events);
+  const call = diskCaller(program, events);
   return {
     open: async (path, options) => watchedFile(await call(() => disk.open(path, options)), call, events),
     readFile: (path) => call(() => disk.readFile(path)),
@@ -26,7 +26,7 @@ export function watchedDisk(program: SimProgram, disk: Disk, events: DiskEvents)
 
 type Call = <T>(fn: () => Promise<T>) => Promise<T>;
 
-function caller(program: SimProgram, { onFailed }: DiskEvents): Call {
+function diskCaller(program: SimProgram, { onFailed }: DiskEvents): Call {
   return (fn) =>
     program.call(async () => {
       try {

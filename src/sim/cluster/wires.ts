@@ -14,7 +14,7 @@ const lost: Arrivals = [undefined];
 /** A packet that passes more balancers goes round in a circle. */
 const balancersMax = 3;
 
-interface Station {
+interface HostStack {
   readonly address: string;
   readonly tables: Tables;
   readonly containers: readonly SimContainer[];
@@ -31,34 +31,35 @@ interface Packet {
 }
 
 export class Wires {
-  readonly #stations = new Map<string, Station>();
+  readonly #stacks = new Map<string, HostStack>();
 
   constructor(hosts: readonly SimHost[], running: readonly SimContainer[]) {
     for (const { name, kernel } of hosts) {
       const [address, containers] = [addressOf(name), running.filter(({ host }) => host === name)];
-      this.#stations.set(address, { address, tables: kernel.tables, containers });
+      this.#stacks.set(address, { address, tables: kernel.tables, containers });
     }
   }
 
   /** The container tries each of its networks, also those to which the target does not belong. */
   fromContainer({ host, places }: SimContainer, target: string): Arrivals {
-    const station = this.#stations.get(addressOf(host));
+    const stack = this.#stacks.get(addressOf(host));
     const tries = places.map(({ vni, ip }) =>
-      station ? this.#send(station, { vni, source: ip, target, passed: 0 }) : lost,
+      stack ? this.#send(stack, { vni, source: ip, target, passed: 0 }) : lost,
     );
     return tries.filter((arrivals) => arrivals.some(Boolean)).flat();
   }
 
   toPort(host: string, port: number): Arrivals {
-    const station = this.#stations.get(addressOf(host));
-    const isOpen = station?.tables.hasUplink && station.tables.firewall?.ports.has(`tcp/${port}`);
-    return isOpen ? this.#balance(station, `tcp/${port}`, 0) : lost;
+    const stack = this.#stacks.get(addressOf(host));
+    const isOpen = stack?.tables.hasUplink && stack.tables.firewall?.ports.has(`tcp/${port}`);
+    return isOpen ? this.#balance(stack, `tcp/${port}`, 0) : lost;
   }
 
-  #send(from: Station, packet: Packet): Arrivals {
+  #send(from: HostStack, packet: Packet): Arrivals {
     const { vni, source, target, passed } = packet;
-    const to = this.#carry(from, vni, target);
-    if (!to || this.#carry(to, vni, source) !== from || isIsolated(from, packet) || isIsolated(to, packet)) return lost;
+    const to = this.#destinationHost(from, vni, target);
+    if (!to || this.#destinationHost(to, vni, source) !== from || isIsolated(from, packet) || isIsolated(to, packet))
+      return lost;
     const iface = to.tables.balancer.interfaces.get(vni);
     if (packet.isKept && to !== from && !(iface?.senders?.has(source) && to.tables.isolation?.detour)) return lost;
     const isForBalancer = iface?.link.isAttached && (iface.vips.has(target) || iface.proxyAddresses.has(target));
@@ -67,17 +68,17 @@ export class Wires {
   }
 
   /** The host on whose bridge a frame for the address comes out. */
-  #carry(from: Station, vni: number, ip: string): Station | undefined {
+  #destinationHost(from: HostStack, vni: number, ip: string): HostStack | undefined {
     const table = from.tables.networks.get(vni);
     const host = table?.remote.get(ip);
     if (!table?.port.isAttached || host === undefined) return from;
-    const to = this.#stations.get(host);
+    const to = this.#stacks.get(host);
     return to?.tables.firewall?.peers.has(from.address) && to.tables.networks.get(vni)?.port.isAttached
       ? to
       : undefined;
   }
 
-  #balance(at: Station, frontend: string, passed: number): Arrivals {
+  #balance(at: HostStack, frontend: string, passed: number): Arrivals {
     const { interfaces, rules } = at.tables.balancer;
     const backends = rules?.frontends.get(frontend);
     if (!backends || passed >= balancersMax) return lost;
@@ -98,7 +99,7 @@ function leadsTo({ link }: BalancerInterface, target: string): boolean {
   return link.isAttached && networkOf(own) === networkOf(target);
 }
 
-function isIsolated({ tables: { isolation } }: Station, { source, target }: Packet): boolean {
+function isIsolated({ tables: { isolation } }: HostStack, { source, target }: Packet): boolean {
   const subnet = isolation && parseSubnet(isolation.subnet);
   if (!subnet || !isInSubnet(parseIpv4(source) ?? 0, subnet)) return false;
   return !isolation.balancers.has(source) && !isolation.balancers.has(target);

@@ -7,26 +7,26 @@ import type { SeededRandom } from "../random.js";
 import type { SimCluster } from "./cluster.js";
 import type { SimHost } from "./host.js";
 import type { SimManager } from "./manager.js";
-import type { Model, Wanted } from "./model.js";
+import type { DesiredService, Model } from "./model.js";
+import { drawPorts, drawServiceOptions, toDesiredService, zoneLabel, zones } from "./service-options.js";
 import { isJob, serviceSpec } from "./spec.js";
 import type { User } from "./user.js";
-import { drawPorts, drawWish, wantedOf, zoneLabel, zones } from "./wishes.js";
 
 const servicesMax = 4;
 const replicasMax = 9;
 /** The maximum number of nodes that result from joins. */
 const hostsMax = 8;
 const managersMax = 5;
-const impatientShare = 0.3;
+const shortTimeoutShare = 0.3;
 const networksMax = 4;
 /** The addresses of a /24 and a /28, without the first, the last and the gateway. */
 const largeNetwork = 253;
 const smallNetwork = 13;
 
 /** Makes one request; undefined if it makes no sense now. Virtual time must pass before the answer comes. */
-type Draw = (cluster: SimCluster, model: Model, random: SeededRandom) => Promise<void> | undefined;
+type RequestGenerator = (cluster: SimCluster, model: Model, random: SeededRandom) => Promise<void> | undefined;
 
-const workload: Readonly<Record<string, readonly [weight: number, draw: Draw]>> = {
+const workload: Readonly<Record<string, readonly [weight: number, draw: RequestGenerator]>> = {
   create: [6, create],
   scale: [6, scale],
   update: [5, update],
@@ -50,7 +50,7 @@ export const workNames: readonly (readonly [name: string, weight: number])[] = O
   ([name, [weight]]) => [name, weight],
 );
 
-export function workNamed(name: string): Draw | undefined {
+export function workNamed(name: string): RequestGenerator | undefined {
   return workload[name]?.[1];
 }
 
@@ -58,34 +58,34 @@ function create(cluster: SimCluster, model: Model, random: SeededRandom): Promis
   const name = model.newName();
   if (model.services.size >= servicesMax) return undefined;
   const networks = [...model.networks.keys()].filter((each) => !model.isBusy(each));
-  const wish = drawWish(name, { hosts: cluster.members.length, networks }, random);
-  return model.becomes(name, wantedOf(wish), someUser(cluster, random).create(wish));
+  const serviceOptions = drawServiceOptions(name, { hosts: cluster.members.length, networks }, random);
+  return model.becomes(name, toDesiredService(serviceOptions), randomUser(cluster, random).create(serviceOptions));
 }
 
 function scale(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const [name, wanted] = idleService(model, random);
-  if (wanted?.wish.mode !== "replicated") return undefined;
-  const { hostPort, maxReplicasPerNode } = wanted.wish;
+  if (wanted?.options.mode !== "replicated") return undefined;
+  const { hostPort, maxReplicasPerNode } = wanted.options;
   // One host for each replica.
   const isBounded = hostPort !== undefined || maxReplicasPerNode !== undefined;
   const drawn = random.int(1 + (isBounded ? cluster.members.length : replicasMax));
   // A service with a volume often returns to its only copy.
-  const replicas = wanted.wish.volume !== undefined && random.chance(0.5) ? 1 : drawn;
-  return model.becomes(name, { ...wanted, replicas }, someUser(cluster, random).scale(name, replicas));
+  const replicas = wanted.options.volume !== undefined && random.chance(0.5) ? 1 : drawn;
+  return model.becomes(name, { ...wanted, replicas }, randomUser(cluster, random).scale(name, replicas));
 }
 
 function update(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const [name, wanted] = idleService(model, random);
   if (!wanted) return undefined;
   const image = `app:${1 + random.int(4)}`;
-  return model.becomes(name, { ...wanted, image }, someUser(cluster, random).setImage(name, image));
+  return model.becomes(name, { ...wanted, image }, randomUser(cluster, random).setImage(name, image));
 }
 
 /** Adds, changes or removes ingress ports. The checks read the ports from the stored spec. */
 function publish(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const [name, wanted] = idleService(model, random);
-  if (!wanted || wanted.wish.isDnsrr) return undefined;
-  const { endpoint } = serviceSpec({ ...wanted.wish, ports: drawPorts(name, random) });
+  if (!wanted || wanted.options.isDnsrr) return undefined;
+  const { endpoint } = serviceSpec({ ...wanted.options, ports: drawPorts(name, random) });
   return model.becomes(
     name,
     wanted,
@@ -95,13 +95,13 @@ function publish(cluster: SimCluster, model: Model, random: SeededRandom): Promi
 
 function remove(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const [name, wanted] = idleService(model, random);
-  return wanted && model.becomes(name, undefined, someUser(cluster, random).remove(name));
+  return wanted && model.becomes(name, undefined, randomUser(cluster, random).remove(name));
 }
 
 /** Returns to the previous spec, if there is one. That includes the number of replicas. */
 function rollback(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const [name, wanted] = idleService(model, random);
-  if (!wanted || isJob(wanted.wish) || !cluster.leading) return undefined;
+  if (!wanted || isJob(wanted.options) || !cluster.leading) return undefined;
   const previous = cluster.previousSpec(name);
   if (!previous) return undefined;
   const replicas = previous.mode?.$case === "replicated" ? previous.mode.value.replicas : wanted.replicas;
@@ -111,18 +111,18 @@ function rollback(cluster: SimCluster, model: Model, random: SeededRandom): Prom
 
 function rotate(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const [name, wanted] = idleService(model, random);
-  if (wanted?.wish.secret === undefined) return undefined;
+  if (wanted?.options.secret === undefined) return undefined;
   return model.busyWith(name, cluster.user.rotateSecret(name, `${name} ${random.int(9)}`));
 }
 
-function idleService(model: Model, random: SeededRandom): readonly [name: string, wanted: Wanted | undefined] {
+function idleService(model: Model, random: SeededRandom): readonly [name: string, wanted: DesiredService | undefined] {
   const name = random.pick(model.idle) ?? "";
   return [name, model.services.get(name)];
 }
 
 /** Some users give up after a while without an answer. */
-function someUser({ user }: SimCluster, random: SeededRandom): User {
-  return random.chance(impatientShare) ? user.impatient(random.int(3_000)) : user;
+function randomUser({ user }: SimCluster, random: SeededRandom): User {
+  return random.chance(shortTimeoutShare) ? user.withTimeout(random.int(3_000)) : user;
 }
 
 /** Half of them are small, so that they fill up. */
@@ -144,7 +144,7 @@ function removeNetwork(cluster: SimCluster, model: Model, random: SeededRandom):
     model.networks.delete(name);
   });
   // The tasks of a deleted service may not have been told to stop yet.
-  return model.busyWith(name, removed.catch(unlessRefused("FailedPrecondition")));
+  return model.busyWith(name, removed.catch(ignoreRejection("FailedPrecondition")));
 }
 
 function setAvailability(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
@@ -164,7 +164,7 @@ function moveVolume(cluster: SimCluster, model: Model, random: SeededRandom): Pr
   const host = idleHost(cluster, model, random);
   if (!volume || !host) return undefined;
   const moved = cluster.user.moveVolume(volume.id, host.nodeId).then(() => undefined);
-  return model.busyWith(host.nodeId, moved.catch(unlessRefused("FailedPrecondition")));
+  return model.busyWith(host.nodeId, moved.catch(ignoreRejection("FailedPrecondition")));
 }
 
 function join(cluster: SimCluster, _model: Model, random: SeededRandom): Promise<void> | undefined {
@@ -177,9 +177,9 @@ function join(cluster: SimCluster, _model: Model, random: SeededRandom): Promise
 /** The node says goodbye, stops its containers and ends. The next `remove node` removes its row. */
 function leave(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const host = idleHost(cluster, model, random);
-  if (!host || cluster.members.length < 3 || !isLeisurely(host, cluster)) return undefined;
+  if (!host || cluster.members.length < 3 || !isPlainWorker(host, cluster)) return undefined;
   // The node may have been promoted meanwhile.
-  return model.busyWith(host.nodeId, cluster.leave(host).catch(unlessRefused("FailedPrecondition")));
+  return model.busyWith(host.nodeId, cluster.leave(host).catch(ignoreRejection("FailedPrecondition")));
 }
 
 /** Removes a host without power. When it is back, it learns that it was removed. */
@@ -188,7 +188,7 @@ function removeNode(cluster: SimCluster, model: Model, random: SeededRandom): Pr
   const host = random.pick(cluster.members.filter((each) => isGone(each) && !model.isBusy(each.nodeId)));
   if (!host || cluster.members.length < 3) return undefined;
   const removed = cluster.user.removeNode(host.nodeId, true).then(() => host.wasRemoved());
-  return model.busyWith(host.nodeId, removed.catch(unlessRefused("FailedPrecondition")));
+  return model.busyWith(host.nodeId, removed.catch(ignoreRejection("FailedPrecondition")));
 }
 
 function promote(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
@@ -200,9 +200,9 @@ function promote(cluster: SimCluster, model: Model, random: SeededRandom): Promi
 function demote(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const host = idleHost(cluster, model, random);
   const manager = host && cluster.managers.get(host.name);
-  if (!manager || !cluster.managers.areAllThere || !isKnownElsewhere(manager, cluster, model)) return undefined;
+  if (!manager || !cluster.managers.areAllAccountedFor || !isKnownElsewhere(manager, cluster, model)) return undefined;
   const demoted = cluster.managers.changing(cluster.user.setRole(host.nodeId, "WORKER"));
-  return model.busyWith(host.nodeId, demoted.catch(unlessRefused("FailedPrecondition")));
+  return model.busyWith(host.nodeId, demoted.catch(ignoreRejection("FailedPrecondition")));
 }
 
 /**
@@ -224,13 +224,13 @@ function idleHost(cluster: SimCluster, model: Model, random: SeededRandom): SimH
  * Whether the node is up, no manager, and not asked to be one. A node that is just becoming a manager cannot tell the
  * others that it leaves.
  */
-function isLeisurely(host: SimHost, { store, managers }: SimCluster): boolean {
+function isPlainWorker(host: SimHost, { store, managers }: SimCluster): boolean {
   const isWantedManager = store.table("node").get(host.nodeId)?.spec?.desiredRole === NodeRole.MANAGER;
   return host.isDaemonUp && host.isConnected && !managers.get(host.name) && !isWantedManager;
 }
 
 /** The managers may refuse this. */
-function unlessRefused(kind: SwarmError["kind"]): (error: unknown) => void {
+function ignoreRejection(kind: SwarmError["kind"]): (error: unknown) => void {
   return (error) => {
     if (!(error instanceof SwarmError) || error.kind !== kind) throw error;
   };

@@ -5,7 +5,7 @@ import type { CommittedEntry } from "../../raft/index.js";
 import type { Write } from "./machine.js";
 
 /** The parts of a member's core that the checks read. */
-export interface Visible {
+export interface CoreView {
   readonly term: number;
   readonly role: string;
   readonly commit: number;
@@ -25,8 +25,8 @@ export class CheckFailed extends Error {
   }
 }
 
-interface Seen {
-  life: number;
+interface MemberObservation {
+  process: number;
   term: number;
   commit: number;
   lastIndex: number;
@@ -34,10 +34,10 @@ interface Seen {
   terms: number[];
 }
 
-const contentOf = ({ kind, data }: Entry): string => `${kind}:${Buffer.from(data).toString("latin1")}`;
+const entryContent = ({ kind, data }: Entry): string => `${kind}:${Buffer.from(data).toString("latin1")}`;
 
 export class Checks {
-  readonly #seen = new Map<number, Seen>();
+  readonly #seen = new Map<number, MemberObservation>();
   /** By term: the member that led, and its life. */
   readonly #leaders = new Map<number, string>();
   /** By index and term: the content, and the term of the entry before. */
@@ -68,11 +68,11 @@ export class Checks {
   }
 
   /** Checks the current state of one member. */
-  look(id: number, life: number, core: Visible): void {
+  check(id: number, simProcess: number, core: CoreView): void {
     const { commit, lastIndex } = core;
     let seen = this.#seen.get(id);
-    if (seen?.life !== life) {
-      seen = { life, term: 0, commit: 0, lastIndex: 0, terms: [] };
+    if (seen?.process !== simProcess) {
+      seen = { process: simProcess, term: 0, commit: 0, lastIndex: 0, terms: [] };
       this.#seen.set(id, seen);
       if (core.term < (this.#promised.get(id) ?? 0)) {
         fail("terms are kept", `member ${id} spoke in term ${this.#promised.get(id)} and came back in ${core.term}`);
@@ -81,8 +81,8 @@ export class Checks {
     if (core.term < seen.term) fail("monotonic term", `member ${id} goes from ${seen.term} to ${core.term}`);
     if (commit < seen.commit) fail("monotonic commit", `member ${id} goes from ${seen.commit} to ${commit}`);
     this.#matchLog(id, seen, core);
-    if (commit > seen.commit) this.#commit(id, Math.max(seen.commit + 1, core.firstIndex), commit, core);
-    if (core.role === "leader") this.#lead(id, life, core);
+    if (commit > seen.commit) this.#checkCommit(id, Math.max(seen.commit + 1, core.firstIndex), commit, core);
+    if (core.role === "leader") this.#checkLeader(id, simProcess, core);
     Object.assign(seen, { term: core.term, commit, lastIndex });
   }
 
@@ -94,11 +94,11 @@ export class Checks {
   applied(id: number, entry: CommittedEntry, text: string, before: Write | undefined): void {
     if (before && before.index >= entry.index)
       fail("applied once, in order", `member ${id}: ${before.index}, ${entry.index}`);
-    this.#same(id, { index: entry.index, text });
+    this.#checkSameEntry(id, { index: entry.index, text });
   }
 
   restored(id: number, writes: readonly Write[]): void {
-    for (const write of writes) this.#same(id, write);
+    for (const write of writes) this.#checkSameEntry(id, write);
   }
 
   /** The index at which the write was applied; undefined if it was not. */
@@ -134,7 +134,7 @@ export class Checks {
   }
 
   /** State-machine safety: all members apply the same entry at the same index. */
-  #same(id: number, { index, text }: Write): void {
+  #checkSameEntry(id: number, { index, text }: Write): void {
     const known = this.#applied.get(index);
     if (known !== undefined && known !== text)
       fail("state-machine safety", `member ${id} at ${index}: ${text}, not ${known}`);
@@ -149,13 +149,13 @@ export class Checks {
    * Entries with the same index and term must be equal, and so must all before them (§5.3). Goes back from the end to
    * the entries checked before.
    */
-  #matchLog(id: number, seen: Seen, core: Visible): void {
+  #matchLog(id: number, seen: MemberObservation, core: CoreView): void {
     const { firstIndex, lastIndex } = core;
     let from = lastIndex + 1;
     while (from > firstIndex && seen.terms[from - 1] !== core.termOf(from - 1)) from -= 1;
     if (from <= lastIndex) {
       for (const entry of core.entriesFrom(from)) {
-        const found = `${contentOf(entry)} after ${core.termOf(entry.index - 1)}`;
+        const found = `${entryContent(entry)} after ${core.termOf(entry.index - 1)}`;
         const key = `${entry.index}@${entry.term}`;
         const known = this.#entries.get(key);
         if (known !== undefined && known !== found)
@@ -167,7 +167,7 @@ export class Checks {
     seen.terms.length = lastIndex + 1;
   }
 
-  #commit(id: number, from: number, until: number, core: Visible): void {
+  #checkCommit(id: number, from: number, until: number, core: CoreView): void {
     for (let index = from; index <= until; index++) {
       const term = core.termOf(index);
       if (term === undefined) continue;
@@ -181,8 +181,8 @@ export class Checks {
   }
 
   /** A term has one leader (§5.2), which has everything committed before (§5.4). */
-  #lead(id: number, life: number, core: Visible): void {
-    const who = `${id} in life ${life}`;
+  #checkLeader(id: number, simProcess: number, core: CoreView): void {
+    const who = `${id} in life ${simProcess}`;
     const known = this.#leaders.get(core.term);
     if (known === who) return;
     if (known !== undefined) fail("election safety", `term ${core.term} is led by member ${known} and ${who}`);

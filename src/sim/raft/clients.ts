@@ -36,10 +36,10 @@ export class Clients {
   readonly #history = new Set<Call>();
   readonly #texts = new Map<Call, string>();
   /** The last known value of each register, for swaps that have a chance. */
-  readonly #heard = new Map<string, string | undefined>();
+  readonly #lastValues = new Map<string, string | undefined>();
   #writes = 0;
   #events = 0;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(modules: ClientModules) {
     this.#modules = modules;
@@ -57,7 +57,7 @@ export class Clients {
   begin(): void {
     const { clock, random, plan } = this.#modules;
     clock.after(random.next() * 2 * plan.clientEveryMs, () => {
-      if (this.#isOver) return;
+      if (this.#isStopped) return;
       if (random.chance(0.6)) for (let burst = random.int(4); burst >= 0; burst--) this.write();
       else for (let burst = random.int(2); burst >= 0; burst--) this.#read();
       this.begin();
@@ -65,7 +65,7 @@ export class Clients {
   }
 
   end(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
   }
 
   /** Writes at any member that believes it leads: an old leader must refuse, or never answer. */
@@ -80,12 +80,12 @@ export class Clients {
     this.#texts.set(call, text);
     member.propose(Buffer.from(text), term).then(
       () =>
-        this.#guarded(() => {
+        this.#catchingBugs(() => {
           checks.writeAcknowledged(text);
           this.#returned(call, machine.outputOf(text));
         }),
       (error: unknown) =>
-        this.#guarded(() => {
+        this.#catchingBugs(() => {
           if (!(error instanceof NotLeaderError)) return;
           this.#history.delete(call);
           checks.writeRefused(text);
@@ -98,7 +98,7 @@ export class Clients {
     const key = random.pick(keys) ?? "x";
     const value = `v${++this.#writes}`;
     return random.chance(0.3)
-      ? { kind: "swap", key, expected: this.#heard.get(key), value }
+      ? { kind: "swap", key, expected: this.#lastValues.get(key), value }
       : { kind: "write", key, value };
   }
 
@@ -118,7 +118,7 @@ export class Clients {
     };
     if (plants.isReadLocal) return answer();
     member.readIndex().then(
-      () => this.#guarded(answer),
+      () => this.#catchingBugs(answer),
       () => void this.#history.delete(call),
     );
   }
@@ -132,11 +132,11 @@ export class Clients {
   #returned(call: Call, output: RegisterOutput): void {
     call.returned = { at: ++this.#events, output };
     const { input } = call;
-    if (input.kind === "read") this.#heard.set(input.key, output as string | undefined);
-    else if (output !== false) this.#heard.set(input.key, input.value);
+    if (input.kind === "read") this.#lastValues.set(input.key, output as string | undefined);
+    else if (output !== false) this.#lastValues.set(input.key, input.value);
   }
 
-  #guarded(run: () => void): void {
+  #catchingBugs(run: () => void): void {
     try {
       run();
     } catch (error) {

@@ -7,9 +7,9 @@ import { SimMember, type SimMemberModules } from "./member.js";
 /** A learner that lacks no more entries than this becomes a voter. */
 const behindMax = 10;
 /** Without an answer the operator tries again after this time, because a member that dies answers nobody. */
-const answerMs = 300;
+const requestTimeoutMs = 300;
 /** How often the operator asks a claimed leader that is not the latest. */
-const misledShare = 0.2;
+const staleLeaderShare = 0.2;
 /** With fewer voters none may be lost for good. */
 const votersToLoseOneMin = 3;
 
@@ -23,7 +23,7 @@ export class RaftCluster {
   refused = 0;
   readonly #modules: SimMemberModules;
   /** The members that should vote. */
-  readonly #wanted = new Set<number>();
+  readonly #desiredVoters = new Set<number>();
   readonly #random: SeededRandom;
   #nextId = 1;
   /** The number of changes without an answer. */
@@ -45,13 +45,17 @@ export class RaftCluster {
   }
 
   get wanted(): readonly number[] {
-    return [...this.#wanted];
+    return [...this.#desiredVoters];
   }
 
   /** Whether every planned voter votes, according to the leader's applied state. */
   get isSettled(): boolean {
     const { voters = [], learners = [] } = this.leaders.at(-1)?.member?.membership ?? {};
-    return learners.length === 0 && voters.length === this.#wanted.size && voters.every((id) => this.#wanted.has(id));
+    return (
+      learners.length === 0 &&
+      voters.length === this.#desiredVoters.size &&
+      voters.every((id) => this.#desiredVoters.has(id))
+    );
   }
 
   /**
@@ -59,11 +63,11 @@ export class RaftCluster {
    * change may be under way. And all must know the same voters.
    */
   get mayLoseOne(): boolean {
-    if (!this.isSettled || this.#changing > 0 || this.#wanted.size < votersToLoseOneMin) return false;
+    if (!this.isSettled || this.#changing > 0 || this.#desiredVoters.size < votersToLoseOneMin) return false;
     const voters = String(this.leaders.at(-1)?.member?.membership.voters);
     return [...this.members.values()].every(
-      ({ isDoubtful, member }) =>
-        !isDoubtful && member?.core?.isMembershipDurable === true && String(member.membership.voters) === voters,
+      ({ mayBeDamaged: mayBeDamaged, member }) =>
+        !mayBeDamaged && member?.core?.isMembershipDurable === true && String(member.membership.voters) === voters,
     );
   }
 
@@ -76,7 +80,7 @@ export class RaftCluster {
       this.lose(member);
     };
     this.members.set(id, member);
-    this.#wanted.add(id);
+    this.#desiredVoters.add(id);
     member.start();
     return member;
   }
@@ -88,7 +92,7 @@ export class RaftCluster {
   }
 
   remove(id: number): void {
-    this.#wanted.delete(id);
+    this.#desiredVoters.delete(id);
   }
 
   /** The member loses its data for good. A new one with a new id replaces it. */
@@ -96,7 +100,7 @@ export class RaftCluster {
     this.lost += 1;
     member.crash("kill");
     this.members.delete(member.id);
-    if (this.#wanted.has(member.id)) this.replace(member.id);
+    if (this.#desiredVoters.has(member.id)) this.replace(member.id);
   }
 
   /** Loses all members but one for good. That one continues alone with its data, then others join it. */
@@ -106,7 +110,7 @@ export class RaftCluster {
       if (member === survivor) continue;
       this.lost += 1;
       this.members.delete(id);
-      this.#wanted.delete(id);
+      this.#desiredVoters.delete(id);
     }
     survivor.start(true);
     for (let more = votersToLoseOneMin - 1; more > 0; more--) this.add();
@@ -122,10 +126,10 @@ export class RaftCluster {
 
   /** Makes one step towards the plan, if a leader accepts it. An impatient operator asks for another one meanwhile. */
   operate(): void {
-    const { isImpatient } = this.#modules.plan;
-    if (this.#changing > 0 && !isImpatient) return;
+    const { overlapsChanges } = this.#modules.plan;
+    if (this.#changing > 0 && !overlapsChanges) return;
     const { leaders } = this;
-    const leader = this.#random.chance(misledShare) ? this.#random.pick(leaders) : leaders.at(-1);
+    const leader = this.#random.chance(staleLeaderShare) ? this.#random.pick(leaders) : leaders.at(-1);
     const term = leader?.leadingTerm;
     if (!leader?.member || term === undefined) return;
     const { voters, learners } = leader.member.membership;
@@ -134,7 +138,7 @@ export class RaftCluster {
     const isCertain = core?.isMembershipDurable === true && core.applied >= this.#modules.checks.committed;
     if (isCertain) this.#endRemoved([...voters, ...learners], leader);
     const changes = this.#changes(voters, learners, leader);
-    const change = isImpatient ? this.#random.pick(changes) : changes[0];
+    const change = overlapsChanges ? this.#random.pick(changes) : changes[0];
     if (change) this.#make(change, leader, term);
   }
 
@@ -152,7 +156,7 @@ export class RaftCluster {
       },
       () => close(),
     );
-    this.#modules.clock.after(answerMs, close);
+    this.#modules.clock.after(requestTimeoutMs, close);
   }
 
   /** All possible next changes, the most urgent first. */
@@ -164,9 +168,9 @@ export class RaftCluster {
         ? []
         : (leader.member?.peers ?? []).filter(
             ({ member, match, isActive }) =>
-              isActive && learners.includes(member) && this.#wanted.has(member) && match + behindMax >= last,
+              isActive && learners.includes(member) && this.#desiredVoters.has(member) && match + behindMax >= last,
           );
-    const unwanted = [...voters, ...learners].filter((id) => !this.#wanted.has(id));
+    const unwanted = [...voters, ...learners].filter((id) => !this.#desiredVoters.has(id));
     // Lost members are removed first. If one that only should go were removed before, there might be no majority left.
     const lost = unwanted.filter((id) => !this.members.has(id));
     const spared = unwanted.filter((id) => this.#canSpare(id, voters));
@@ -180,14 +184,14 @@ export class RaftCluster {
   /** A member that may turn out to be lost must not be needed for a majority then. */
   #canSpare(id: number, voters: readonly number[]): boolean {
     const rest = voters.filter((voter) => voter !== id);
-    const sure = rest.filter((voter) => this.members.get(voter)?.isDoubtful === false);
+    const sure = rest.filter((voter) => this.members.get(voter)?.mayBeDamaged === false);
     return sure.length > rest.length / 2;
   }
 
   /** Stops members that were removed, according to the latest leader's applied state. */
   #endRemoved(present: readonly number[], leader: SimMember): void {
     for (const [id, member] of this.members) {
-      if (present.includes(id) || this.#wanted.has(id) || id === leader.id) continue;
+      if (present.includes(id) || this.#desiredVoters.has(id) || id === leader.id) continue;
       member.crash("kill");
       this.members.delete(id);
     }

@@ -5,7 +5,7 @@ import { SeededRandom } from "../random.js";
 import type { VirtualClock } from "../time.js";
 import type { RaftCluster } from "./cluster.js";
 import { type SimMember, tickMs } from "./member.js";
-import { calm, type RaftNetwork } from "./network.js";
+import { faultFreeMix, type RaftNetwork } from "./network.js";
 import type { Fault, FaultKind, Plan } from "./plan.js";
 
 export interface FaultModules {
@@ -22,10 +22,10 @@ const membersMax = 7;
 
 const slowRate = 4;
 /** The longest faults last this many election timeouts. */
-const spellElections = 4;
+const longestFaultElections = 4;
 
 /** A fault's target, with its own source of randomness. */
-interface Blow {
+interface FaultTarget {
   readonly victim: SimMember;
   readonly leader: SimMember | undefined;
   readonly ids: readonly number[];
@@ -36,7 +36,7 @@ export class Faults {
   readonly counts = new Map<FaultKind, number>();
   readonly #modules: FaultModules;
   readonly #electionMs: number;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(modules: FaultModules) {
     this.#modules = modules;
@@ -47,24 +47,24 @@ export class Faults {
   begin(): void {
     const { plan, network } = this.#modules;
     network.mix = plan.network;
-    for (const fault of plan.faults) this.#after(fault.atMs, () => this.#strike(fault));
+    for (const fault of plan.faults) this.#after(fault.atMs, () => this.#inject(fault));
   }
 
   /** Ends all faults and repairs everything. */
   heal(): void {
     const { network, cluster } = this.#modules;
-    this.#isOver = true;
-    network.mix = calm;
+    this.#isStopped = true;
+    network.mix = faultFreeMix;
     network.heal();
     for (const member of [...cluster.members.values()]) {
-      member.mend();
-      member.life?.skew(1);
+      member.repair();
+      member.process?.skew(1);
       member.resume();
       this.#restart(member);
     }
   }
 
-  #strike({ kind, detail }: Fault): void {
+  #inject({ kind, detail }: Fault): void {
     const { cluster } = this.#modules;
     const random = new SeededRandom(detail);
     const leader = cluster.leaders.at(-1);
@@ -72,17 +72,17 @@ export class Faults {
     const victim = random.chance(0.5) && leader ? leader : random.pick([...cluster.members.values()]);
     if (!victim) return;
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
-    this.#blows[kind]({ victim, leader, ids: [...cluster.members.keys()], random });
+    this.#injectors[kind]({ victim, leader, ids: [...cluster.members.keys()], random });
   }
 
-  readonly #blows: Readonly<Record<FaultKind, (blow: Blow) => void>> = {
+  readonly #injectors: Readonly<Record<FaultKind, (target: FaultTarget) => void>> = {
     "power loss": ({ victim, random }) => this.#losePower(victim, random),
     outage: ({ random }) => {
       for (const member of this.#modules.cluster.running) this.#losePower(member, random);
     },
     "process death": ({ victim, random }) => this.#crash(victim, "kill", random),
     "clean restart": ({ victim, random }) => {
-      const downMs = this.#spell(random) / 3;
+      const downMs = this.#drawDurationMs(random) / 3;
       if (!victim.isRunning || victim.isPaused) return;
       victim.stop(() => void this.#modules.clock.after(downMs, () => this.#restart(victim)));
     },
@@ -90,7 +90,7 @@ export class Faults {
       victim.pause();
       // A paused leader looks busy, and gets more time. Half of the pauses also use up that time.
       const extraMs = random.chance(0.5) ? graceTimeouts * this.#electionMs : 0;
-      this.#after(this.#spell(random) + extraMs, () => victim.resume());
+      this.#after(this.#drawDurationMs(random) + extraMs, () => victim.resume());
     },
     partition: ({ victim, ids, random }) => {
       const side = random.chance(0.5) ? [victim.id] : ids.filter(() => random.chance(0.5));
@@ -102,22 +102,22 @@ export class Faults {
     },
     // With its slow clock, it leads long after the others have given it up.
     "slow island": ({ victim, leader, ids, random }) => {
-      const { id, life } = leader ?? victim;
+      const { id, process: simProcess } = leader ?? victim;
       const lastMs = this.#cut([id], ids, () => "both", random);
-      life?.skew(slowRate);
-      this.#after(lastMs, () => life?.skew(1));
+      simProcess?.skew(slowRate);
+      this.#after(lastMs, () => simProcess?.skew(1));
     },
     "slow disk": ({ victim, random }) => {
       victim.disk.delayMs.sync = random.pick([1, 5, 20, 150]) ?? 1;
-      this.#after(this.#spell(random), () => victim.mend());
+      this.#after(this.#drawDurationMs(random), () => victim.repair());
     },
     "full disk": ({ victim, random }) => {
       victim.disk.capacityBytes = 0;
-      this.#after(this.#spell(random), () => victim.mend());
+      this.#after(this.#drawDurationMs(random), () => victim.repair());
     },
     "failed sync": ({ victim, random }) => {
       victim.disk.failNext = random.pick(["sync", "write", "syncFolder", "rename"] as const);
-      this.#after(this.#spell(random), () => {
+      this.#after(this.#drawDurationMs(random), () => {
         victim.disk.failNext = undefined;
       });
     },
@@ -149,17 +149,17 @@ export class Faults {
       for (const member of this.#modules.cluster.running) if (random.chance(0.5)) member.connectionBroken(victim.id);
     },
     replay: ({ random }) => this.#modules.network.replay(1 + random.int(20)),
-    "clock jump": ({ victim, random }) => victim.life?.jump((random.next() - 0.5) * 10 ** random.int(8)),
+    "clock jump": ({ victim, random }) => victim.process?.jump((random.next() - 0.5) * 10 ** random.int(8)),
     "tick skew": ({ victim, random }) => {
-      const { life } = victim;
-      life?.skew(random.pick([0.3, 0.7, 1.5, 3]) ?? 1);
-      this.#after(this.#spell(random), () => life?.skew(1));
+      const { process: simProcess } = victim;
+      simProcess?.skew(random.pick([0.3, 0.7, 1.5, 3]) ?? 1);
+      this.#after(this.#drawDurationMs(random), () => simProcess?.skew(1));
     },
   };
 
   /** How long a fault lasts: some end before an election, and some outlast several. */
-  #spell(random: SeededRandom): number {
-    return random.next() * spellElections * this.#electionMs;
+  #drawDurationMs(random: SeededRandom): number {
+    return random.next() * longestFaultElections * this.#electionMs;
   }
 
   #losePower(victim: SimMember, random: SeededRandom): void {
@@ -173,7 +173,7 @@ export class Faults {
     // Breaks its connections; most members notice it.
     for (const member of cluster.running)
       if (random.chance(0.7)) this.#after(1, () => member.connectionBroken(victim.id));
-    this.#after(1 + this.#spell(random), () => this.#restart(victim));
+    this.#after(1 + this.#drawDurationMs(random), () => this.#restart(victim));
   }
 
   #restart(member: SimMember): void {
@@ -190,21 +190,21 @@ export class Faults {
     random: SeededRandom,
   ): number {
     const { network } = this.#modules;
-    const mends: (() => void)[] = [];
+    const repairs: (() => void)[] = [];
     for (const one of side) {
       for (const other of all) {
         if (side.includes(other)) continue;
         const way = direction();
-        if (way !== "in") mends.push(network.cut(one, other));
-        if (way !== "out") mends.push(network.cut(other, one));
+        if (way !== "in") repairs.push(network.cut(one, other));
+        if (way !== "out") repairs.push(network.cut(other, one));
       }
     }
-    const lastMs = this.#spell(random);
-    this.#after(lastMs, () => mends.forEach((mend) => mend()));
+    const lastMs = this.#drawDurationMs(random);
+    this.#after(lastMs, () => repairs.forEach((mend) => mend()));
     return lastMs;
   }
 
   #after(delayMs: number, run: () => void): void {
-    this.#modules.clock.after(delayMs, () => this.#isOver || run());
+    this.#modules.clock.after(delayMs, () => this.#isStopped || run());
   }
 }

@@ -58,11 +58,11 @@ export class WriteList implements StateMachine {
   apply(entry: CommittedEntry): void {
     const text = Buffer.from(entry.data).toString();
     const before = this.writes.at(-1);
-    this.#take({ index: entry.index, text });
+    this.#applyWrite({ index: entry.index, text });
     this.#onApply(entry, text, before);
   }
 
-  #take(write: Write): void {
+  #applyWrite(write: Write): void {
     this.writes.push(write);
     const change = decodeChange(write.text);
     if (!change) return;
@@ -86,7 +86,7 @@ export class WriteList implements StateMachine {
     for await (const chunk of chunks) writes.push(...(JSON.parse(Buffer.from(chunk).toString()) as Write[]));
     this.writes = [];
     this.#registers.clear();
-    for (const write of writes) this.#take(write);
+    for (const write of writes) this.#applyWrite(write);
     this.#onRestore(writes);
   }
 }

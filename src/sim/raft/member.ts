@@ -8,11 +8,11 @@ import type { SeededRandom } from "../random.js";
 import type { VirtualClock } from "../time.js";
 import type { Checks } from "./checks.js";
 import { placeToFlip } from "./flip.js";
-import { Life } from "./life.js";
 import { WriteList } from "./machine.js";
-import type { End, RaftNetwork } from "./network.js";
+import type { Endpoint, RaftNetwork } from "./network.js";
 import type { Plan } from "./plan.js";
 import type { Plants } from "./plants.js";
+import { SimProcess } from "./process.js";
 import type { Steps } from "./steps.js";
 
 export interface SimMemberModules {
@@ -48,24 +48,24 @@ function limitsOf(plan: Plan): Partial<RaftOptions> {
   };
 }
 
-export class SimMember implements End {
+export class SimMember implements Endpoint {
   readonly id: number;
   readonly disk: SimDisk;
   readonly #modules: SimMemberModules;
   readonly #bootstrap: boolean;
-  #lives = 0;
-  #life: Life | undefined;
+  #incarnations = 0;
+  #process: SimProcess | undefined;
   #member: RaftMember | undefined;
   #machine: WriteList | undefined;
   /** The process that is ending properly. */
-  #stopping: Life | undefined;
+  #stopping: SimProcess | undefined;
   /** The term it leads in. */
   #leadingTerm: number | undefined;
   /** Its disk failed, and the process has ended by itself. */
   #hasFailed = false;
   /** Whether a bit of its files was flipped, and it is not known yet whether the member noticed. */
   #isFlipped = false;
-  isDoubtful = false;
+  mayBeDamaged = false;
   /** Called once it has refused to start because of that bit. */
   onDamaged: () => void = () => {};
 
@@ -74,20 +74,20 @@ export class SimMember implements End {
     this.#bootstrap = bootstrap;
     this.#modules = modules;
     this.disk = new SimDisk({ clock: modules.clock, work: modules.steps.diskWork });
-    this.#quicken();
+    this.#resetDiskSpeed();
     modules.network.join(id, this);
   }
 
   get isRunning(): boolean {
-    return this.#life !== undefined && !this.#life.isOver && !this.#hasFailed;
+    return this.#process !== undefined && !this.#process.isOver && !this.#hasFailed;
   }
 
   get isPaused(): boolean {
-    return this.#life?.isPaused ?? false;
+    return this.#process?.isPaused ?? false;
   }
 
-  get life(): Life | undefined {
-    return this.isRunning ? this.#life : undefined;
+  get process(): SimProcess | undefined {
+    return this.isRunning ? this.#process : undefined;
   }
 
   get member(): RaftMember | undefined {
@@ -105,39 +105,39 @@ export class SimMember implements End {
 
   /** down → up, from the data on its disk; with `forceNewCluster`, as the only member of a new cluster. */
   start(forceNewCluster = false): void {
-    this.#lives += 1;
-    const life = new Life(this.#modules.clock);
-    const machine = this.#newMachine(life);
-    const member = this.#newMember(life, machine, forceNewCluster);
+    this.#incarnations += 1;
+    const simProcess = new SimProcess(this.#modules.clock);
+    const machine = this.#newMachine(simProcess);
+    const member = this.#newMember(simProcess, machine, forceNewCluster);
     this.#leadingTerm = undefined;
     this.#hasFailed = false;
     member.onLeadership(({ leading, term }) => {
-      if (!life.isOver) this.#leadingTerm = leading ? term : undefined;
+      if (!simProcess.isOver) this.#leadingTerm = leading ? term : undefined;
     });
-    member.onFatal((error) => life.isOver || this.#failed(error));
-    [this.#life, this.#member, this.#machine] = [life, member, machine];
+    member.onFatal((error) => simProcess.isOver || this.#failed(error));
+    [this.#process, this.#member, this.#machine] = [simProcess, member, machine];
     member.start().then(
       () => {
-        if (!life.isOver) this.isDoubtful = false;
+        if (!simProcess.isOver) this.mayBeDamaged = false;
       },
-      (error: unknown) => life.isOver || this.#refused(error),
+      (error: unknown) => simProcess.isOver || this.#refused(error),
     );
   }
 
-  #newMachine(life: Life): WriteList {
+  #newMachine(simProcess: SimProcess): WriteList {
     const { checks } = this.#modules;
     return new WriteList(
-      (entry, text, before) => life.isOver || checks.applied(this.id, entry, text, before),
-      (writes) => life.isOver || checks.restored(this.id, writes),
+      (entry, text, before) => simProcess.isOver || checks.applied(this.id, entry, text, before),
+      (writes) => simProcess.isOver || checks.restored(this.id, writes),
     );
   }
 
-  #newMember(life: Life, machine: WriteList, forceNewCluster: boolean): RaftMember {
+  #newMember(simProcess: SimProcess, machine: WriteList, forceNewCluster: boolean): RaftMember {
     const { random, network, plan, plants, steps, onBug } = this.#modules;
     const turn = (fn: () => void): void => {
       try {
         fn();
-        this.#look();
+        this.#runChecks();
       } catch (error) {
         onBug(error as Error);
       }
@@ -153,15 +153,15 @@ export class SimMember implements End {
       },
       {
         sealer: openSealer,
-        clock: life,
+        clock: simProcess,
         log: silentLog,
         metrics: silentMetrics,
         stateMachine: plants.stateMachine?.(machine, this.id) ?? machine,
         disk: plants.disk?.(this.disk.mount()) ?? this.disk.mount(),
-        random: random.fork(`member ${this.id} life ${this.#lives}`),
-        nextTurn: (fn) => steps.nextTurn(() => life.run(() => turn(fn))),
+        random: random.fork(`member ${this.id} life ${this.#incarnations}`),
+        nextTurn: (fn) => steps.nextTurn(() => simProcess.run(() => turn(fn))),
         transport: {
-          send: (messages) => life.run(() => messages.forEach((message) => this.#send(message))),
+          send: (messages) => simProcess.run(() => messages.forEach((message) => this.#send(message))),
           sendSnapshot: (message, chunks, signal) => network.sendSnapshot(message, chunks, signal),
           probe: (to) => network.probe(this.id, to),
         },
@@ -171,7 +171,7 @@ export class SimMember implements End {
 
   /** The machine loses power, or only the process dies. */
   crash(survival: Survival | "kill"): void {
-    this.#life?.end();
+    this.#process?.end();
     this.#hasFailed = false;
     if (survival === "kill") this.disk.kill();
     else this.disk.crash(survival, this.#modules.random);
@@ -179,26 +179,26 @@ export class SimMember implements End {
 
   /** up → down → up, with a proper stop. Calls `onStopped` in between, unless something else ends the process first. */
   stop(onStopped: () => void): void {
-    const life = this.#life;
-    if (life === this.#stopping) return;
-    this.#stopping = life;
+    const simProcess = this.#process;
+    if (simProcess === this.#stopping) return;
+    this.#stopping = simProcess;
     const ended = (): void => {
-      if (life?.isOver !== false) return;
+      if (simProcess?.isOver !== false) return;
       this.crash("kill");
       onStopped();
     };
     this.#member?.stop().then(ended, (error: unknown) => {
-      if (!life?.isOver) this.#modules.onBug(error as Error);
+      if (!simProcess?.isOver) this.#modules.onBug(error as Error);
       ended();
     });
   }
 
   pause(): void {
-    this.#life?.pause();
+    this.#process?.pause();
   }
 
   resume(): void {
-    this.#life?.resume();
+    this.#process?.resume();
   }
 
   /** Kills the process, flips a bit of its files, and starts it again. `at` in [0, 1) chooses the bit. */
@@ -207,25 +207,25 @@ export class SimMember implements End {
     const place = placeToFlip(this.disk, at);
     if (place) {
       this.disk.flipBit(place.path, place.bit);
-      this.#isFlipped = this.isDoubtful = true;
+      this.#isFlipped = this.mayBeDamaged = true;
     }
     this.start();
   }
 
   /** Repairs the disk: it has room, and the speed of the plan. */
-  mend(): void {
+  repair(): void {
     this.disk.capacityBytes = Number.POSITIVE_INFINITY;
     this.disk.failNext = undefined;
-    this.#quicken();
+    this.#resetDiskSpeed();
   }
 
-  #quicken(): void {
+  #resetDiskSpeed(): void {
     const { diskMs } = this.#modules.plan;
     Object.assign(this.disk.delayMs, { write: diskMs / 2, sync: diskMs });
   }
 
   receive(message: Message): void {
-    if (this.isRunning) this.#life?.run(() => this.#member?.step(message));
+    if (this.isRunning) this.#process?.run(() => this.#member?.step(message));
   }
 
   async receiveSnapshot(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -234,17 +234,17 @@ export class SimMember implements End {
   }
 
   unreachable(to: number): void {
-    this.#life?.run(() => this.#member?.unreachable(to));
+    this.#process?.run(() => this.#member?.unreachable(to));
   }
 
   connectionBroken(to: number): void {
-    this.#life?.run(() => this.#member?.connectionBroken(to));
+    this.#process?.run(() => this.#member?.connectionBroken(to));
   }
 
   /** Runs all checks for this member. */
-  #look(): void {
+  #runChecks(): void {
     const core = this.member?.core;
-    if (core) this.#modules.checks.look(this.id, this.#lives, core);
+    if (core) this.#modules.checks.check(this.id, this.#incarnations, core);
   }
 
   #send(message: Message): void {
@@ -267,11 +267,11 @@ export class SimMember implements End {
 
   /** up → down by itself. Its supervisor closes the rest and starts it again, whether the disk works or not. */
   #ended(): void {
-    const [life, member] = [this.#life, this.#member];
+    const [simProcess, member] = [this.#process, this.#member];
     this.#hasFailed = true;
-    life?.end();
+    simProcess?.end();
     const again = (): void => {
-      if (life !== this.#life || !this.#hasFailed) return;
+      if (simProcess !== this.#process || !this.#hasFailed) return;
       this.crash("kill");
       this.start();
     };

@@ -8,10 +8,10 @@ import type { ProbeOutcome } from "../../raft/index.js";
 import { type Mix, Mixer } from "../mix.js";
 import type { SeededRandom } from "../random.js";
 
-export const calm: Mix = { loss: 0, repeat: 0, delayMsMax: 1, isUnordered: false, lies: 0 };
+export const faultFreeMix: Mix = { loss: 0, repeat: 0, delayMsMax: 1, isUnordered: false, lies: 0 };
 
 /** The receiver of messages. */
-export interface End {
+export interface Endpoint {
   readonly isRunning: boolean;
   /** A message from this member to another one was lost. */
   unreachable(member: number): void;
@@ -35,7 +35,7 @@ export class RaftNetwork {
   readonly #clock: Clock;
   readonly #random: SeededRandom;
   readonly #mixer: Mixer;
-  readonly #ends = new Map<number, End>();
+  readonly #endpoints = new Map<number, Endpoint>();
   /** The number of cuts for each link. */
   readonly #cuts = new Map<string, number>();
 
@@ -43,15 +43,15 @@ export class RaftNetwork {
     this.#options = options;
     this.#clock = modules.clock;
     this.#random = modules.random;
-    this.#mixer = new Mixer(calm, modules.random);
+    this.#mixer = new Mixer(faultFreeMix, modules.random);
   }
 
   set mix(mix: Mix) {
     this.#mixer.mix = mix;
   }
 
-  join(id: number, end: End): void {
-    this.#ends.set(id, end);
+  join(id: number, end: Endpoint): void {
+    this.#endpoints.set(id, end);
   }
 
   /** Cuts a link in one direction, until the returned function is called or everything is healed. */
@@ -72,12 +72,12 @@ export class RaftNetwork {
   send(sent: Message): void {
     const planted = this.#options.plant(sent);
     if (!planted) return;
-    this.#mixer.send(this.#copied(planted), (message) => this.#carry(message));
+    this.#mixer.send(this.#copyMessage(planted), (message) => this.#deliver(message));
   }
 
   /** Delivers some old messages again. */
   replay(count: number): void {
-    this.#mixer.replay(count, (message) => this.#carry(this.#copied(message)));
+    this.#mixer.replay(count, (message) => this.#deliver(this.#copyMessage(message)));
   }
 
   async sendSnapshot(message: Message, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
@@ -86,9 +86,9 @@ export class RaftNetwork {
     const arriving = this.#mixer.snapshot(all);
     const delayMs = this.#mixer.heldUpMs() * (this.#random.pick(snapshotDelays) ?? 1);
     await new Promise<void>((resolve) => void this.#clock.after(delayMs, resolve));
-    const end = this.#ends.get(message.to);
+    const end = this.#endpoints.get(message.to);
     if (signal.aborted || !end?.isRunning || !this.#isOpen(message.from, message.to)) throw new Error("not reached");
-    await end.receiveSnapshot(this.#copied(message), arriving());
+    await end.receiveSnapshot(this.#copyMessage(message), arriving());
     this.snapshots += 1;
   }
 
@@ -97,29 +97,29 @@ export class RaftNetwork {
     const lie = this.#mixer.lie();
     if (lie !== undefined) return lie;
     if (!this.#isOpen(from, to) || !this.#isOpen(to, from)) return "unknown";
-    return this.#ends.get(to)?.isRunning ? "alive" : "gone";
+    return this.#endpoints.get(to)?.isRunning ? "alive" : "gone";
   }
 
-  #carry(message: Message): void {
+  #deliver(message: Message): void {
     const link = linkOf(message.from, message.to);
-    if (this.#cuts.has(link)) return this.#lost(message);
+    if (this.#cuts.has(link)) return this.#reportLoss(message);
     this.#clock.after(this.#mixer.delayMs(link, this.#clock.monotonic(), 0), () => {
-      const end = this.#ends.get(message.to);
-      if (this.#cuts.has(link) || !end?.isRunning) return this.#lost(message);
+      const end = this.#endpoints.get(message.to);
+      if (this.#cuts.has(link) || !end?.isRunning) return this.#reportLoss(message);
       this.messages += 1;
       end.receive(message);
     });
   }
 
-  #lost({ from, to }: Message): void {
-    if (this.#mixer.isNoticed()) this.#ends.get(from)?.unreachable(to);
+  #reportLoss({ from, to }: Message): void {
+    if (this.#mixer.isNoticed()) this.#endpoints.get(from)?.unreachable(to);
   }
 
   /**
    * The receiver never shares bytes with the sender (raft-bugs 29). Without encoding, all members must leave messages
    * unchanged.
    */
-  #copied(message: Message): Message {
+  #copyMessage(message: Message): Message {
     return this.#options.isEncoded ? Message.decode(Message.encode(message).finish()) : message;
   }
 

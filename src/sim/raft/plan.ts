@@ -65,7 +65,7 @@ export interface Plan {
   readonly laggingEntriesMax: number;
   readonly clientEveryMs: number;
   /** Whether the operator asks for changes of the membership while another is under way, in any order. */
-  readonly isImpatient: boolean;
+  readonly overlapsChanges: boolean;
   readonly survivals: readonly Survival[];
   /** Whether all members but one are lost at the end, and the last one begins a new cluster. */
   readonly isForced: boolean;
@@ -99,7 +99,7 @@ export function drawPlan(seed: number): Plan {
     trailingEntries: oneOf(2, 8),
     laggingEntriesMax: oneOf(4, 30),
     clientEveryMs: oneOf(8, 20, 40),
-    isImpatient: random.chance(0.3),
+    overlapsChanges: random.chance(0.3),
     survivals: oneOf<readonly Survival[]>(["nothing"], ["torn"], ["nothing", "everything", "torn", "torn"]),
     isForced: random.chance(forcedShare),
     faults: drawFaults(random, safetyMs),

@@ -95,7 +95,7 @@ class Run {
       await this.#safety();
       if (!this.#failure) await this.#liveness();
       if (!this.#failure && this.#plan.isForced) await this.#force();
-      if (!this.#failure) this.#judge();
+      if (!this.#failure) this.#checkHistory();
     } catch (error) {
       this.#failure ??= error as Error;
     }
@@ -118,7 +118,7 @@ class Run {
   async #liveness(): Promise<void> {
     this.#faults.heal();
     const sinceMs = this.#clock.monotonic();
-    await this.#works("after healing");
+    await this.#expectLiveness("after healing");
     this.#healedMs = Math.round(this.#clock.monotonic() - sinceMs);
   }
 
@@ -128,10 +128,10 @@ class Run {
     const members = [...this.#cluster.members.values()].filter(({ id }) => wanted.includes(id));
     const survivor = new SeededRandom(this.#plan.seed).fork("survivor").pick(members);
     if (survivor) this.#cluster.force(survivor);
-    await this.#works("as a new cluster");
+    await this.#expectLiveness("as a new cluster");
   }
 
-  async #works(when: string): Promise<void> {
+  async #expectLiveness(when: string): Promise<void> {
     const before = this.#checks.acknowledgedCount;
     this.#every(10 * tickMs, () => {
       if (this.#checks.acknowledgedCount === before) this.#clients.write();
@@ -140,7 +140,7 @@ class Run {
     if (!isBack && !this.#failure) throw new CheckFailed("liveness", `no work ${when}; ${this.#describe()}`);
   }
 
-  #judge(): void {
+  #checkHistory(): void {
     for (const { id, machine } of this.#cluster.members.values()) this.#checks.complete(id, machine?.writes ?? []);
     const found = checkLinearizable(this.#clients.history, registers, { configurationsMax });
     if (found.ok === undefined) this.#undecided = 1;

@@ -8,11 +8,11 @@ import type { Plan } from "./plan.js";
 const runsMax = 300;
 
 /** The part of a failure that stays the same in smaller plans. */
-function wayOf(failure: Error): string {
+function failureSignature(failure: Error): string {
   return failure instanceof CheckFailed ? failure.property : (failure.message.split(/[:{(]/)[0] ?? "");
 }
 
-const calmer: readonly ((plan: Plan) => Partial<Plan>)[] = [
+const simplifications: readonly ((plan: Plan) => Partial<Plan>)[] = [
   ({ faults, safetyMs }) => ({ safetyMs: Math.min(safetyMs, (faults.at(-1)?.atMs ?? 0) + 100) }),
   ({ network }) => ({ network: { ...network, loss: 0 } }),
   ({ network }) => ({ network: { ...network, repeat: 0 } }),
@@ -21,7 +21,7 @@ const calmer: readonly ((plan: Plan) => Partial<Plan>)[] = [
   ({ network }) => ({ network: { ...network, delayMsMax: 0.5 } }),
   () => ({ isForced: false }),
   () => ({ isEncoded: false }),
-  () => ({ isImpatient: false }),
+  () => ({ overlapsChanges: false }),
   () => ({ appendBytes: 200 }),
   () => ({ diskMs: 0 }),
   ({ survivals }) => ({ survivals: survivals.length > 1 ? ["nothing"] : survivals }),
@@ -34,4 +34,10 @@ function without(plan: Plan, at: number, size: number): Plan {
   return { ...plan, faults: plan.faults.toSpliced(at, size) };
 }
 
-export const shrink = shrinker({ runsMax, wayOf, stepsIn: ({ faults }) => faults.length, without, calmer });
+export const shrink = shrinker({
+  runsMax,
+  failureSignature,
+  stepsIn: ({ faults }) => faults.length,
+  without,
+  simplifications,
+});

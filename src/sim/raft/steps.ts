@@ -7,10 +7,10 @@ import type { VirtualClock } from "../time.js";
  * If no disk is used during this many microtasks, all promises count as settled. A longer chain continues with the next
  * step.
  */
-const hops = 6;
+const idleMicrotasks = 6;
 /** With more turns than this without time passing, it is an endless loop. */
 const turnsMax = 10_000;
-const rest = Promise.resolve();
+const resolved = Promise.resolve();
 
 export class Steps {
   /** The number of disk operations of all members. */
@@ -52,8 +52,8 @@ export class Steps {
 
   async #promises(): Promise<void> {
     let seen = this.diskWork.count;
-    for (let hop = 0; hop < hops; hop++) {
-      await rest;
+    for (let hop = 0; hop < idleMicrotasks; hop++) {
+      await resolved;
       if (this.diskWork.count === seen) continue;
       seen = this.diskWork.count;
       hop = 0;

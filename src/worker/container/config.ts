@@ -26,12 +26,12 @@ export function containerConfig(task: TaskAssignment, node: NodeFacts, joining: 
   const spec = expandContainer(asked, templateFacts(task, node));
   const ports = task.endpoint?.ports ?? [];
   const networks = { ...endpoints(joining.places), ...nodeLocalEndpoints(task) };
-  const grace = graceSecondsOf(task);
+  const grace = stopGraceSeconds(task);
   return {
     Image: spec.image,
     Labels: containerLabels(task, node),
-    ...commandOf(spec),
-    ...optional("Env", [...spec.env, ...genericEnv(task.assignedGeneric)]),
+    ...entrypointAndArgs(spec),
+    ...unlessEmpty("Env", [...spec.env, ...genericEnv(task.assignedGeneric)]),
     ...(spec.hostname !== "" && { Hostname: spec.hostname }),
     ...(spec.user !== "" && { User: spec.user }),
     ...(spec.dir !== "" && { WorkingDir: spec.dir }),
@@ -39,8 +39,8 @@ export function containerConfig(task: TaskAssignment, node: NodeFacts, joining: 
     ...(spec.openStdin && { OpenStdin: true }),
     ...(spec.stopSignal !== "" && { StopSignal: spec.stopSignal }),
     ...(grace !== undefined && { StopTimeout: grace }),
-    ...(spec.healthcheck && { Healthcheck: healthcheckOf(spec.healthcheck) }),
-    ...optional("ExposedPorts", exposedPorts(ports)),
+    ...(spec.healthcheck && { Healthcheck: healthcheckConfig(spec.healthcheck) }),
+    ...unlessEmpty("ExposedPorts", exposedPorts(ports)),
     HostConfig: hostConfig(task, spec, joining),
     ...(Object.keys(networks).length > 0 && { NetworkingConfig: { EndpointsConfig: networks } }),
   };
@@ -49,22 +49,22 @@ export function containerConfig(task: TaskAssignment, node: NodeFacts, joining: 
 /**
  * The seconds that a task's container has to stop; undefined = the engine's default. Fractions count as a whole second.
  */
-export function graceSecondsOf(task: TaskAssignment): number | undefined {
+export function stopGraceSeconds(task: TaskAssignment): number | undefined {
   const grace = task.spec?.container?.stopGracePeriod;
   return grace && grace.seconds + Math.ceil(grace.nanos / 1e9);
 }
 
 /** Swarm's command replaces the image's entrypoint, its args replace the image's command. */
-function commandOf(spec: ContainerSpec): Pick<CreateContainer, "Entrypoint" | "Cmd"> {
-  return { ...optional("Entrypoint", spec.command), ...optional("Cmd", spec.args) };
+function entrypointAndArgs(spec: ContainerSpec): Pick<CreateContainer, "Entrypoint" | "Cmd"> {
+  return { ...unlessEmpty("Entrypoint", spec.command), ...unlessEmpty("Cmd", spec.args) };
 }
 
-function healthcheckOf(health: HealthConfig): NonNullable<CreateContainer["Healthcheck"]> {
+function healthcheckConfig(health: HealthConfig): NonNullable<CreateContainer["Healthcheck"]> {
   if (crashesEngine(health.test)) {
     throw new SwarmError("InvalidArgument", 'the healthcheck has no command after "CMD": the engine would crash');
   }
   return {
-    ...optional("Test", health.test),
+    ...unlessEmpty("Test", health.test),
     ...nanos("Interval", health.interval),
     ...nanos("Timeout", health.timeout),
     ...nanos("StartPeriod", health.startPeriod),
@@ -103,24 +103,24 @@ function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, ...offe
     ({ Type: "bind", Source: offer.resolvConf, Target: resolvConfTarget, ReadOnly: spec.readOnly } as const);
   return {
     ...(network !== undefined && { NetworkMode: network }),
-    ...optional("PortBindings", portBindings(task.endpoint?.ports ?? [])),
-    ...optional("Mounts", [...mounts.Mounts, ...(resolvConf ? [resolvConf] : [])]),
-    ...optional("Tmpfs", mounts.Tmpfs),
+    ...unlessEmpty("PortBindings", portBindings(task.endpoint?.ports ?? [])),
+    ...unlessEmpty("Mounts", [...mounts.Mounts, ...(resolvConf ? [resolvConf] : [])]),
+    ...unlessEmpty("Tmpfs", mounts.Tmpfs),
     ...(spec.init !== undefined && { Init: spec.init }),
     ...(spec.readOnly && { ReadonlyRootfs: true }),
-    ...optional("GroupAdd", spec.groups),
-    ...optional("ExtraHosts", spec.hosts.flatMap(extraHosts)),
-    ...optional("Dns", dns.nameservers),
-    ...optional("DnsSearch", dns.search),
-    ...optional("DnsOptions", dns.options),
-    ...optional("CapAdd", spec.capabilityAdd),
-    ...optional("CapDrop", spec.capabilityDrop),
-    ...optional("Sysctls", spec.sysctls),
-    ...optional(
+    ...unlessEmpty("GroupAdd", spec.groups),
+    ...unlessEmpty("ExtraHosts", spec.hosts.flatMap(extraHosts)),
+    ...unlessEmpty("Dns", dns.nameservers),
+    ...unlessEmpty("DnsSearch", dns.search),
+    ...unlessEmpty("DnsOptions", dns.options),
+    ...unlessEmpty("CapAdd", spec.capabilityAdd),
+    ...unlessEmpty("CapDrop", spec.capabilityDrop),
+    ...unlessEmpty("Sysctls", spec.sysctls),
+    ...unlessEmpty(
       "Ulimits",
       spec.ulimits.map(({ name, soft, hard }) => ({ Name: name, Soft: soft, Hard: hard })),
     ),
-    ...optional("SecurityOpt", [...securityOptions(spec.privileges), ...ownSecurityOptions(spec.hostAccess)]),
+    ...unlessEmpty("SecurityOpt", [...securityOptions(spec.privileges), ...ownSecurityOptions(spec.hostAccess)]),
     ...hostAccessConfig(spec.hostAccess),
     ...(spec.oomScoreAdj !== undefined && { OomScoreAdj: spec.oomScoreAdj }),
     ...(spec.shmSize && { ShmSize: spec.shmSize }),
@@ -141,7 +141,7 @@ function logConfig(driver: LogDriver): NonNullable<HostConfig["LogConfig"]> {
 }
 
 /** The field, unless it is empty: an empty list would override the image's or the engine's value. */
-function optional<K extends string, V extends object>(key: K, value: V): { [P in K]?: V } {
+function unlessEmpty<K extends string, V extends object>(key: K, value: V): { [P in K]?: V } {
   const size = Array.isArray(value) ? value.length : Object.keys(value).length;
   return (size > 0 ? { [key]: value } : {}) as { [P in K]?: V };
 }

@@ -36,13 +36,13 @@ const typeNames = {
   [MountType.CLUSTER]: "volume",
 } as const;
 
-function nameOf(mount: Mount): EngineMount["Type"] {
+function mountTypeName(mount: Mount): EngineMount["Type"] {
   return typeNames[mount.type];
 }
 
 function engineMount(mount: Mount): EngineMount {
   return {
-    Type: nameOf(mount),
+    Type: mountTypeName(mount),
     ...(mount.source !== "" && { Source: mount.source }),
     Target: mount.target,
     ...(mount.readOnly && { ReadOnly: true }),

@@ -37,12 +37,12 @@ export function hasTaskName({ name, labels }: { readonly name: string; readonly 
 }
 
 /** The node that made a container. */
-export function nodeOf(labels: Labels): Pick<NodeFacts, "nodeId" | "clusterId"> {
+export function nodeFromLabels(labels: Labels): Pick<NodeFacts, "nodeId" | "clusterId"> {
   return { nodeId: labels[nodeLabel] ?? "", clusterId: labels[clusterLabel] ?? "" };
 }
 
 /** The task of a container. The slot is 0 in a global service. */
-export function ownerOf(
+export function taskFromLabels(
   labels: Labels,
 ): Pick<TaskAssignment, "serviceId" | "serviceName" | "slot"> & { taskId: string } {
   const slot = labels[nameLabel]?.split(".").at(-2) ?? "";

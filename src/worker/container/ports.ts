@@ -33,7 +33,7 @@ export function hasOverlayHostPorts({ addresses, endpoint }: TaskAssignment): bo
 export function portStatus(published: readonly PublishedPort[]): readonly PortConfig[] {
   return published.map(({ protocol, targetPort, publishedPort, hostIp }) => ({
     name: "",
-    protocol: protocolOf[protocol],
+    protocol: parseProtocol[protocol],
     targetPort,
     publishedPort,
     publishMode: PublishMode.HOST,
@@ -47,7 +47,7 @@ const protocolNames = {
   [PortProtocol.SCTP]: "sctp",
 } as const;
 
-const protocolOf = { tcp: PortProtocol.TCP, udp: PortProtocol.UDP, sctp: PortProtocol.SCTP } as const;
+const parseProtocol = { tcp: PortProtocol.TCP, udp: PortProtocol.UDP, sctp: PortProtocol.SCTP } as const;
 
 function portKey(port: PortConfig): string {
   return `${port.targetPort}/${protocolNames[port.protocol]}`;

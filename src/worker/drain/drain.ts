@@ -6,9 +6,9 @@ import { EndpointMode } from "../../gen/skep/v1/specs.js";
 import { drainingMark, drainMsOf } from "../../model/index.js";
 
 /** Time between two counts. It grows, because each count makes the kernel go through all sockets of the host. */
-const poll = { firstMs: 25, maxMs: 250 };
+const pollBackoff = { firstMs: 25, maxMs: 250 };
 /** Clients of a service without a virtual address may cache a task's address for 1 s, and connect a little later. */
-const cachedMs = 1_500;
+const dnsCacheMs = 1_500;
 /** A shorter wait is not reported, which saves the managers a write. */
 const reportAfterMs = 200;
 
@@ -27,7 +27,7 @@ export async function drain(task: TaskAssignment, modules: DrainModules, signal:
   const { clock, count, report } = modules;
   const beganMs = clock.monotonic();
   const limitMs = drainMsOf(task.spec?.container);
-  if (task.endpoint?.mode === EndpointMode.DNSRR) await sleep(clock, Math.min(cachedMs, limitMs), signal);
+  if (task.endpoint?.mode === EndpointMode.DNSRR) await sleep(clock, Math.min(dnsCacheMs, limitMs), signal);
   let isReported = false;
   for (let polls = 1; ; polls++) {
     const open = await count();
@@ -37,6 +37,6 @@ export async function drain(task: TaskAssignment, modules: DrainModules, signal:
       report(`${open} ${open === 1 ? "connection is" : "connections are"}${drainingMark}`);
       isReported = true;
     }
-    await sleep(clock, Math.ceil(Math.min(exponentialMs(poll, polls), limitMs - passedMs)), signal);
+    await sleep(clock, Math.ceil(Math.min(exponentialMs(pollBackoff, polls), limitMs - passedMs)), signal);
   }
 }

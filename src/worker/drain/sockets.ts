@@ -1,9 +1,9 @@
 // Reads the kernel's list of TCP sockets, as /proc/PID/net/tcp and tcp6 show it. Pure.
 
 const socketLine = /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) ([0-9A-F]+):[0-9A-F]{4} ([0-9A-F]{2}) /gm;
-const listen = "0A";
+const listenState = "0A";
 /** FIN_WAIT2, TIME_WAIT and CLOSE: the client has received everything. */
-const finished: ReadonlySet<string> = new Set(["05", "06", "07"]);
+const closedStates: ReadonlySet<string> = new Set(["05", "06", "07"]);
 
 /**
  * The open connections to ports on which the container listens. Its own connections do not count: those to a database,
@@ -13,8 +13,8 @@ export function clientConnections(list: string): number {
   const listening = new Set<string>();
   const open: string[] = [];
   for (const [, local, port = "", remote, state = ""] of list.matchAll(socketLine)) {
-    if (state === listen) listening.add(port);
-    else if (!finished.has(state) && local !== remote) open.push(port);
+    if (state === listenState) listening.add(port);
+    else if (!closedStates.has(state) && local !== remote) open.push(port);
   }
   return open.filter((port) => listening.has(port)).length;
 }

@@ -22,7 +22,7 @@ interface Compactable {
 export class LevelState implements LocalState {
   readonly #db: Level<string, Uint8Array>;
   /** A write failed. LevelDB would not find later entries of the same log at the next start. */
-  #isTorn = false;
+  #needsReopen = false;
   #isClosed = false;
 
   private constructor(db: Level<string, Uint8Array>) {
@@ -62,12 +62,12 @@ export class LevelState implements LocalState {
     // The leader sends such a task again, with its login. A pull waits for a leader in any case.
     const incomplete = new Set(tasks.filter((task) => withoutLogin.has(task.assignment.id) && mayPull(task)));
     // A full disk must not stop the node. The next start tries again.
-    await this.#tidy(assignments, [...incomplete]).catch(() => undefined);
+    await this.#purgeLogins(assignments, [...incomplete]).catch(() => undefined);
     return { bootId: boot && decodeText(boot), tasks: tasks.filter((task) => !incomplete.has(task)), networks };
   }
 
   /** Removes the logins that an older release stored, also from replaced and deleted entries in LevelDB's files. */
-  async #tidy(assignments: readonly TaskAssignment[], incomplete: readonly LocalTask[]): Promise<void> {
+  async #purgeLogins(assignments: readonly TaskAssignment[], incomplete: readonly LocalTask[]): Promise<void> {
     await this.write([
       ...assignments.filter(hasLogin).map((assignment) => ({ kind: "assignment", assignment }) as const),
       ...incomplete.map(({ assignment }) => ({ kind: "forget", taskId: assignment.id }) as const),
@@ -83,21 +83,21 @@ export class LevelState implements LocalState {
    * the leader know what was lost.
    */
   async write(changes: readonly LocalChange[]): Promise<void> {
-    if (this.#isTorn) await this.#openAgain();
+    if (this.#needsReopen) await this.#reopen();
     try {
-      await this.#db.batch(changes.flatMap(operationsOf));
+      await this.#db.batch(changes.flatMap(toOperations));
     } catch (error) {
-      this.#isTorn = true;
+      this.#needsReopen = true;
       throw error;
     }
   }
 
   /** Opening LevelDB again begins a new log. */
-  async #openAgain(): Promise<void> {
+  async #reopen(): Promise<void> {
     if (this.#isClosed) throw new Error("the node's local store is closed");
     await this.#db.close();
     await this.#db.open();
-    this.#isTorn = false;
+    this.#needsReopen = false;
   }
 
   close(): Promise<void> {
@@ -119,7 +119,7 @@ async function checkFormat(db: Level<string, Uint8Array>, folder: string): Promi
   if (found === 0) await db.put("format", encodeText(String(localFormat)));
 }
 
-function operationsOf(change: LocalChange): Operation[] {
+function toOperations(change: LocalChange): Operation[] {
   switch (change.kind) {
     case "assignment":
       return assignmentOperations(change.assignment);

@@ -20,10 +20,10 @@ import { execute } from "../network/host/programs.js";
 import type { PayloadFolder, TaskFile } from "../payloads/folder.js";
 
 /** In a container /run is usually on disk. */
-const usualPlaces = ["/run", "/dev/shm"];
+const defaultLocations = ["/run", "/dev/shm"];
 /** The numbers of tmpfs and ramfs in statfs(2). */
 const memoryTypes: ReadonlySet<number> = new Set([0x01021994, 0x858458f6]);
-const unfinished = ".part";
+const partialSuffix = ".part";
 
 export interface TmpfsFolderOptions {
   /** Tells apart the daemons of one host. */
@@ -43,19 +43,19 @@ export class TmpfsFolder implements PayloadFolder {
   /** A node without a usable folder still runs other tasks. `write` names the reason. */
   async tasks(): Promise<readonly string[]> {
     const root = await this.#root()
-      .then(checkedPrivate)
+      .then(requirePrivate)
       .catch(() => undefined);
     if (root === undefined) return [];
     const names = await readdir(root);
-    for (const name of names) if (name.endsWith(unfinished)) await removeFolder(join(root, name));
-    return names.filter((name) => !name.endsWith(unfinished));
+    for (const name of names) if (name.endsWith(partialSuffix)) await removeFolder(join(root, name));
+    return names.filter((name) => !name.endsWith(partialSuffix));
   }
 
   async write(taskId: string, files: readonly TaskFile[]): Promise<readonly string[]> {
     try {
       const root = await this.#root();
       await mkdir(root, { recursive: true, mode: 0o700 });
-      const folder = join(await checkedPrivate(root), taskId);
+      const folder = join(await requirePrivate(root), taskId);
       await writeFolder(folder, files);
       const script = files.findIndex(({ mode }) => (mode & 0o111) !== 0);
       if (script >= 0) await (this.#executable ??= allowExecution(root, join(folder, String(script))));
@@ -73,7 +73,7 @@ export class TmpfsFolder implements PayloadFolder {
 
   async #root(): Promise<string> {
     const { name, place } = this.#options;
-    const places = place === undefined ? usualPlaces : [place];
+    const places = place === undefined ? defaultLocations : [place];
     for (const each of places) if (await isWritableMemory(each)) return join(each, `${payloadFolderPrefix}${name}`);
     throw new Error(`no writable tmpfs at ${places.join(" or ")}: name one with 'skep daemon --secrets-dir'`);
   }
@@ -89,7 +89,7 @@ export async function isWritableMemory(path: string): Promise<boolean> {
 }
 
 /** Every user can make a folder or a link in /dev/shm. */
-async function checkedPrivate(root: string): Promise<string> {
+async function requirePrivate(root: string): Promise<string> {
   const found = await lstat(root);
   if (found.isDirectory() && found.uid === process.geteuid?.() && (found.mode & 0o077) === 0) return root;
   throw new Error(`${root} is open to other users: remove it`);
@@ -109,7 +109,7 @@ async function allowExecution(root: string, script: string): Promise<void> {
 }
 
 async function writeFolder(folder: string, files: readonly TaskFile[]): Promise<void> {
-  const beside = folder + unfinished;
+  const beside = folder + partialSuffix;
   try {
     await mkdir(beside, { mode: 0o700 });
     for (const [at, { data, uid, gid, mode }] of files.entries()) {

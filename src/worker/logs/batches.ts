@@ -9,16 +9,16 @@ const batchBytesMax = 32 * 1024;
 /** The speed at which an agent reads for one subscription. It is Docker's own bound. */
 const bytesPerSecondMax = 10 * 1024 * 1024;
 /** Waits that are shorter than this are added up before the reader pauses. */
-const pauseLeastMs = 50;
+const pauseMinMs = 50;
 /** Time between two signs of life. The leader gives up a node after five without one. */
-const signOfLifeMs = 1_000;
+const keepaliveMs = 1_000;
 /** If the engine sends nothing for this long, no more lines are expected. */
-const engineSilentMs = 10_000;
+const engineIdleTimeoutMs = 10_000;
 /** Memory that a line takes besides its bytes: ids, time, the object. */
 const lineOverheadBytes = 128;
 
 /** A line, or the reason why there is none. */
-export interface Item {
+export interface LogItem {
   readonly timestamp: string;
   readonly line?: LogLine;
   readonly failure?: LogFailure;
@@ -27,26 +27,26 @@ export interface Item {
 export interface BatchesOptions {
   readonly subscriptionId: string;
   /** Whether the subscription follows, so that silence of the engine means nothing. */
-  readonly isPatient: boolean;
+  readonly isFollowing: boolean;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
 
-export function bytesOf({ line }: Item): number {
+export function itemBytes({ line }: LogItem): number {
   return lineOverheadBytes + (line === undefined ? 0 : line.data.length + line.details.length);
 }
 
-export async function* batchesOf(
-  items: AsyncGenerator<readonly Item[], void, void>,
-  { subscriptionId, isPatient, clock, signal }: BatchesOptions,
+export async function* toBatches(
+  items: AsyncGenerator<readonly LogItem[], void, void>,
+  { subscriptionId, isFollowing, clock, signal }: BatchesOptions,
 ): AsyncGenerator<LogBatch, void, void> {
-  const pace = new Pace(clock);
+  const limiter = new RateLimiter(clock);
   try {
     yield { subscriptionId, lines: [], failures: [] };
-    for await (const some of isPatient ? items : withSigns(items, clock)) {
-      for (const batch of packed(some)) {
+    for await (const some of isFollowing ? items : withKeepalives(items, clock)) {
+      for (const batch of packBatches(some)) {
         yield batch;
-        await pace.spend(batch, signal);
+        await limiter.spend(batch, signal);
       }
     }
   } finally {
@@ -56,17 +56,17 @@ export async function* batchesOf(
 }
 
 /** Adds an empty item from time to time while no line comes. If the engine stays silent, the last item says so. */
-async function* withSigns(
-  items: AsyncIterator<readonly Item[], void, void>,
+async function* withKeepalives(
+  items: AsyncIterator<readonly LogItem[], void, void>,
   clock: Clock,
-): AsyncGenerator<readonly Item[], void, void> {
+): AsyncGenerator<readonly LogItem[], void, void> {
   let silentMs = 0;
   let next = items.next();
   for (;;) {
-    const step = await atMost(clock, signOfLifeMs, next);
+    const step = await atMost(clock, keepaliveMs, next);
     if (step === undefined) {
-      silentMs += signOfLifeMs;
-      if (silentMs >= engineSilentMs) return yield [{ timestamp: "", failure: silent }];
+      silentMs += keepaliveMs;
+      if (silentMs >= engineIdleTimeoutMs) return yield [{ timestamp: "", failure: idleTimeoutFailure }];
       yield [];
       continue;
     }
@@ -77,15 +77,18 @@ async function* withSigns(
   }
 }
 
-const silent: LogFailure = { taskId: "", message: `the engine sent no log lines for ${engineSilentMs / 1000} s` };
+const idleTimeoutFailure: LogFailure = {
+  taskId: "",
+  message: `the engine sent no log lines for ${engineIdleTimeoutMs / 1000} s`,
+};
 
 /** Yields at least one message. */
-function* packed(items: readonly Item[]): Generator<LogBatch, void, void> {
+function* packBatches(items: readonly LogItem[]): Generator<LogBatch, void, void> {
   let lines: LogLine[] = [];
   let failures: LogFailure[] = [];
   let bytes = 0;
   for (const item of items) {
-    const size = bytesOf(item);
+    const size = itemBytes(item);
     if (bytes > 0 && bytes + size > batchBytesMax) {
       yield { subscriptionId: "", lines, failures };
       [lines, failures, bytes] = [[], [], 0];
@@ -98,7 +101,7 @@ function* packed(items: readonly Item[]): Generator<LogBatch, void, void> {
 }
 
 /** Keeps the average speed below the bound. */
-class Pace {
+class RateLimiter {
   readonly #clock: Clock;
   #freeAtMs = 0;
 
@@ -109,8 +112,8 @@ class Pace {
   async spend({ lines }: LogBatch, signal: AbortSignal): Promise<void> {
     const nowMs = this.#clock.monotonic();
     let bytes = 0;
-    for (const line of lines) bytes += bytesOf({ timestamp: "", line });
+    for (const line of lines) bytes += itemBytes({ timestamp: "", line });
     this.#freeAtMs = Math.max(this.#freeAtMs, nowMs) + (bytes / bytesPerSecondMax) * 1000;
-    if (this.#freeAtMs - nowMs >= pauseLeastMs) await sleep(this.#clock, this.#freeAtMs - nowMs, signal);
+    if (this.#freeAtMs - nowMs >= pauseMinMs) await sleep(this.#clock, this.#freeAtMs - nowMs, signal);
   }
 }

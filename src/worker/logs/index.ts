@@ -6,6 +6,6 @@
  * - the engine is read only as fast as the leader takes the lines, so a slow client costs no memory here;
  * - without a session nothing is read, and each new session says again which logs are wanted.
  *
- * Start at readings.ts (which subscriptions to read). reading.ts reads one subscription, batches.ts packs its lines.
+ * Start at readers.ts (which subscriptions to read). reader.ts reads one subscription, batches.ts packs its lines.
  */
-export { LogReadings, type LogReadingsModules, type LogReadingsOptions, type Publish } from "./readings.js";
+export { LogReaders, type LogReadersModules, type LogReadersOptions, type Publish } from "./readers.js";

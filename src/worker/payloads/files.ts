@@ -16,7 +16,7 @@ import { templateFacts } from "../container/templates.js";
 import type { TaskFile } from "./folder.js";
 
 /** Payloads by id. */
-export type Given = ReadonlyMap<string, AssignedPayload>;
+export type PayloadsById = ReadonlyMap<string, AssignedPayload>;
 
 export interface TaskContent {
   readonly files: readonly TaskFile[];
@@ -25,7 +25,7 @@ export interface TaskContent {
 }
 
 /** @throws SwarmError when a payload was removed, or a template is wrong. The task is then rejected. */
-export function contentOf(task: TaskAssignment, node: NodeFacts, given: Given): TaskContent {
+export function renderTaskContent(task: TaskAssignment, node: NodeFacts, given: PayloadsById): TaskContent {
   const container = task.spec?.container;
   const uses = payloadUses(container);
   const facts = templateFacts(task, node);
@@ -35,7 +35,7 @@ export function contentOf(task: TaskAssignment, node: NodeFacts, given: Given): 
     dataAt: (kind, target) =>
       given.get(uses.find((use) => use.kind === kind && use.file?.name === target)?.id ?? "")?.data,
   };
-  const dataOf = (use: PayloadUse): Uint8Array => {
+  const payloadData = (use: PayloadUse): Uint8Array => {
     const payload = given.get(use.id);
     if (payload === undefined) throw new SwarmError("NotFound", `${use.kind} ${use.name} not found`);
     return payload.isTemplate ? expandPayload(use, payload.data, sources) : payload.data;
@@ -45,14 +45,14 @@ export function contentOf(task: TaskAssignment, node: NodeFacts, given: Given): 
     const { uid, gid, mode } = use.file;
     return {
       target: targetPath(use.kind, use.file),
-      data: dataOf(use),
+      data: payloadData(use),
       uid: Number(uid),
       gid: Number(gid),
       mode: mode & 0o777,
     };
   });
   const credential = uses.find(({ id }) => id === container?.privileges?.credentialSpec?.config);
-  return { files, credentialSpec: credential && new TextDecoder().decode(dataOf(credential)) };
+  return { files, credentialSpec: credential && new TextDecoder().decode(payloadData(credential)) };
 }
 
 /** `paths`: the place of each file on the host. A file replaces a mount with the same target. */

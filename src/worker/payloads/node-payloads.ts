@@ -2,14 +2,14 @@
 
 import type { AssignedPayload, PayloadDelivery, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { usesPayloads } from "../../model/index.js";
-import type { Given } from "./files.js";
+import type { PayloadsById } from "./files.js";
 import { type PayloadModules, removeFiles, TaskPayloads } from "./task-payloads.js";
 
 export class NodePayloads {
   readonly #modules: PayloadModules;
   #delivered = new Map<string, AssignedPayload>();
   /** Tasks whose files an earlier daemon wrote, and which this daemon does not know yet. */
-  #found = new Set<string>();
+  #inherited = new Set<string>();
 
   constructor(modules: PayloadModules) {
     this.#modules = modules;
@@ -17,17 +17,17 @@ export class NodePayloads {
 
   /** Finds the files of earlier daemons. Call it before the first task is made. */
   async recall(): Promise<void> {
-    this.#found = new Set(await this.#modules.folder.tasks());
+    this.#inherited = new Set(await this.#modules.folder.tasks());
   }
 
   /** Undefined: the task has no secret and no config. */
   of(task: TaskAssignment): TaskPayloads | undefined {
     if (!usesPayloads(task.spec?.container)) return undefined;
-    return new TaskPayloads({ task, hasFiles: this.#found.delete(task.id) }, this.#modules);
+    return new TaskPayloads({ task, hasFiles: this.#inherited.delete(task.id) }, this.#modules);
   }
 
   /** Returns the payloads for the tasks of the same message. */
-  receive(delivery: PayloadDelivery | undefined): Given {
+  receive(delivery: PayloadDelivery | undefined): PayloadsById {
     const delivered = this.#delivered;
     for (const payload of delivery?.payloads ?? []) delivered.set(payload.id, payload);
     if (delivery?.last) this.#delivered = new Map();
@@ -36,8 +36,8 @@ export class NodePayloads {
 
   /** Removes the files that belong to no task. Call it when the node knows all its tasks. Never rejects. */
   async removeStrays(): Promise<void> {
-    for (const taskId of this.#found) {
-      this.#found.delete(taskId);
+    for (const taskId of this.#inherited) {
+      this.#inherited.delete(taskId);
       await removeFiles(taskId, this.#modules);
     }
   }

@@ -6,7 +6,7 @@ import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { isTerminal, payloadUses } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
-import { contentOf, type Given, type TaskContent, withContent } from "./files.js";
+import { type PayloadsById, renderTaskContent, type TaskContent, withContent } from "./files.js";
 import type { PayloadFolder } from "./folder.js";
 
 export interface PayloadModules {
@@ -18,8 +18,8 @@ export interface PayloadModules {
 export class TaskPayloads {
   readonly #task: TaskAssignment;
   readonly #modules: PayloadModules;
-  readonly #arrival = new Wake();
-  #given: Given | undefined;
+  readonly #delivered = new Wake();
+  #payloads: PayloadsById | undefined;
   #hasFiles: boolean;
 
   constructor(options: { readonly task: TaskAssignment; readonly hasFiles: boolean }, modules: PayloadModules) {
@@ -30,15 +30,15 @@ export class TaskPayloads {
 
   /** Whether a leader must send the payloads before a task in this state can go on. */
   areMissing(state: TaskState): boolean {
-    if (isTerminal(state) || this.#given) return false;
+    if (isTerminal(state) || this.#payloads) return false;
     return state < TaskState.READY || !this.#hasFiles;
   }
 
   /** Picks the task's own payloads from the payloads that came with its assignment. */
-  take(delivered: Given): void {
+  take(delivered: PayloadsById): void {
     const own = payloadUses(this.#task.spec?.container).flatMap(({ id }) => delivered.get(id) ?? []);
-    this.#given = new Map(own.map((payload) => [payload.id, payload]));
-    this.#arrival.notify();
+    this.#payloads = new Map(own.map((payload) => [payload.id, payload]));
+    this.#delivered.notify();
   }
 
   /** Writes the files, and returns the container with them. */
@@ -50,12 +50,12 @@ export class TaskPayloads {
   /** Resolves when the files exist. After a reboot that needs a leader. */
   async beforeStart(signal: AbortSignal): Promise<void> {
     if (!this.#hasFiles) await this.#write(await this.#content(signal));
-    this.#given = undefined;
+    this.#payloads = undefined;
   }
 
   /** The task has ended. Never rejects. */
   async release(): Promise<void> {
-    this.#given = undefined;
+    this.#payloads = undefined;
     if (!this.#hasFiles) return;
     this.#hasFiles = false;
     await removeFiles(this.#task.id, this.#modules);
@@ -64,10 +64,10 @@ export class TaskPayloads {
   async #content(signal: AbortSignal): Promise<TaskContent> {
     const { log, node } = this.#modules;
     const { id, serviceName } = this.#task;
-    if (!this.#given)
+    if (!this.#payloads)
       log.warn("task is waiting for its secrets and configs from a manager", { service: serviceName, id });
-    while (!this.#given) await this.#arrival.wait(signal);
-    return contentOf(this.#task, node(), this.#given);
+    while (!this.#payloads) await this.#delivered.wait(signal);
+    return renderTaskContent(this.#task, node(), this.#payloads);
   }
 
   async #write({ files }: TaskContent): Promise<readonly string[]> {

@@ -20,7 +20,7 @@ export interface TransferJobsModules {
 }
 
 /** The session in which an order came. */
-export interface Orderer {
+export interface OrderSession {
   report(report: TransferReport): void;
   readonly pipe: OpenPipe | undefined;
 }
@@ -28,7 +28,7 @@ export interface Orderer {
 interface Job {
   readonly order: TransferOrder;
   readonly life: AbortController;
-  orderer: Orderer;
+  orderer: OrderSession;
   lease?: Timer;
   outcome?: TransferReport["outcome"];
 }
@@ -48,7 +48,7 @@ export class TransferJobs {
   readonly #running = new Map<Job, Promise<void>>();
   /** The ids of the moves with a step since the last sweep. */
   readonly #recent = new Set<string>();
-  #life: AbortSignal | undefined;
+  #signal: AbortSignal | undefined;
 
   constructor(modules: TransferJobsModules) {
     this.#modules = modules;
@@ -58,7 +58,7 @@ export class TransferJobs {
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
-    this.#life = signal;
+    this.#signal = signal;
     try {
       for (;;) {
         await sleep(clock, sweepMs, signal);
@@ -72,11 +72,11 @@ export class TransferJobs {
     }
   }
 
-  ordered(order: TransferOrder, orderer: Orderer): void {
+  ordered(order: TransferOrder, orderer: OrderSession): void {
     const { jobId } = order;
     if (order.step === TransferStep.CANCEL) return this.#end(jobId, "the leader ended the step");
-    if (this.#life === undefined) return;
-    const job = this.#jobs.get(jobId) ?? this.#start({ order, orderer, life: childController(this.#life) });
+    if (this.#signal === undefined) return;
+    const job = this.#jobs.get(jobId) ?? this.#start({ order, orderer, life: childController(this.#signal) });
     job.orderer = orderer;
     job.lease?.cancel();
     job.lease = this.#modules.clock.after(leaseMs, () => this.#end(jobId, "the leader fell silent"));
@@ -93,10 +93,10 @@ export class TransferJobs {
 
   /** A step ends the earlier steps on the same files and waits for them. Those steps are an earlier leader's. */
   #start(job: Job): Job {
-    const earlier = [...this.#running].filter(([{ order }]) => collide(order, job.order));
+    const earlier = [...this.#running].filter(([{ order }]) => jobsConflict(order, job.order));
     for (const [{ life }] of earlier) life.abort(new SwarmError("Aborted", "a newer order replaced the step"));
     const ended = Promise.all(earlier.map(([, end]) => end)).then(async () => {
-      job.outcome = await this.#outcomeOf(job);
+      job.outcome = await this.#runStep(job);
       job.life.abort(new SwarmError("Aborted", "the step is over"));
       this.#running.delete(job);
       job.orderer.report({ jobId: job.order.jobId, outcome: job.outcome });
@@ -106,7 +106,7 @@ export class TransferJobs {
     return job;
   }
 
-  async #outcomeOf({ order, orderer, life: { signal } }: Job): Promise<TransferReport["outcome"]> {
+  async #runStep({ order, orderer, life: { signal } }: Job): Promise<TransferReport["outcome"]> {
     try {
       if (!this.#steps) throw new SwarmError("Unimplemented", "its engine is remote, so it cannot reach volumes");
       signal.throwIfAborted();
@@ -153,7 +153,7 @@ export class TransferJobs {
 }
 
 /** For a snapshot, one node is both the source and the target. */
-function collide(a: TransferKey & { step: TransferStep }, b: TransferKey & { step: TransferStep }): boolean {
+function jobsConflict(a: TransferKey & { step: TransferStep }, b: TransferKey & { step: TransferStep }): boolean {
   if (a.volume !== b.volume || a.moveId !== b.moveId) return false;
   return sourceSteps.has(a.step) === sourceSteps.has(b.step) || [a.step, b.step].includes(TransferStep.DISCARD);
 }

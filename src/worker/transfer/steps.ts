@@ -5,7 +5,7 @@ import { type Clock, type Log, SwarmError } from "../../base/index.js";
 import type { Engine, EngineVolume } from "../../engine/index.js";
 import { TransferStep } from "../../gen/skep/v1/transfer.js";
 import { copyName, parseCopyName } from "../../model/index.js";
-import { userOf } from "../copies.js";
+import { toCopyUser } from "../copies.js";
 import type { Step, StepResult, TransferKey, VolumeFiles } from "./files.js";
 
 export interface TransferStepsModules {
@@ -44,7 +44,7 @@ export class TransferSteps {
       case TransferStep.SEND:
         return files.send(await this.#source(step), step);
       case TransferStep.DIGEST:
-        return this.#thenIdle(files.digest(await this.#source(step), step), step);
+        return this.#runThenCheckIdle(files.digest(await this.#source(step), step), step);
       case TransferStep.PACK:
         return this.#pack(step);
       case TransferStep.PREPARE:
@@ -81,11 +81,11 @@ export class TransferSteps {
     const volume = await this.#source(step);
     const facts = { labels: volume.labels, idMapping: idMappingOf(volume) };
     if (step.order.isSnapshot) return files.pack(await this.#staging(step), facts, step);
-    return this.#thenIdle(files.pack(volume, facts, step), step);
+    return this.#runThenCheckIdle(files.pack(volume, facts, step), step);
   }
 
   /** Also refuses if a container was started meanwhile. */
-  async #thenIdle(work: Promise<StepResult>, step: Step): Promise<StepResult> {
+  async #runThenCheckIdle(work: Promise<StepResult>, step: Step): Promise<StepResult> {
     const result = await work;
     await this.#source(step);
     return result;
@@ -210,7 +210,7 @@ function refuseUnmovable({ name, driver, options }: EngineVolume): void {
 }
 
 function refuseRunning({ name, containers }: EngineVolume): void {
-  const user = containers.find((each) => userOf(each).isRunning);
+  const user = containers.find((each) => toCopyUser(each).isRunning);
   if (user) throw new SwarmError("FailedPrecondition", `container ${user.name} runs on volume ${name}: stop it first`);
 }
 

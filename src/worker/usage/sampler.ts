@@ -13,14 +13,14 @@ const periodPerTaskMs = 200;
 /** The maximum number of calls at once. Engine 20.10 needs up to a second for a batch of any size. */
 const batchMax = 25;
 /** A rate needs two readings. So a new container is also read this long before its first round. */
-const firstSpanMs = 1_000;
+const firstSampleDelayMs = 1_000;
 
 export interface RunningTask {
   readonly assignment: TaskAssignment;
   readonly containerId: string;
 }
 
-export interface Reading extends RunningTask {
+export interface Sample extends RunningTask {
   /** Undefined: the engine gave no counters. */
   readonly stats: ContainerStats | undefined;
 }
@@ -38,7 +38,7 @@ export class UsageSampler {
   readonly #modules: UsageSamplerModules;
   readonly #failures: Counter;
   readonly #calls = new AbortFanOut();
-  #readings: readonly Reading[] = [];
+  #readings: readonly Sample[] = [];
 
   constructor(modules: UsageSamplerModules) {
     this.#modules = modules;
@@ -46,7 +46,7 @@ export class UsageSampler {
   }
 
   /** The readings of the last round. */
-  get readings(): readonly Reading[] {
+  get readings(): readonly Sample[] {
     return this.#readings;
   }
 
@@ -59,7 +59,7 @@ export class UsageSampler {
         const startMs = clock.monotonic();
         const tasks = running().slice(0, usageTasksMax);
         const periodMs = Math.max(usagePeriodMs, tasks.length * periodPerTaskMs);
-        await this.#round(tasks, periodMs, signal);
+        await this.#sampleAll(tasks, periodMs, signal);
         // A slow engine still gets half a period of rest.
         await sleep(clock, Math.max(periodMs / 2, startMs + periodMs - clock.monotonic()), signal);
       }
@@ -68,11 +68,11 @@ export class UsageSampler {
     }
   }
 
-  async #round(running: readonly RunningTask[], periodMs: number, signal: AbortSignal): Promise<void> {
+  async #sampleAll(running: readonly RunningTask[], periodMs: number, signal: AbortSignal): Promise<void> {
     const earlier = new Map(this.#readings.map(({ containerId, stats }) => [containerId, stats]));
     const added = running.filter(({ containerId }) => !earlier.has(containerId));
     for (const { containerId, stats } of await this.#readAll(added, signal)) earlier.set(containerId, stats);
-    if (added.length > 0) await sleep(this.#modules.clock, firstSpanMs, signal);
+    if (added.length > 0) await sleep(this.#modules.clock, firstSampleDelayMs, signal);
     this.#readings = await this.#readAll(running, signal);
     const tasks = this.#readings.flatMap(({ assignment, containerId, stats }) => {
       const before = earlier.get(containerId);
@@ -81,8 +81,8 @@ export class UsageSampler {
     if (tasks.length > 0) this.#modules.report({ tasks, periodMs });
   }
 
-  async #readAll(tasks: readonly RunningTask[], signal: AbortSignal): Promise<readonly Reading[]> {
-    const readings: Reading[] = [];
+  async #readAll(tasks: readonly RunningTask[], signal: AbortSignal): Promise<readonly Sample[]> {
+    const readings: Sample[] = [];
     for (let at = 0; at < tasks.length; at += batchMax) {
       readings.push(...(await Promise.all(tasks.slice(at, at + batchMax).map((task) => this.#read(task)))));
       signal.throwIfAborted();
@@ -90,10 +90,10 @@ export class UsageSampler {
     return readings;
   }
 
-  async #read(task: RunningTask): Promise<Reading> {
+  async #read(task: RunningTask): Promise<Sample> {
     const { engine, log } = this.#modules;
     try {
-      return { ...task, stats: await this.#calls.lend((signal) => engine.stats(task.containerId, signal)) };
+      return { ...task, stats: await this.#calls.withSignal((signal) => engine.stats(task.containerId, signal)) };
     } catch (error) {
       this.#failures.add();
       log.debug("reading a task's usage failed", { task: task.assignment.id, error: messageOf(error) });

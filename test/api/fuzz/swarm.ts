@@ -178,7 +178,7 @@ export class FuzzedSwarm {
     const answer = await this.#api.handle({ ...request, caller: { kind: "local" } });
     // While time passes, the loops write too.
     const hasWritten = store.version !== version && clock.monotonic() === atMs;
-    if ("passOn" in answer) return { status: 0, text: "", isJson: false, hasWritten };
+    if ("passToEngine" in answer) return { status: 0, text: "", isJson: false, hasWritten };
     const isStream = answer.body.kind === "stream";
     if (isStream) clock.after(10, () => client.abort(new Error("the client has gone")));
     const text = await textOf(answer.body);

@@ -2,10 +2,10 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { applyUpdate, emptyBoard, snapshotOf } from "../../../src/cli/board/board.js";
+import { applyUpdate, emptyBoard, toSnapshotUpdate } from "../../../src/cli/board/board.js";
 import { problemsOf } from "../../../src/cli/board/health.js";
-import { linesOf } from "../../../src/cli/board/lines.js";
-import { stacksOf } from "../../../src/cli/board/select.js";
+import { splitLines } from "../../../src/cli/board/lines.js";
+import { groupByStack } from "../../../src/cli/board/select.js";
 import { WaitStage } from "../../../src/gen/skep/v1/objects.js";
 import { workerId } from "../../api/fixture.js";
 import { aNode, aService, aTask, putService } from "../../support/memory.js";
@@ -27,9 +27,9 @@ test("the first board has all rows, and survives JSON", async () => {
   const { board } = (await withWeb()).feed;
   expect(board.nodes.get(workerId)).toMatchObject({ Name: "h2", Reserved: { MemoryBytes: 200 } });
   expect(board.services.get("s1")?.Explanation).toMatchObject({ Running: 2, Desired: 2 });
-  expect(stacksOf(board)).toMatchObject([{ name: "", services: [{ Name: "web" }] }]);
+  expect(groupByStack(board)).toMatchObject([{ name: "", services: [{ Name: "web" }] }]);
   expect(problemsOf(board)).toEqual([]);
-  expect(applyUpdate(emptyBoard, JSON.parse(JSON.stringify(snapshotOf(board))))).toEqual(board);
+  expect(applyUpdate(emptyBoard, JSON.parse(JSON.stringify(toSnapshotUpdate(board))))).toEqual(board);
 });
 
 test("a joining node becomes a problem only after a minute", async () => {
@@ -112,7 +112,7 @@ test("lines stay whole wherever the chunks end", async () => {
   const property = fc.asyncProperty(fc.array(fc.string({ unit: "grapheme" })), fc.nat(200), async (lines, at) => {
     const bytes = Buffer.from(lines.map((line) => `${line}\n`).join(""));
     const read: string[] = [];
-    for await (const some of linesOf(chunks([bytes.subarray(0, at), bytes.subarray(at)]))) read.push(...some);
+    for await (const some of splitLines(chunks([bytes.subarray(0, at), bytes.subarray(at)]))) read.push(...some);
     expect(read).toEqual(lines);
   });
   await fc.assert(property, { seed: 1 });

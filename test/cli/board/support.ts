@@ -50,7 +50,7 @@ export async function boardFixture() {
       ...request,
       headers: { "content-type": "application/json" },
     });
-    if ("passOn" in reply) return answer(404, "no engine");
+    if ("passToEngine" in reply) return answer(404, "no engine");
     const { status, body: sent } = reply;
     const headers = Object.fromEntries(new Headers(reply.headers));
     if (sent.kind === "stream") return { status, headers, body: carried(sent.stream, signal) };

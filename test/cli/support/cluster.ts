@@ -70,7 +70,7 @@ function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTransport
     if (isOlderLeader && path === "/skep/v1/convergence") return answer(404, { message: "page not found" });
     const request = { id: newId(), method, path, query, headers: lowerCase(headers), body: Buffer.from(body) };
     const reply = await api.handle({ caller: { kind: "local" }, ...request, closed: () => signal });
-    if ("passOn" in reply) return answer(502, { message: "no engine in this test" });
+    if ("passToEngine" in reply) return answer(502, { message: "no engine in this test" });
     return { ...reply, headers: lowerCase({ ...api.headers(), ...reply.headers }), body: chunksOf(reply.body) };
   };
 }

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import type { Board } from "../../../src/cli/board/board.js";
 import { press } from "../../../src/cli/top/keys.js";
 import { paint } from "../../../src/cli/top/paint.js";
-import { screenOf } from "../../../src/cli/top/screen.js";
+import { renderScreen } from "../../../src/cli/top/screen.js";
 import { firstState, type State, withPage } from "../../../src/cli/top/state.js";
 import { serviceBody } from "../../api/fixture.js";
 import { boardFixture } from "../board/support.js";
@@ -29,7 +29,7 @@ function after(board: Board, keys: Iterable<string>, from = firstState, size = u
 }
 
 function shown(board: Board, state: State, size = usual): string {
-  return screenOf(board, state, size)
+  return renderScreen(board, state, size)
     .map((line) => paint(line, size.columns, { hasColour: false, hasUnicode: true }))
     .join("\n");
 }

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import stringWidth from "string-width";
 import { expect, test } from "vitest";
 import { keyboard } from "../../../src/cli/top/keyboard.js";
-import { fit, span, textOf, wrap } from "../../../src/cli/top/text.js";
+import { fit, plainText, span, wrap } from "../../../src/cli/top/text.js";
 
 const texts = fc.string({
   unit: fc.constantFrom(...Array.from("ab 日😀é\x1b\n\r\t\x9b\u202e\u2028"), "e\u0301", "\ud800"),
@@ -13,7 +13,7 @@ const texts = fc.string({
 
 test("a fitted line has the exact width and no control character", () => {
   const fits = (parts: string[], width: number) => {
-    const text = textOf(
+    const text = plainText(
       fit(
         parts.map((part) => span(part)),
         width,
@@ -27,8 +27,8 @@ test("a fitted line has the exact width and no control character", () => {
 
 test("wrapping loses only blanks", () => {
   const keeps = (text: string, width: number) => {
-    const lines = wrap(text, width).map((line) => textOf(fit(line, width)));
-    expect(lines.join("").replaceAll(" ", "")).toBe(textOf(fit([span(text)], 1_000)).replaceAll(" ", ""));
+    const lines = wrap(text, width).map((line) => plainText(fit(line, width)));
+    expect(lines.join("").replaceAll(" ", "")).toBe(plainText(fit([span(text)], 1_000)).replaceAll(" ", ""));
   };
   fc.assert(fc.property(texts, fc.integer({ min: 4, max: 80 }), keeps), { seed: 1 });
 });

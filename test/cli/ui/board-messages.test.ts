@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Board, snapshotOf } from "../../../src/cli/board/board.js";
+import { type Board, toSnapshotUpdate } from "../../../src/cli/board/board.js";
 import { firstMessage, nextMessage, taskUsageOf } from "../../../src/cli/ui/board-messages.js";
 import { workerId } from "../../api/fixture.js";
 import { aService, aTask, putService } from "../../support/memory.js";
@@ -27,7 +27,7 @@ test("a page gets the usage of tasks only for the service or node that it asks f
 
 test("a page gets new and removed rows, and no repeated rows", async () => {
   const board = await aBoard();
-  const all = structuredClone(snapshotOf(board));
+  const all = structuredClone(toSnapshotUpdate(board));
   const changes = [{ Table: "tasks", ID: "t1" }] as const;
   expect(nextMessage({ ...board, tasks: new Map() }, all).update.changes).toMatchObject(changes);
   expect(nextMessage(board, { changes }).update.changes).toEqual(changes);

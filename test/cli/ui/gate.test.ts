@@ -1,15 +1,15 @@
 // The requests that `skep ui` answers.
 
 import { assert, expect, test } from "vitest";
-import { Gate } from "../../../src/cli/ui/gate.js";
+import { AccessGuard } from "../../../src/cli/ui/gate.js";
 
 const host = "127.0.0.1:7000";
 
-function ask(gate: Gate, url: string, headers: object = {}, method = "GET") {
+function ask(gate: AccessGuard, url: string, headers: object = {}, method = "GET") {
   return gate.check({ method, url: url.replace(`http://${host}`, ""), headers: { host, ...headers } });
 }
 
-function logIn(gate: Gate) {
+function logIn(gate: AccessGuard) {
   const verdict = ask(gate, gate.address);
   assert(verdict.kind === "login");
   const [cookie, ...attributes] = verdict.headers["Set-Cookie"].split("; ");
@@ -17,7 +17,7 @@ function logIn(gate: Gate) {
 }
 
 test("a token works once, and gives a cookie for the board's path", () => {
-  const gate = new Gate(7000);
+  const gate = new AccessGuard(7000);
   const { address } = gate;
   const { base, cookie, attributes } = logIn(gate);
   expect(attributes).toEqual([`Path=${base}`, "HttpOnly", "SameSite=Strict"]);
@@ -25,7 +25,7 @@ test("a token works once, and gives a cookie for the board's path", () => {
   expect(ask(gate, `${base}board`, { cookie: `a=b; ${cookie}` })).toEqual({ kind: "allowed", path: "board" });
   expect(ask(gate, base).kind).toBe("refused");
   expect(ask(gate, "/board", { cookie }).kind).toBe("refused");
-  expect(ask(gate, base, { cookie: logIn(new Gate(7000)).cookie }).kind).toBe("refused");
+  expect(ask(gate, base, { cookie: logIn(new AccessGuard(7000)).cookie }).kind).toBe("refused");
 });
 
 test.each([
@@ -37,7 +37,7 @@ test.each([
   { "sec-fetch-site": "cross-site" },
   { "sec-fetch-site": "same-site" },
 ])("%o is refused with the cookie and with the token, and the token stays valid", (headers) => {
-  const gate = new Gate(7000);
+  const gate = new AccessGuard(7000);
   const { base, cookie } = logIn(gate);
   const { address } = gate;
   expect(ask(gate, base, { cookie, ...headers }).kind).toBe("refused");
@@ -46,7 +46,7 @@ test.each([
 });
 
 test("a POST must name the board as its origin", () => {
-  const gate = new Gate(7000);
+  const gate = new AccessGuard(7000);
   const { base, cookie } = logIn(gate);
   expect(ask(gate, base, { cookie }, "POST").kind).toBe("refused");
   expect(ask(gate, base, { cookie, origin: `http://${host}` }, "POST").kind).toBe("allowed");

@@ -6,7 +6,7 @@ import { anAssignment } from "../../worker/support.js";
 
 const signal = new AbortController().signal;
 const said = async ({ tasks }: Bench) =>
-  noSessionText(await tasks.standing(signal)).replace("This node has no session with a manager. ", "");
+  noSessionText(await tasks.taskSummary(signal)).replace("This node has no session with a manager. ", "");
 
 test("the warning says that containers run only when the engine runs them", async () => {
   const bench = await Bench.start();

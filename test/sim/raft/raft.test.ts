@@ -7,6 +7,7 @@ import { type Entry, EntryKind } from "../../../src/gen/skep/raft/v1/raft.js";
 import {
   CheckFailed,
   Checks,
+  type CoreView,
   drawPlan,
   type Plants,
   type RunCounts,
@@ -14,7 +15,6 @@ import {
   runRaftSeed,
   shrink,
   Totals,
-  type Visible,
 } from "../../../src/sim/raft/index.js";
 import { drawSeeds } from "../../support/seeds.js";
 
@@ -194,7 +194,7 @@ describe("each check detects its own fault", () => {
     readonly commit?: number;
     readonly log?: readonly [term: number, text: string][];
   }
-  function aCore({ role = "follower", term = 1, commit = 0, log = [] }: Shown): Visible {
+  function aCore({ role = "follower", term = 1, commit = 0, log = [] }: Shown): CoreView {
     const entries = log.map(
       ([of, text], at): Entry => ({ term: of, index: at + 1, kind: EntryKind.NORMAL, data: Buffer.from(text) }),
     );
@@ -215,26 +215,26 @@ describe("each check detects its own fault", () => {
   ];
 
   test.each<[string, (checks: Checks) => void]>([
-    ["election safety", (c) => [1, 2].forEach((id) => c.look(id, 1, aCore({ role: "leader" })))],
-    ["log matching", (c) => ["a", "b"].forEach((text, at) => c.look(at, 1, aCore({ log: [[1, text]] })))],
+    ["election safety", (c) => [1, 2].forEach((id) => c.check(id, 1, aCore({ role: "leader" })))],
+    ["log matching", (c) => ["a", "b"].forEach((text, at) => c.check(at, 1, aCore({ log: [[1, text]] })))],
     [
       "leader completeness",
       (c) => {
-        c.look(1, 1, aCore({ log: [[1, "a"]], commit: 1 }));
-        c.look(2, 1, aCore({ role: "leader", term: 2 }));
+        c.check(1, 1, aCore({ log: [[1, "a"]], commit: 1 }));
+        c.check(2, 1, aCore({ role: "leader", term: 2 }));
       },
     ],
     [
       "committed entries stay",
-      (c) => [1, 2].forEach((term) => c.look(term, 1, aCore({ term, log: [[term, "a"]], commit: 1 }))),
+      (c) => [1, 2].forEach((term) => c.check(term, 1, aCore({ term, log: [[term, "a"]], commit: 1 }))),
     ],
-    ["monotonic term", (c) => [2, 1].forEach((term) => c.look(1, 1, aCore({ term })))],
-    ["monotonic commit", (c) => [1, 0].forEach((commit) => c.look(1, 1, aCore({ commit, log: [[1, "a"]] })))],
+    ["monotonic term", (c) => [2, 1].forEach((term) => c.check(1, 1, aCore({ term })))],
+    ["monotonic commit", (c) => [1, 0].forEach((commit) => c.check(1, 1, aCore({ commit, log: [[1, "a"]] })))],
     [
       "terms are kept",
       (c) => {
         c.promised(1, 5);
-        c.look(1, 2, aCore({ term: 4 }));
+        c.check(1, 2, aCore({ term: 4 }));
       },
     ],
     ["state-machine safety", (c) => ["a", "b"].forEach((text, at) => c.applied(at, ...applied(1, text)))],

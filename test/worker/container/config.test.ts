@@ -12,7 +12,7 @@ import {
   type ResourceRequirements,
   SeccompMode,
 } from "../../../src/gen/skep/v1/specs.js";
-import { containerConfig, graceSecondsOf } from "../../../src/worker/container/config.js";
+import { containerConfig, stopGraceSeconds } from "../../../src/worker/container/config.js";
 import { taskName } from "../../../src/worker/container/names.js";
 import { anAssignment, theNode, withContainer } from "../support.js";
 
@@ -407,8 +407,8 @@ describe("a task's container", () => {
   });
 
   test("stops within its own grace period, or else the engine's", () => {
-    expect(graceSecondsOf(anAssignment())).toBeUndefined();
-    expect(graceSecondsOf(withContainer({ stopGracePeriod: { seconds: 0, nanos: 0 } }))).toBe(0);
+    expect(stopGraceSeconds(anAssignment())).toBeUndefined();
+    expect(stopGraceSeconds(withContainer({ stopGracePeriod: { seconds: 0, nanos: 0 } }))).toBe(0);
   });
 });
 

@@ -28,12 +28,12 @@ export const ls = verb({
     const query = { filters: filtersParam(flags.filter ?? {}) };
     const networks = await client.get<readonly Network[]>("/networks", { query });
     const sorted = networks.toSorted((a, b) => compareNatural(a.Name, b.Name));
-    const listing = listingOf(flags["no-trunc"] === true);
+    const listing = networkListing(flags["no-trunc"] === true);
     world.stdout.write(renderListing(listing, sorted, { format: flags.format, quiet: flags.quiet ?? false }));
   },
 });
 
-function listingOf(isWhole: boolean): Listing<Network> {
+function networkListing(isWhole: boolean): Listing<Network> {
   return {
     typeName: "*network.networkContext",
     headers: {

@@ -1,6 +1,6 @@
 // `skep network rm`
 import type { Network } from "../../../docker/index.js";
-import { type Client, orMissing, segment } from "../../client.js";
+import { type Client, segment, unlessNotFound } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError, forEach } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
@@ -23,7 +23,7 @@ export const rm = verb({
     await forEach(args, async (name) => {
       if ((await isIngress(client, name)) && !(await confirm(ingressWarning, world))) return;
       const removal = client.delete(`/networks/${segment(name)}`).then(() => world.stdout.write(`${name}\n`));
-      await (flags.force === true ? orMissing(removal) : removal);
+      await (flags.force === true ? unlessNotFound(removal) : removal);
     });
   },
 });

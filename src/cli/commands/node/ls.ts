@@ -6,7 +6,7 @@ import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
-import { capital, compareNatural } from "../../words.js";
+import { capitalize, compareNatural } from "../../words.js";
 import { networkWarningLine } from "./warnings.js";
 
 export const ls = verb({
@@ -50,8 +50,8 @@ function listing(info: Info | undefined): Listing<Node> {
       ID: () => node.ID,
       Self: () => node.ID === info?.Swarm.NodeID,
       Hostname: () => node.Description.Hostname ?? "",
-      Status: () => capital(node.Status.State),
-      Availability: () => capital(node.Spec.Availability),
+      Status: () => capitalize(node.Status.State),
+      Availability: () => capitalize(node.Spec.Availability),
       ManagerStatus: () => managerStatus(node),
       TLSStatus: () => tlsStatus(node, info?.Swarm.Cluster),
       EngineVersion: () => node.Description.Engine.EngineVersion ?? "",
@@ -63,7 +63,7 @@ function managerStatus(node: Node): string {
   const { ManagerStatus } = node;
   if (ManagerStatus === undefined) return "";
   if (ManagerStatus.Leader === true) return "Leader";
-  const status = capital(ManagerStatus.Reachability);
+  const status = capitalize(ManagerStatus.Reachability);
   const error = managerErrorOf(node);
   return error === undefined ? status : `${status} (${error})`;
 }

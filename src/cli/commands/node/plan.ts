@@ -5,7 +5,7 @@ import type { Client } from "../../client.js";
 import { DaemonError } from "../../errors.js";
 import { stepLines } from "../service/data-text.js";
 
-export function planOf(client: Client, { ID }: Node, spec: NodeSpec): Promise<DrainPlan> {
+export function fetchNodePlan(client: Client, { ID }: Node, spec: NodeSpec): Promise<DrainPlan> {
   return client.post<DrainPlan>(`/skep/v1/nodes/${ID}/plan`, { body: spec });
 }
 
@@ -27,14 +27,14 @@ function* serviceLines({ Name, Stopped, Placed, Unplaced, Reason }: DrainedServi
 
 /** The data that a change of the node concerns. Ask before the change. */
 export async function dataNotes(client: Client, node: Node, spec: NodeSpec): Promise<readonly string[]> {
-  if (!(await client.hello()).isSkep) return [];
-  const { Data = [], DataLeftOut = 0 } = (await planOf(client, node, spec).catch(unlessRefused)) ?? {};
+  if (!(await client.negotiate()).isSkep) return [];
+  const { Data = [], DataLeftOut = 0 } = (await fetchNodePlan(client, node, spec).catch(ignoreDaemonError)) ?? {};
   return stepLines(Data, DataLeftOut, "will");
 }
 
 /** The data that a removed node took with it. `name`: its hostname, or a prefix of its id. */
 export async function removalNotes(client: Client, name: string): Promise<readonly string[]> {
-  return (await recordsOf(client)).flatMap(({ Name, Home, Problems }) => {
+  return (await fetchVolumeRecords(client)).flatMap(({ Name, Home, Problems }) => {
     if (Home?.State !== "removed" || (Home.Hostname !== name && !Home.ID.startsWith(name))) return [];
     const lost = Problems.find(({ Kind }) => Kind === "lost home");
     return lost
@@ -44,13 +44,13 @@ export async function removalNotes(client: Client, name: string): Promise<readon
 }
 
 /** Empty for a manager that does not know the route. */
-export async function recordsOf(client: Client): Promise<readonly VolumeRecord[]> {
-  if (!(await client.hello()).isSkep) return [];
-  return (await client.get<readonly VolumeRecord[]>("/skep/v1/volume-records").catch(unlessRefused)) ?? [];
+export async function fetchVolumeRecords(client: Client): Promise<readonly VolumeRecord[]> {
+  if (!(await client.negotiate()).isSkep) return [];
+  return (await client.get<readonly VolumeRecord[]>("/skep/v1/volume-records").catch(ignoreDaemonError)) ?? [];
 }
 
 /** A note never blocks the change. An older manager does not know the route, and the change reports its own refusal. */
-function unlessRefused(error: unknown): undefined {
+function ignoreDaemonError(error: unknown): undefined {
   if (error instanceof DaemonError) return undefined;
   throw error;
 }

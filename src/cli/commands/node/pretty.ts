@@ -2,7 +2,7 @@
 import { escapeControls } from "../../../base/index.js";
 import type { GenericResource, Node } from "../../../docker/index.js";
 import { showBytes, showDuration } from "../../flags/quantities.js";
-import { capital } from "../../words.js";
+import { capitalize } from "../../words.js";
 import { goTime } from "../typed.js";
 
 export function prettyNode(node: Node): string {
@@ -32,9 +32,9 @@ function labelLines(title: string, labels: Readonly<Record<string, string>>): st
 function statusLines({ Status, Spec }: Node): string[] {
   return [
     "Status:",
-    ` State:\t\t\t${capital(Status.State)}`,
-    ...(Status.Message ? [` Message:\t\t${escapeControls(capital(Status.Message))}`] : []),
-    ` Availability:         \t${capital(Spec.Availability)}`,
+    ` State:\t\t\t${capitalize(Status.State)}`,
+    ...(Status.Message ? [` Message:\t\t${escapeControls(capitalize(Status.Message))}`] : []),
+    ` Availability:         \t${capitalize(Spec.Availability)}`,
     ...(Spec.DrainTimeout === undefined ? [] : [` Drain Timeout:\t\t${showDuration(Spec.DrainTimeout)}`]),
     ...(Spec.Allow === undefined ? [] : [` Allows:\t\t${Spec.Allow.join(", ")}`]),
     ...(Status.Addr ? [` Address:\t\t${Status.Addr}`] : []),
@@ -46,7 +46,7 @@ function managerLines({ ManagerStatus }: Node): string[] {
   return [
     "Manager Status:",
     ` Address:\t\t${ManagerStatus.Addr}`,
-    ` Raft Status:\t\t${capital(ManagerStatus.Reachability)}`,
+    ` Raft Status:\t\t${capitalize(ManagerStatus.Reachability)}`,
     ` Leader:\t\t${ManagerStatus.Leader === true ? "Yes" : "No"}`,
   ];
 }

@@ -18,7 +18,7 @@ import { keyValues } from "../../flags/pairs.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { availabilities } from "../../flags/swarm.js";
 import { changeLines } from "../service/change-lines.js";
-import { dataNotes, nodePlanLines, planOf } from "./plan.js";
+import { dataNotes, fetchNodePlan, nodePlanLines } from "./plan.js";
 
 const flags = {
   allow: accessKinds(`Allow tasks these kinds of host access (${allowances.join(", ")}, all)`),
@@ -44,7 +44,7 @@ export const update = verb({
     const node = await client.get<Node>(`/nodes/${segment(name)}`);
     const spec = changedSpec(node.Spec, given);
     if (given.plan === true) {
-      const plan = await planOf(client, node, spec).catch(needsNewerManagers("node update --plan"));
+      const plan = await fetchNodePlan(client, node, spec).catch(needsNewerManagers("node update --plan"));
       world.stdout.write(planText(node, spec, plan));
       return;
     }

@@ -1,6 +1,6 @@
 // Reads the content of a secret or config byte for byte: no encoding and no line end is changed.
 import { CliError } from "../../errors.js";
-import { fileFault } from "../../text-file.js";
+import { fileErrorText } from "../../text-file.js";
 import type { World } from "../../world.js";
 
 /** More than the daemon accepts, so that its error names the exact limit. It also stops at a device that never ends. */
@@ -19,7 +19,7 @@ export async function readContent(file: string, world: World): Promise<string> {
       if (length > contentBytesMax) break;
     }
   } catch (error) {
-    throw new CliError(`error reading from ${from}: ${fileFault(file, error)}`);
+    throw new CliError(`error reading from ${from}: ${fileErrorText(file, error)}`);
   }
   if (length === 0) throw new CliError(`error reading from ${from}: data is empty`);
   return Buffer.concat(chunks).toString("base64");

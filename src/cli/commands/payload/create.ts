@@ -5,7 +5,7 @@ import { CliError } from "../../errors.js";
 import { list, oneOf, text } from "../../flags/basic.js";
 import { checkLabel } from "../../flags/checks.js";
 import { keyValues } from "../../flags/pairs.js";
-import { capital } from "../../words.js";
+import { capitalize } from "../../words.js";
 import { readContent } from "./content.js";
 
 export function create(kind: PayloadKind): Verb {
@@ -18,7 +18,7 @@ export function create(kind: PayloadKind): Verb {
     laterOffers: "files",
     flags: {
       ...(isSecret && { driver: text("Secret driver", { short: "d" }) }),
-      label: list(`${capital(kind)} labels`, { short: "l" }, checkLabel),
+      label: list(`${capitalize(kind)} labels`, { short: "l" }, checkLabel),
       "template-driver": oneOf(["golang"], "Template driver"),
     },
     async run({ flags, args: [name, file], client, world }) {

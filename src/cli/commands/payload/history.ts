@@ -4,7 +4,7 @@ import { type Client, segment } from "../../client.js";
 import { oneArgument, type Verb, verb } from "../../command.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
-import { humanDuration, timeOf } from "../../words.js";
+import { humanDuration, parseTimeMs } from "../../words.js";
 
 export function history(kind: PayloadKind): Verb {
   return verb({
@@ -16,7 +16,9 @@ export function history(kind: PayloadKind): Verb {
     flags: { format: listFormat },
     async run({ flags: { format }, args: [name = ""], client, world }) {
       const versions = await fetchVersions(kind, name, client);
-      world.stdout.write(renderListing(listingOf(kind, versions, world.now()), versions, { format, quiet: false }));
+      world.stdout.write(
+        renderListing(versionListing(kind, versions, world.now()), versions, { format, quiet: false }),
+      );
     },
   });
 }
@@ -25,7 +27,11 @@ export function fetchVersions(kind: PayloadKind, name: string, client: Client): 
   return client.get(`/skep/v1/${kind}s/${segment(name)}/history`);
 }
 
-function listingOf(kind: PayloadKind, versions: readonly PayloadVersion[], nowMs: number): Listing<PayloadVersion> {
+function versionListing(
+  kind: PayloadKind,
+  versions: readonly PayloadVersion[],
+  nowMs: number,
+): Listing<PayloadVersion> {
   return {
     typeName: `*${kind}.versionContext`,
     headers: { Version: "VERSION", ID: "ID", Created: "CREATED", Services: "SERVICES", Mark: "MARK" },
@@ -34,7 +40,7 @@ function listingOf(kind: PayloadKind, versions: readonly PayloadVersion[], nowMs
     columns: (version) => ({
       Version: () => version.Number,
       ID: () => version.ID,
-      Created: () => `${humanDuration(nowMs - timeOf(version.CreatedAt)).toLowerCase()} ago`,
+      Created: () => `${humanDuration(nowMs - parseTimeMs(version.CreatedAt)).toLowerCase()} ago`,
       Services: () => version.Services.join(", ") || "-",
       Mark: () => ["CURRENT", "PREVIOUS"][versions.indexOf(version)] ?? "",
     }),

@@ -8,10 +8,10 @@ import { ls } from "./ls.js";
 import { prune, rm } from "./rm.js";
 import { rollback, rotate } from "./rotate.js";
 
-export const secret = nounOf("secret");
-export const config = nounOf("config");
+export const secret = payloadNoun("secret");
+export const config = payloadNoun("config");
 
-function nounOf(kind: PayloadKind): Noun {
+function payloadNoun(kind: PayloadKind): Noun {
   const verbs = [create, history, inspect, ls, prune, rm, rollback, rotate].map((verbOf) => verbOf(kind));
   return { name: kind, about: `Manage Swarm ${kind}s`, verbs };
 }

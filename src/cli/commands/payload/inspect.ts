@@ -4,7 +4,7 @@ import { segment } from "../../client.js";
 import { someArguments, type Verb, verb } from "../../command.js";
 import { CliError, forEach } from "../../errors.js";
 import { inspectFormat, pretty } from "../../flags/shared.js";
-import { capital } from "../../words.js";
+import { capitalize } from "../../words.js";
 import { inspectEach } from "../inspect.js";
 import { GoStruct, goTime } from "../typed.js";
 
@@ -25,7 +25,7 @@ export function inspect(kind: PayloadKind): Verb {
         await forEach(args, async (name) => world.stdout.write(prettyTexts[kind](await fetch(name))));
         return;
       }
-      const typed = (payload: Payload): GoStruct => new GoStruct(`swarm.${capital(kind)}`, { ...payload });
+      const typed = (payload: Payload): GoStruct => new GoStruct(`swarm.${capitalize(kind)}`, { ...payload });
       await inspectEach({ names: args, format: flags.format, fetch, typed }, world.stdout);
     },
   });

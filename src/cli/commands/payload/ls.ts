@@ -6,7 +6,7 @@ import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
-import { compareNatural, humanDuration, timeOf } from "../../words.js";
+import { compareNatural, humanDuration, parseTimeMs } from "../../words.js";
 
 export function ls(kind: PayloadKind): Verb {
   return verb({
@@ -23,12 +23,12 @@ export function ls(kind: PayloadKind): Verb {
     async run({ flags: { filter: filters = {}, format, quiet = false }, client, world }) {
       const all = await client.get<readonly Payload[]>(`/${kind}s`, { query: { filters: filtersParam(filters) } });
       const sorted = all.toSorted((a, b) => compareNatural(a.Spec.Name ?? "", b.Spec.Name ?? ""));
-      world.stdout.write(renderListing(listingOf(kind, world.now()), sorted, { format, quiet }));
+      world.stdout.write(renderListing(payloadListing(kind, world.now()), sorted, { format, quiet }));
     },
   });
 }
 
-function listingOf(kind: PayloadKind, nowMs: number): Listing<Payload> {
+function payloadListing(kind: PayloadKind, nowMs: number): Listing<Payload> {
   const hasDriver = kind === "secret";
   return {
     typeName: `*${kind}.${kind}Context`,
@@ -39,8 +39,8 @@ function listingOf(kind: PayloadKind, nowMs: number): Listing<Payload> {
       ID: () => ID,
       Name: () => Spec.Name,
       ...(hasDriver && { Driver: () => Spec.Driver?.Name ?? "" }),
-      CreatedAt: () => `${humanDuration(nowMs - timeOf(CreatedAt))} ago`,
-      UpdatedAt: () => `${humanDuration(nowMs - timeOf(UpdatedAt))} ago`,
+      CreatedAt: () => `${humanDuration(nowMs - parseTimeMs(CreatedAt))} ago`,
+      UpdatedAt: () => `${humanDuration(nowMs - parseTimeMs(UpdatedAt))} ago`,
       Labels: () =>
         Object.entries(Spec.Labels ?? {})
           .map(([key, value]) => `${key}=${value}`)

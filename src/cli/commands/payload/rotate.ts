@@ -31,7 +31,7 @@ export function rotate(kind: PayloadKind): Verb {
       } = invocation;
       const body = { Data: await readContent(file, world) };
       const rotation = await client.post<Rotation>(`/skep/v1/${kind}s/${segment(name)}/rotate`, { body });
-      const failures = await follow(kind, rotation, invocation);
+      const failures = await waitForServices(kind, rotation, invocation);
       if (failures.length === 0) return;
       throw new CliError(`${failures.join("\n")}\nUse \`skep ${kind} rollback ${name}\` to go back.`);
     },
@@ -48,14 +48,14 @@ export function rollback(kind: PayloadKind): Verb {
     flags,
     async run(invocation) {
       const path = `/skep/v1/${kind}s/${segment(invocation.args[0] ?? "")}/rollback`;
-      const failures = await follow(kind, await invocation.client.post<Rotation>(path), invocation);
+      const failures = await waitForServices(kind, await invocation.client.post<Rotation>(path), invocation);
       if (failures.length > 0) throw new CliError(failures.join("\n"));
     },
   });
 }
 
 /** Returns a line for each service that did not reach the version. */
-async function follow(
+async function waitForServices(
   kind: PayloadKind,
   rotation: Rotation,
   invocation: Invocation<typeof flags>,
@@ -66,7 +66,7 @@ async function follow(
     client,
     world,
   } = invocation;
-  const say = (line: string): void => (quiet ? undefined : world.stdout.write(`${line}\n`));
+  const print = (line: string): void => (quiet ? undefined : world.stdout.write(`${line}\n`));
   world.stdout.write(`${rotation.ID}\n`);
   if (!rotation.Changed) world.stderr.write(`${kind} ${name} has this content already\n`);
   if (detach) return [];
@@ -77,7 +77,7 @@ async function follow(
   });
   try {
     for (const { ID, Name, Job } of rotation.Services) {
-      say(
+      print(
         Job
           ? `job ${Name} gets version ${rotation.Number} in its next run`
           : `updating ${Name} to version ${rotation.Number}`,

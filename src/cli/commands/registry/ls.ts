@@ -6,7 +6,7 @@ import { toggle } from "../../flags/basic.js";
 import { showDuration } from "../../flags/quantities.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
-import { compareNatural, humanDuration, timeOf } from "../../words.js";
+import { compareNatural, humanDuration, parseTimeMs } from "../../words.js";
 
 export const ls = verb({
   name: "ls",
@@ -34,7 +34,7 @@ function listing(nowMs: number): Listing<RegistryLogin> {
       Registry: () => login.Registry,
       Helper: () => login.Helper,
       Refresh: () => (login.Helper === "" ? "" : showDuration(login.Refresh)),
-      UpdatedAt: () => `${humanDuration(nowMs - timeOf(login.UpdatedAt))} ago`,
+      UpdatedAt: () => `${humanDuration(nowMs - parseTimeMs(login.UpdatedAt))} ago`,
       Error: () => login.Error,
     }),
   };

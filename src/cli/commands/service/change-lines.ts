@@ -6,9 +6,9 @@ import { showBytes, showDuration } from "../../flags/quantities.js";
 import { familiarImage } from "../image.js";
 
 export function changeLines(changes: readonly PlannedChange[], paint: Paint): readonly string[] {
-  const named = changes.map((change) => ({ ...change, ...shapeOf(change.Field) }));
+  const named = changes.map((change) => ({ ...change, ...fieldFormatFor(change.Field) }));
   const width = Math.max(0, ...named.map(({ name }) => name.length));
-  return named.map(({ name, show, Old, New }) => `  ${name.padEnd(width)}   ${betweenText(Old, New, show, paint)}`);
+  return named.map(({ name, show, Old, New }) => `  ${name.padEnd(width)}   ${diffText(Old, New, show, paint)}`);
 }
 
 export interface ChangedValues {
@@ -19,7 +19,7 @@ export interface ChangedValues {
 
 /** A list that only changed its order is removed and added as a whole. */
 export function changedValues({ Field, Old, New }: PlannedChange): ChangedValues {
-  const { name, show } = shapeOf(Field);
+  const { name, show } = fieldFormatFor(Field);
   const [was, is] = [[Old ?? []].flat().map(show), [New ?? []].flat().map(show)];
   const [removed, added] = [without(was, is), without(is, was)];
   return removed.length + added.length > 0 ? { name, removed, added } : { name, removed: was, added: is };
@@ -30,27 +30,28 @@ function without(values: readonly string[], others: readonly string[]): readonly
   return values.filter((value) => !known.has(value));
 }
 
-type Show = (value: unknown) => string;
+type Formatter = (value: unknown) => string;
 
 /** A list shows added and removed entries, and any other value `old → new`. */
-function betweenText(old: unknown, now: unknown, show: Show, paint: Paint): string {
+function diffText(old: unknown, now: unknown, show: Formatter, paint: Paint): string {
   const [before, after] = [old ?? [], now ?? []];
   if ((Array.isArray(old) || Array.isArray(now)) && Array.isArray(before) && Array.isArray(after)) {
     const [was, is] = [before.map(show), after.map(show)];
     const gone = without(was, is).map((each) => paint.bad(`-${each}`));
-    const come = without(is, was).map((each) => paint.good(`+${each}`));
-    if (gone.length + come.length > 0) return [...gone, ...come].join(" ");
+    const addedValues = without(is, was).map((each) => paint.good(`+${each}`));
+    if (gone.length + addedValues.length > 0) return [...gone, ...addedValues].join(" ");
     return `${was.join(" ")} → ${is.join(" ")}`;
   }
   return `${old === undefined ? "(none)" : show(old)} → ${now === undefined ? "(none)" : show(now)}`;
 }
 
-const plain: Show = (value) => (typeof value === "string" ? (value === "" ? '""' : value) : JSON.stringify(value));
-const time: Show = (value) => (typeof value === "number" ? showDuration(value) : plain(value));
-const bytes: Show = (value) => (typeof value === "number" ? showBytes(value) : plain(value));
-const cpus: Show = (value) => (typeof value === "number" ? String(value / 1e9) : plain(value));
-const image: Show = (value) => (typeof value === "string" ? imageText(value) : plain(value));
-const port: Show = (value) => portText(value as Readonly<Record<string, unknown>>);
+const formatPlain: Formatter = (value) =>
+  typeof value === "string" ? (value === "" ? '""' : value) : JSON.stringify(value);
+const time: Formatter = (value) => (typeof value === "number" ? showDuration(value) : formatPlain(value));
+const bytes: Formatter = (value) => (typeof value === "number" ? showBytes(value) : formatPlain(value));
+const cpus: Formatter = (value) => (typeof value === "number" ? String(value / 1e9) : formatPlain(value));
+const image: Formatter = (value) => (typeof value === "string" ? imageText(value) : formatPlain(value));
+const port: Formatter = (value) => portText(value as Readonly<Record<string, unknown>>);
 
 function imageText(value: string): string {
   const [, digest] = /@(sha256:[0-9a-f]{3})[0-9a-f]{61}$/.exec(value) ?? [];
@@ -67,17 +68,17 @@ function portText({
   return `${String(PublishedPort)}:${String(TargetPort)}/${String(Protocol)}${PublishMode === "host" ? " (host)" : ""}`;
 }
 
-interface Shape {
+interface FieldFormat {
   readonly name: string;
-  readonly show: Show;
+  readonly show: Formatter;
 }
 
-function shapeOf(field: string): Shape {
-  const known = shapes[field];
+function fieldFormatFor(field: string): FieldFormat {
+  const known = fieldFormats[field];
   if (known !== undefined) return known;
   for (const [prefix, name] of maps)
-    if (field.startsWith(prefix)) return { name: `${name} ${field.slice(prefix.length)}`, show: plain };
-  return { name: field, show: plain };
+    if (field.startsWith(prefix)) return { name: `${name} ${field.slice(prefix.length)}`, show: formatPlain };
+  return { name: field, show: formatPlain };
 }
 
 const maps = [
@@ -89,50 +90,50 @@ const container = "TaskTemplate.ContainerSpec";
 const resources = "TaskTemplate.Resources";
 const placement = "TaskTemplate.Placement";
 
-const shapes: Readonly<Record<string, Shape>> = {
-  "Mode.Replicated.Replicas": { name: "replicas", show: plain },
-  "Mode.ReplicatedJob.MaxConcurrent": { name: "max-concurrent", show: plain },
-  "Mode.ReplicatedJob.TotalCompletions": { name: "replicas", show: plain },
+const fieldFormats: Readonly<Record<string, FieldFormat>> = {
+  "Mode.Replicated.Replicas": { name: "replicas", show: formatPlain },
+  "Mode.ReplicatedJob.MaxConcurrent": { name: "max-concurrent", show: formatPlain },
+  "Mode.ReplicatedJob.TotalCompletions": { name: "replicas", show: formatPlain },
   [`${container}.Image`]: { name: "image", show: image },
-  [`${container}.Env`]: { name: "env", show: plain },
-  [`${container}.Args`]: { name: "args", show: plain },
-  [`${container}.Command`]: { name: "entrypoint", show: plain },
-  [`${container}.Hostname`]: { name: "hostname", show: plain },
-  [`${container}.User`]: { name: "user", show: plain },
-  [`${container}.Dir`]: { name: "workdir", show: plain },
-  [`${container}.Mounts`]: { name: "mount", show: plain },
+  [`${container}.Env`]: { name: "env", show: formatPlain },
+  [`${container}.Args`]: { name: "args", show: formatPlain },
+  [`${container}.Command`]: { name: "entrypoint", show: formatPlain },
+  [`${container}.Hostname`]: { name: "hostname", show: formatPlain },
+  [`${container}.User`]: { name: "user", show: formatPlain },
+  [`${container}.Dir`]: { name: "workdir", show: formatPlain },
+  [`${container}.Mounts`]: { name: "mount", show: formatPlain },
   [`${container}.StopGracePeriod`]: { name: "stop-grace-period", show: time },
   [`${container}.Healthcheck.Interval`]: { name: "health-interval", show: time },
   [`${container}.Healthcheck.Timeout`]: { name: "health-timeout", show: time },
   [`${container}.Healthcheck.StartPeriod`]: { name: "health-start-period", show: time },
   [`${resources}.Limits.NanoCPUs`]: { name: "limit-cpu", show: cpus },
   [`${resources}.Limits.MemoryBytes`]: { name: "limit-memory", show: bytes },
-  [`${resources}.Limits.Pids`]: { name: "limit-pids", show: plain },
+  [`${resources}.Limits.Pids`]: { name: "limit-pids", show: formatPlain },
   [`${resources}.Reservations.NanoCPUs`]: { name: "reserve-cpu", show: cpus },
   [`${resources}.Reservations.MemoryBytes`]: { name: "reserve-memory", show: bytes },
-  [`${resources}.Reservations.GenericResources`]: { name: "generic-resource", show: plain },
-  [`${placement}.Constraints`]: { name: "constraint", show: plain },
-  [`${placement}.MaxReplicas`]: { name: "replicas-max-per-node", show: plain },
-  [`${placement}.Preferences`]: { name: "placement-pref", show: plain },
-  [`${placement}.Platforms`]: { name: "platforms of the image", show: plain },
-  "TaskTemplate.RestartPolicy.Condition": { name: "restart-condition", show: plain },
+  [`${resources}.Reservations.GenericResources`]: { name: "generic-resource", show: formatPlain },
+  [`${placement}.Constraints`]: { name: "constraint", show: formatPlain },
+  [`${placement}.MaxReplicas`]: { name: "replicas-max-per-node", show: formatPlain },
+  [`${placement}.Preferences`]: { name: "placement-pref", show: formatPlain },
+  [`${placement}.Platforms`]: { name: "platforms of the image", show: formatPlain },
+  "TaskTemplate.RestartPolicy.Condition": { name: "restart-condition", show: formatPlain },
   "TaskTemplate.RestartPolicy.Delay": { name: "restart-delay", show: time },
-  "TaskTemplate.RestartPolicy.MaxAttempts": { name: "restart-max-attempts", show: plain },
+  "TaskTemplate.RestartPolicy.MaxAttempts": { name: "restart-max-attempts", show: formatPlain },
   "TaskTemplate.RestartPolicy.Window": { name: "restart-window", show: time },
-  "TaskTemplate.ForceUpdate": { name: "force", show: plain },
+  "TaskTemplate.ForceUpdate": { name: "force", show: formatPlain },
   "EndpointSpec.Ports": { name: "publish", show: port },
-  "EndpointSpec.Mode": { name: "endpoint-mode", show: plain },
-  ...updateShapes("UpdateConfig", "update"),
-  ...updateShapes("RollbackConfig", "rollback"),
+  "EndpointSpec.Mode": { name: "endpoint-mode", show: formatPlain },
+  ...updateFieldFormats("UpdateConfig", "update"),
+  ...updateFieldFormats("RollbackConfig", "rollback"),
 };
 
-function updateShapes(part: string, flag: string): Readonly<Record<string, Shape>> {
+function updateFieldFormats(part: string, flag: string): Readonly<Record<string, FieldFormat>> {
   return {
-    [`${part}.Parallelism`]: { name: `${flag}-parallelism`, show: plain },
+    [`${part}.Parallelism`]: { name: `${flag}-parallelism`, show: formatPlain },
     [`${part}.Delay`]: { name: `${flag}-delay`, show: time },
     [`${part}.Monitor`]: { name: `${flag}-monitor`, show: time },
-    [`${part}.FailureAction`]: { name: `${flag}-failure-action`, show: plain },
-    [`${part}.MaxFailureRatio`]: { name: `${flag}-max-failure-ratio`, show: plain },
-    [`${part}.Order`]: { name: `${flag}-order`, show: plain },
+    [`${part}.FailureAction`]: { name: `${flag}-failure-action`, show: formatPlain },
+    [`${part}.MaxFailureRatio`]: { name: `${flag}-max-failure-ratio`, show: formatPlain },
+    [`${part}.Order`]: { name: `${flag}-order`, show: formatPlain },
   };
 }

@@ -19,11 +19,11 @@ export const fieldFlags = {
 };
 
 /** Fields that Docker does not have. */
-export const ownFlags = {
+export const skepFlags = {
   "shm-size": bytes("Size of /dev/shm"),
 };
 
-type Values = FlagValues<typeof fieldFlags & typeof ownFlags>;
+type Values = FlagValues<typeof fieldFlags & typeof skepFlags>;
 type Fields = { readonly [K in keyof ContainerSpec]?: ContainerSpec[K] | undefined };
 
 /** The fields that the flags set. */
@@ -37,11 +37,11 @@ export function plainFields(flags: Values) {
     ReadOnly: flags["read-only"],
     Isolation: flags.isolation as ContainerSpec["Isolation"],
     OomScoreAdj: flags["oom-score-adj"],
-    ...ownFields(flags),
+    ...skepFields(flags),
   } satisfies Fields;
 }
 
-function ownFields(flags: Values) {
+function skepFields(flags: Values) {
   return { ShmSize: flags["shm-size"] } satisfies Fields;
 }
 
@@ -49,7 +49,7 @@ function ownFields(flags: Values) {
  * Leaves out "", 0 and false, as docker's command line does. But in Skep's own fields 0 is sent, because it clears
  * them.
  */
-export function asSent(container: Fields): ContainerSpec {
-  const own = Object.entries(container).filter(([name, value]) => name in ownFields({}) && value === 0);
+export function withoutEmptyFields(container: Fields): ContainerSpec {
+  const own = Object.entries(container).filter(([name, value]) => name in skepFields({}) && value === 0);
   return { ...withoutZeros(container), ...Object.fromEntries(own) };
 }

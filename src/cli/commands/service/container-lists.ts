@@ -8,13 +8,13 @@ export function hostEntry(flag: string): string {
 
 /** A new value replaces the old one of the same name in its place; new names come last. */
 export function changedEnv(before: readonly string[], added: readonly string[], removed: readonly string[]): string[] {
-  const env = new Map(before.map((entry) => [nameOf(entry), entry]));
-  for (const entry of added) env.set(nameOf(entry), entry);
+  const env = new Map(before.map((entry) => [variableName(entry), entry]));
+  for (const entry of added) env.set(variableName(entry), entry);
   for (const name of removed) env.delete(name);
   return [...env.values()];
 }
 
-function nameOf(entry: string): string {
+function variableName(entry: string): string {
   return entry.split("=")[0] ?? entry;
 }
 
@@ -53,6 +53,8 @@ function withoutHosts(entry: string, removed: readonly string[]): string[] {
 export function lastOfEachName(entries: readonly string[]): string[] {
   return entries.filter((entry, index) => {
     const later = entries.slice(index + 1);
-    return later.every((other) => other === entry || nameOf(other) !== nameOf(entry) || !entry.includes("="));
+    return later.every(
+      (other) => other === entry || variableName(other) !== variableName(entry) || !entry.includes("="),
+    );
   });
 }

@@ -27,7 +27,7 @@ import { mounts } from "../../flags/mount.js";
 import { keyValues, sortedRecord } from "../../flags/pairs.js";
 import { ports } from "../../flags/publish.js";
 import { fileReferences, networkReferences } from "../../flags/references.js";
-import { asSent, plainFields } from "./container-fields.js";
+import { plainFields, withoutEmptyFields } from "./container-fields.js";
 import { hostEntry } from "./container-lists.js";
 import { commonFlags, genericResourceCheck } from "./flags.js";
 import { genericResources } from "./generic-resources.js";
@@ -86,7 +86,7 @@ export function createSpec(
   args: readonly string[],
   resolved: Resolved,
 ): ServiceSpec {
-  const mode = modeOf(flags);
+  const mode = serviceMode(flags);
   const updateConfig = updateConfigOf("update", flags);
   const rollbackConfig = updateConfigOf("rollback", flags);
   const isJob = mode.ReplicatedJob !== undefined || mode.GlobalJob !== undefined;
@@ -148,7 +148,7 @@ export function logDriver(
 function containerSpec(flags: CreateValues, image: string, args: readonly string[], resolved: Resolved): ContainerSpec {
   const { added, dropped } = capabilitiesToCreate(flags["cap-add"] ?? [], flags["cap-drop"] ?? []);
   const grace = flags["stop-grace-period"];
-  const spec = asSent({
+  const spec = withoutEmptyFields({
     ...plainFields(flags),
     Image: image,
     Labels: nonEmpty(sortedRecord(keyValues(flags["container-label"] ?? []))),
@@ -176,7 +176,7 @@ function containerSpec(flags: CreateValues, image: string, args: readonly string
   });
 }
 
-function modeOf(flags: CreateValues): ServiceMode {
+function serviceMode(flags: CreateValues): ServiceMode {
   const { mode = "replicated", replicas } = flags;
   if (
     flags["max-concurrent"] !== undefined &&

@@ -1,6 +1,6 @@
 // `--env` and `--env-file`. A name without a value gets it from the environment of the command.
 import { CliError } from "../../errors.js";
-import { fileFault, readTextFile } from "../../text-file.js";
+import { fileErrorText, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { lastOfEachName } from "./container-lists.js";
 
@@ -11,14 +11,14 @@ export async function environment(
 ): Promise<readonly string[]> {
   const fromFiles: string[] = [];
   for (const file of files) fromFiles.push(...(await readEnvFile(file, world)));
-  return lastOfEachName([...fromFiles, ...environmentOf(given, world)]);
+  return lastOfEachName([...fromFiles, ...parseEnvironment(given, world)]);
 }
 
-export function environmentOf(given: readonly string[], world: World): readonly string[] {
-  return given.map((entry) => filled(entry, world) ?? entry);
+export function parseEnvironment(given: readonly string[], world: World): readonly string[] {
+  return given.map((entry) => resolveEnvEntry(entry, world) ?? entry);
 }
 
-function filled(entry: string, world: World): string | undefined {
+function resolveEnvEntry(entry: string, world: World): string | undefined {
   if (entry.includes("=")) return entry;
   const value = world.env[entry];
   return value === undefined ? undefined : `${entry}=${value}`;
@@ -26,7 +26,7 @@ function filled(entry: string, world: World): string | undefined {
 
 async function readEnvFile(file: string, world: World): Promise<string[]> {
   const text = await readTextFile(file, world).catch((error: unknown) => {
-    throw new CliError(fileFault(file, error));
+    throw new CliError(fileErrorText(file, error));
   });
   const entries: string[] = [];
   for (const [index, raw] of text.split("\n").entries()) {
@@ -36,7 +36,7 @@ async function readEnvFile(file: string, world: World): Promise<string[]> {
     if (name === "") throw new CliError(`invalid env file (${file}): no variable name on line '${line}'`);
     if (/\s/.test(name))
       throw new CliError(`invalid env file (${file}): variable '${name}' contains whitespaces (line ${index + 1})`);
-    const entry = filled(line, world);
+    const entry = resolveEnvEntry(line, world);
     if (entry !== undefined) entries.push(entry);
   }
   return entries;

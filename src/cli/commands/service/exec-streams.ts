@@ -7,7 +7,7 @@ import { rawFrames } from "./log-frames.js";
 
 const frameKinds = { stderr: 2, failure: 3, exitCode: 4 } as const;
 /** As in `ssh`, so that a script can tell a lost connection from the usual exit codes of its command. */
-const brokenOffCode = 255;
+const connectionLostCode = 255;
 
 export interface CreatedExec {
   readonly path: string;
@@ -15,13 +15,13 @@ export interface CreatedExec {
   readonly hasTty: boolean;
 }
 
-interface Parts {
+interface ExecContext {
   readonly client: Client;
   readonly world: World;
 }
 
 /** Starts the command, and resolves with its exit code. */
-export async function runExec({ path, hasInput, hasTty }: CreatedExec, parts: Parts): Promise<number> {
+export async function runExec({ path, hasInput, hasTty }: CreatedExec, parts: ExecContext): Promise<number> {
   const { client, world } = parts;
   const over = new AbortController();
   const { signal } = over;
@@ -39,7 +39,7 @@ export async function runExec({ path, hasInput, hasTty }: CreatedExec, parts: Pa
     const cause: unknown = signal.aborted ? signal.reason : error;
     const reason =
       cause instanceof CliError || signal.aborted ? messageOf(cause) : "the connection to the leader was lost";
-    throw new CliError(`exec was interrupted: ${reason}\nThe command may still be running.`, brokenOffCode);
+    throw new CliError(`exec was interrupted: ${reason}\nThe command may still be running.`, connectionLostCode);
   } finally {
     over.abort();
   }
@@ -57,11 +57,11 @@ async function showOutput(body: AsyncIterable<Uint8Array>, { stdout, stderr }: W
 }
 
 /** The daemon takes only as much as the command reads. The rest is offered again. */
-async function sendInput(path: string, { client, world }: Parts, signal: AbortSignal): Promise<void> {
+async function sendInput(path: string, { client, world }: ExecContext, signal: AbortSignal): Promise<void> {
   let offset = 0;
   for await (const chunk of world.stdin.bytes(signal)) {
     for (const first = offset; offset < first + chunk.length; ) {
-      const rest = only(chunk.subarray(offset - first));
+      const rest = singleChunk(chunk.subarray(offset - first));
       offset = (
         await client.post<{ readonly Offset: number }>(`${path}/input`, { upload: rest, query: { offset }, signal })
       ).Offset;
@@ -70,12 +70,12 @@ async function sendInput(path: string, { client, world }: Parts, signal: AbortSi
   await client.post(`${path}/close`, { signal });
 }
 
-async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   yield bytes;
 }
 
 /** One request runs at a time, so that the last size wins. A wrong size is no reason to end the command. */
-function sendSizes(path: string, { client, world: { terminal } }: Parts, signal: AbortSignal): void {
+function sendSizes(path: string, { client, world: { terminal } }: ExecContext, signal: AbortSignal): void {
   let sending: Promise<unknown> = Promise.resolve();
   const send = (): Promise<unknown> => {
     const { rows: h, columns: w } = terminal.size();

@@ -29,7 +29,7 @@ export const exec = verb({
     const hasInput = flags.interactive ?? (!hasTty || stdin.isTerminal);
     if (hasTty && hasInput && !stdin.isTerminal) throw new CliError("the input device is not a TTY");
     const body = {
-      Cmd: commandOf(words),
+      Cmd: execRequest(words),
       Env: await environment(flags.env ?? [], flags["env-file"] ?? [], world),
       User: flags.user,
       WorkingDir: flags.workdir,
@@ -46,7 +46,7 @@ export const exec = verb({
   },
 });
 
-function commandOf(words: readonly string[]): readonly string[] {
+function execRequest(words: readonly string[]): readonly string[] {
   const [first = "", ...rest] = words;
   if (first === "--") return rest;
   if (first.startsWith("-"))

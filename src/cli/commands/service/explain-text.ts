@@ -9,24 +9,24 @@ import type {
   UpdateExplanation,
 } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
-import { humanDuration, timeOf } from "../../words.js";
+import { humanDuration, parseTimeMs } from "../../words.js";
 import { networkWarningLine } from "../node/warnings.js";
 import { dataLines } from "./data-text.js";
 import { nodeTable } from "./node-table.js";
 
 export function explanationText(answer: Explanation, paint: Paint): string {
   const explanation = escaped(answer);
-  const nowMs = timeOf(explanation.At);
+  const nowMs = parseTimeMs(explanation.At);
   const { LeftOut, WouldHelp, Update } = explanation;
   const lines = [
     headline(explanation),
     ...(Update === undefined ? [] : updateLines(Update)),
     ...explanation.Waits.flatMap((wait) => waitLines(wait, nowMs, paint)),
-    ...more(LeftOut.Waits, "task is waiting", "tasks are waiting"),
+    ...moreLine(LeftOut.Waits, "task is waiting", "tasks are waiting"),
     ...explanation.Failures.map((failure) => failureLine(failure, explanation.Name, nowMs)),
-    ...more(LeftOut.Failures, "slot is failing", "slots are failing"),
+    ...moreLine(LeftOut.Failures, "slot is failing", "slots are failing"),
     ...(explanation.Outputs ?? []).flatMap(outputLines),
-    ...explanation.Lacking.map(lackingLine),
+    ...explanation.Lacking.map(shortageLine),
     ...(explanation.Data === undefined ? [] : dataLines(explanation.Data)),
     ...(explanation.ClientAddress === undefined ? [] : [explanation.ClientAddress]),
     ...(explanation.NetworkWarnings ?? []).map(({ Node, Warnings }) => networkWarningLine(Node, Warnings)),
@@ -79,16 +79,16 @@ export function headline({
     ...(restarted === 0 ? [] : [`${restarted} restarted`]),
   ];
   if (Verdict?.State === "stalled") return `${Name}: ${parts.join(", ")}. It is stalled.`;
-  const isWell = waiting + failing === 0 && (Job !== undefined || Running >= Desired);
-  return `${Name}: ${parts.join(", ")}.${isWell ? " Nothing is waiting." : ""}`;
+  const isHealthy = waiting + failing === 0 && (Job !== undefined || Running >= Desired);
+  return `${Name}: ${parts.join(", ")}.${isHealthy ? " Nothing is waiting." : ""}`;
 }
 
 export function updateLines({ State, Message, Total, Done, Failed, Next }: UpdateExplanation): readonly string[] {
   const counts = Total === 0 ? "" : ` (${Done} of ${Total} done, ${Failed} failed)`;
-  return [`${updateWords[State] ?? State}: ${Message}${counts}.`, `  Next: ${Next}.`];
+  return [`${updateStateTexts[State] ?? State}: ${Message}${counts}.`, `  Next: ${Next}.`];
 }
 
-const updateWords: Readonly<Record<string, string>> = {
+const updateStateTexts: Readonly<Record<string, string>> = {
   updating: "Update under way",
   paused: "Update paused",
   rollback_started: "Rollback under way",
@@ -107,9 +107,9 @@ const places: Readonly<Record<ExplainedWait["Stage"], string>> = {
 export function waitLines(wait: ExplainedWait, nowMs: number, paint: Paint): readonly string[] {
   const { Stage, State, Reason, Since, Until, Node, TaskCount } = wait;
   const where = Stage === "node" && Node !== undefined ? `at ${Node} (${State})` : places[Stage];
-  const until = Until === undefined ? "" : `, until ${moment(Until, nowMs)} at the latest`;
+  const until = Until === undefined ? "" : `, until ${timeText(Until, nowMs)} at the latest`;
   return [
-    `${listSome(wait.Tasks, namesMax, TaskCount)} ${TaskCount === 1 ? "has" : "have"} been waiting ${where} since ${moment(Since, nowMs)}${until}: ${Reason}.`,
+    `${listSome(wait.Tasks, namesMax, TaskCount)} ${TaskCount === 1 ? "has" : "have"} been waiting ${where} since ${timeText(Since, nowMs)}${until}: ${Reason}.`,
     ...nodeTable(wait, paint),
   ];
 }
@@ -122,13 +122,13 @@ export function failureLine(failure: ExplainedFailure, service: string, nowMs: n
     ? `Its restart policy allows no more restarts: 'skep service update --force ${service}' starts it again.`
     : NextAt === undefined
       ? "It was started again."
-      : `It will be started again at ${moment(NextAt, nowMs)}.`;
+      : `It will be started again at ${timeText(NextAt, nowMs)}.`;
   const words = State === "rejected" ? "was rejected" : State;
   const left = AttemptsLeft === undefined || GivenUp ? "" : ` ${plural(AttemptsLeft, "attempt")} left.`;
-  return `${Task} ${words} ${where} at ${moment(At, nowMs)}: ${Error}${code}. ${next}${left}`;
+  return `${Task} ${words} ${where} at ${timeText(At, nowMs)}: ${Error}${code}. ${next}${left}`;
 }
 
-export function lackingLine({ Reason, Nodes, NodeCount }: LackingNodes): string {
+export function shortageLine({ Reason, Nodes, NodeCount }: LackingNodes): string {
   return `No task on ${listSome(Nodes, namesMax, NodeCount)}: ${Reason}.`;
 }
 
@@ -140,13 +140,13 @@ export function helpLines(hints: readonly string[]): readonly string[] {
 
 const namesMax = 10;
 
-function more(amount: number, one: string, many: string): readonly string[] {
+function moreLine(amount: number, one: string, many: string): readonly string[] {
   return amount === 0 ? [] : [`… and ${amount} more ${amount === 1 ? one : many}.`];
 }
 
 /** `09:14:02 UTC (41 seconds ago)`, with the date if it is not today. */
-function moment(time: string, nowMs: number): string {
-  const atMs = timeOf(time);
+function timeText(time: string, nowMs: number): string {
+  const atMs = parseTimeMs(time);
   const isToday = new Date(atMs).toISOString().slice(0, 10) === new Date(nowMs).toISOString().slice(0, 10);
   const shown = new Date(atMs)
     .toISOString()

@@ -19,7 +19,7 @@ export const explain = verb({
   flags: { format: inspectFormat },
   async run({ flags, args: [name = ""], client, world }) {
     const path = `/skep/v1/services/${segment(name)}/explain`;
-    const answer = await noneSuch(name, client.get<Explanation>(path, { query: { output: true } }));
+    const answer = await withNotFoundError(name, client.get<Explanation>(path, { query: { output: true } }));
     world.stdout.write(
       flags.format === undefined
         ? explanationText(answer, paintFor(world))
@@ -29,7 +29,7 @@ export const explain = verb({
 });
 
 /** Uses docker's text for a missing service. */
-export async function noneSuch<T>(name: string, answer: Promise<T>): Promise<T> {
+export async function withNotFoundError<T>(name: string, answer: Promise<T>): Promise<T> {
   try {
     return await answer;
   } catch (error) {

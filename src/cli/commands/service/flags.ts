@@ -4,14 +4,14 @@ import { float, int, list, oneOf, text, toggle, uint } from "../../flags/basic.j
 import { checkPair, command, credentialSpec } from "../../flags/checks.js";
 import { bytes, decimal, duration, positiveDuration } from "../../flags/quantities.js";
 import { detach, quietProgress } from "../../flags/shared.js";
-import { fieldFlags, ownFlags } from "./container-fields.js";
+import { fieldFlags, skepFlags } from "./container-fields.js";
 import { swapFlags } from "./swap.js";
 
 export function commonFlags(creating: boolean) {
   const shown = (value: string): { readonly shown?: string } => (creating ? { shown: value } : {});
   return {
     ...fieldFlags,
-    ...ownFlags,
+    ...skepFlags,
     ...swapFlags,
     ...containerFlags(shown),
     ...resourceFlags(),
@@ -34,9 +34,9 @@ export function commonFlags(creating: boolean) {
   };
 }
 
-type Shown = (value: string) => { readonly shown?: string };
+type ShowDefault = (value: string) => { readonly shown?: string };
 
-function containerFlags(shown: Shown) {
+function containerFlags(shown: ShowDefault) {
   return {
     "credential-spec": credentialSpec("Credential spec for managed service account (Windows only)"),
     entrypoint: command("Overwrite the default ENTRYPOINT of the image"),
@@ -69,7 +69,7 @@ function healthFlags() {
   };
 }
 
-function restartFlags(shown: Shown) {
+function restartFlags(shown: ShowDefault) {
   return {
     "restart-condition": oneOf(
       ["none", "on-failure", "any"],
@@ -82,8 +82,8 @@ function restartFlags(shown: Shown) {
   };
 }
 
-function rolloutFlags<const P extends "update" | "rollback">(name: P, shown: Shown) {
-  const words = rolloutWords[name];
+function rolloutFlags<const P extends "update" | "rollback">(name: P, shown: ShowDefault) {
+  const words = rolloutChoices[name];
   const table = {
     [`${name}-delay`]: duration(`Delay between ${words.many} (ns|us|ms|s|m|h)`, shown("0s")),
     [`${name}-failure-action`]: oneOf(words.failureActions, words.failureAction, shown('"pause"')),
@@ -109,7 +109,7 @@ type RolloutFlags<P extends string> = Readonly<
     Record<`${P}-parallelism`, ReturnType<typeof uint>>
 >;
 
-const rolloutWords = {
+const rolloutChoices = {
   update: {
     title: "Update",
     one: "an update",

@@ -4,7 +4,7 @@ import { segment } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
-import { humanDuration, timeOf } from "../../words.js";
+import { humanDuration, parseTimeMs } from "../../words.js";
 
 export const history = verb({
   name: "history",
@@ -27,7 +27,7 @@ function listing(nowMs: number): Listing<ServiceRevision> {
     quiet: "{{.Rev}}",
     columns: ({ Number: number, CreatedAt, Image, Changes, Current, Previous }) => ({
       Rev: () => number,
-      Created: () => `${humanDuration(nowMs - timeOf(CreatedAt)).toLowerCase()} ago`,
+      Created: () => `${humanDuration(nowMs - parseTimeMs(CreatedAt)).toLowerCase()} ago`,
       CreatedAt: () => CreatedAt,
       Image: () => Image,
       Changed: () => (Changes === undefined ? "-" : Changes.join(", ")),

@@ -6,7 +6,7 @@ import { CliError } from "../../errors.js";
 import { list, listOf, oneOf, toggle } from "../../flags/basic.js";
 import { type NamedDevice, parseDevice, parseGpus } from "../../flags/devices.js";
 import { type FlagValues, flag } from "../../flags/flag.js";
-import { fileFault, readTextFile } from "../../text-file.js";
+import { fileErrorText, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { withoutZeros } from "./zeros.js";
 
@@ -113,7 +113,7 @@ async function withProfile(option: string, world: World): Promise<string> {
   const file = /^seccomp[=:](?!(?:unconfined|builtin)$)(.+)/s.exec(option)?.[1];
   if (file === undefined) return option;
   const profile = await readTextFile(file, world).catch((error: unknown) => {
-    throw new CliError(`opening seccomp profile failed: ${fileFault(file, error)}`);
+    throw new CliError(`opening seccomp profile failed: ${fileErrorText(file, error)}`);
   });
   try {
     JSON.parse(profile);

@@ -1,6 +1,6 @@
 // `skep service inspect`
 import type { Service } from "../../../docker/index.js";
-import { type Client, orMissing, segment } from "../../client.js";
+import { type Client, segment, unlessNotFound } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { inspectFormat, pretty } from "../../flags/shared.js";
@@ -31,7 +31,7 @@ export const inspect = verb({
 
 async function fetchService(name: string, client: Client): Promise<Service> {
   const query = { insertDefaults: true };
-  const service = await orMissing(client.get<Service>(`/services/${segment(name)}`, { query }));
+  const service = await unlessNotFound(client.get<Service>(`/services/${segment(name)}`, { query }));
   if (service === undefined) throw new CliError(`Error: no such service: ${name}`);
   return service;
 }

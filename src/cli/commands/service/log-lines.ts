@@ -1,6 +1,6 @@
 // Formats a log line for people: `web.1.7y8u00yp4fld@h1    | text`. Each name is looked up only once.
 import type { Task } from "../../../docker/index.js";
-import { type Client, orMissing, segment } from "../../client.js";
+import { type Client, segment, unlessNotFound } from "../../client.js";
 import { CliError } from "../../errors.js";
 import { shortId } from "../../words.js";
 import { nodeName, serviceName } from "../tasks.js";
@@ -66,7 +66,7 @@ export class LogLines {
 
   /** A task may be deleted before its line is formatted. That is no reason to stop. */
   private async slotOf(taskId: string): Promise<string> {
-    const task = await orMissing(this.client.get<Task>(`/tasks/${segment(taskId)}`));
+    const task = await unlessNotFound(this.client.get<Task>(`/tasks/${segment(taskId)}`));
     return task ? String(task.Slot ?? 0) : "?";
   }
 }

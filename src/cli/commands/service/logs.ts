@@ -2,7 +2,7 @@
 
 import { parseDuration } from "../../../base/index.js";
 import type { Service, Task } from "../../../docker/index.js";
-import { type Client, orMissing, type Query, segment } from "../../client.js";
+import { type Client, type Query, segment, unlessNotFound } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
@@ -51,7 +51,7 @@ interface Source {
 }
 
 async function findSource(name: string, client: Client): Promise<Source> {
-  const service = await orMissing(
+  const service = await unlessNotFound(
     client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } }),
   );
   if (service !== undefined) {
@@ -61,7 +61,7 @@ async function findSource(name: string, client: Client): Promise<Source> {
       slotDigits: String(service.Spec.Mode.Replicated?.Replicas ?? 1).length,
     };
   }
-  const task = await orMissing(client.get<Task>(`/tasks/${segment(name)}`));
+  const task = await unlessNotFound(client.get<Task>(`/tasks/${segment(name)}`));
   if (task === undefined) throw new CliError(`no such task or service: ${name}`);
   return {
     path: `/tasks/${segment(name)}/logs`,

@@ -10,7 +10,7 @@ export function nodeTable(
 ): readonly string[] {
   const filters = [...new Set(Nodes.flatMap(({ Checks }) => Checks.map(({ Filter }) => Filter)))];
   const columns = filters
-    .map((filter) => Nodes.map((node) => cellOf(node, filter)))
+    .map((filter) => Nodes.map((node) => filterCell(node, filter)))
     .filter((column) => column.some(({ text }) => text !== ""));
   const rows = Nodes.map(({ Hostname }, at) => [
     { text: Hostname, passes: undefined },
@@ -23,7 +23,7 @@ export function nodeTable(
   return [
     ...rows.map((row) => `  ${line(row, widths, paint)}`),
     ...(NodesLeftOut === 0 ? [] : [`  … and ${NodesLeftOut} more nodes`]),
-    ...(Nodes.length >= summaryFrom ? [`  refused: ${Refused.map(countText).join(", ")}`] : []),
+    ...(Nodes.length >= summaryRowsMin ? [`  refused: ${Refused.map(countText).join(", ")}`] : []),
   ];
 }
 
@@ -32,7 +32,7 @@ function countText({ Filter, Nodes }: { readonly Filter: string; readonly Nodes:
 }
 
 /** A table with more lines than this also has counts per column. */
-const summaryFrom = 5;
+const summaryRowsMin = 5;
 
 interface Cell {
   readonly text: string;
@@ -42,7 +42,7 @@ interface Cell {
 const none: Cell = { text: "", passes: undefined };
 
 /** Filters for a ready node are not shown when the node passes them. */
-function cellOf({ Checks }: ExplainedNode, filter: string): Cell {
+function filterCell({ Checks }: ExplainedNode, filter: string): Cell {
   const check: NodeCheck | undefined = Checks.find(({ Filter }) => Filter === filter);
   if (check === undefined || (filter === "node" && check.Passes)) return none;
   return { text: check.Passes ? `${filter} ok` : `${filter}: ${check.Says}`, passes: check.Passes };

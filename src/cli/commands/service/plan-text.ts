@@ -54,7 +54,7 @@ function rolloutText({ Order, Parallelism, Delay, KeepsRunning, Room, ...rollout
       : "each old task stopping before the new task starts";
   return [
     `${plural(Slots, "task")} would be replaced${pace}${delay}, ${how}; at least ${KeepsRunning} stay running.`,
-    ...(Room === undefined ? [] : [roomText(Room)]),
+    ...(Room === undefined ? [] : [capacityText(Room)]),
   ];
 }
 
@@ -62,27 +62,27 @@ function countWord(count: number): string {
   return ["none", "one", "two", "three", "four", "five"][count] ?? String(count);
 }
 
-function roomText(room: readonly NodeRoom[]): string {
+function capacityText(room: readonly NodeRoom[]): string {
   const [first, ...others] = room;
   if (first === undefined) return "No node has room for an extra task.";
-  const shown = others.slice(0, roomShown).map(({ Hostname }) => Hostname);
-  const more = others.length > roomShown ? " and more" : "";
+  const shown = others.slice(0, capacityNodesMax).map(({ Hostname }) => Hostname);
+  const more = others.length > capacityNodesMax ? " and more" : "";
   const too = shown.length === 0 ? "" : `; ${shown.join(", ")}${more} too`;
   return `${first.Hostname} has room for the extra task (${first.Says})${too}.`;
 }
 
-const roomShown = 3;
+const capacityNodesMax = 3;
 
 function placedLines({ Placed, PlacedLeftOut, Tasks }: Plan): readonly string[] {
   if (Placed.length === 0) return [];
-  const shown = Placed.slice(0, placedShown).map((place) => `${place.Tasks} on ${place.Hostname}`);
+  const shown = Placed.slice(0, placementsShownMax).map((place) => `${place.Tasks} on ${place.Hostname}`);
   const left = Placed.length - shown.length + PlacedLeftOut;
   const more = left > 0 ? ` and ${left} more` : "";
   const what = Tasks.Added + Tasks.Replaced === 1 ? "The new task would be placed" : "The new tasks would be placed";
   return [`${what}: ${shown.join(", ")}${more}.`];
 }
 
-const placedShown = 10;
+const placementsShownMax = 10;
 
 function unplacedLines({ UnplacedWhy: why }: Plan, paint: Paint): readonly string[] {
   if (why === undefined) return [];
@@ -112,10 +112,10 @@ function failureText({ FailureAction, MaxFailureRatio, Monitor }: PlannedRollout
 function endText(plan: Plan): readonly string[] {
   const { Added, Removed, Replaced } = plan.Tasks;
   const isNothing = plan.Changes.length + Added + Removed + Replaced === 0;
-  return isNothing ? [] : ["Nothing was changed.", doIt(plan)];
+  return isNothing ? [] : ["Nothing was changed.", applyHint(plan)];
 }
 
-function doIt({ Action, Name }: Plan): string {
+function applyHint({ Action, Name }: Plan): string {
   if (Action === "create") return "Leave out --plan to do it.";
   if (Action === "rollback") return `Run 'skep service rollback ${Name}' to do it.`;
   return `Run 'skep service update …' with the same flags to do it.`;

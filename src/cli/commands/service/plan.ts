@@ -9,7 +9,7 @@ import { oneArgument, verb } from "../../command.js";
 import { inspectFormat } from "../../flags/shared.js";
 import type { World } from "../../world.js";
 import { renderOne } from "../render-one.js";
-import { noneSuch } from "./explain.js";
+import { withNotFoundError } from "./explain.js";
 import { planText } from "./plan-text.js";
 import { updateFlags } from "./update-flags.js";
 import { updateRequest } from "./update-request.js";
@@ -24,17 +24,22 @@ export const plan = verb({
   offers: { names: ["service"] },
   flags: { ...planFlags, format: inspectFormat },
   async run({ flags: { format, ...flags }, args: [name = ""], client, world }) {
-    const { service, spec } = await noneSuch(name, updateRequest(flags, name, { client, world }));
-    const wish = { Service: service.ID, Version: service.Version.Index, Rollback: flags.rollback === true, Spec: spec };
-    return showPlan(wish, { client, world, format });
+    const { service, spec } = await withNotFoundError(name, updateRequest(flags, name, { client, world }));
+    const request = {
+      Service: service.ID,
+      Version: service.Version.Index,
+      Rollback: flags.rollback === true,
+      Spec: spec,
+    };
+    return showPlan(request, { client, world, format });
   },
 });
 
 export async function showPlan(
-  wish: PlanRequest,
+  request: PlanRequest,
   { client, world, format }: { readonly client: Client; readonly world: World; readonly format?: string | undefined },
 ): Promise<undefined> {
-  const answer = await client.post<Plan>("/skep/v1/services/plan", { body: wish });
+  const answer = await client.post<Plan>("/skep/v1/services/plan", { body: request });
   world.stdout.write(
     format === undefined ? planText(answer, paintFor(world)) : renderOne(format, answer, () => goJson(answer)),
   );

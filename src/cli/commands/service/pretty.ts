@@ -1,7 +1,7 @@
 // `service inspect --pretty`: one section for each part of the spec that has something to show.
 import type { ContainerSpec, Service, UpdateConfig, UpdateStatus } from "../../../docker/index.js";
 import { showBytes, showDuration } from "../../flags/quantities.js";
-import { humanDuration, timeOf } from "../../words.js";
+import { humanDuration, parseTimeMs } from "../../words.js";
 
 export function prettyService(service: Service, networks: ReadonlyMap<string, string>, nowMs: number): string {
   const { Spec } = service;
@@ -47,7 +47,7 @@ function modeLines({ Spec: { Mode } }: Service): string[] {
 
 function statusLines({ UpdateStatus }: Service, nowMs: number): string[] {
   if (UpdateStatus === undefined || (UpdateStatus.State ?? "") === "") return [];
-  const ago = (time: string): string => `${humanDuration(nowMs - timeOf(time)).toLowerCase()} ago`;
+  const ago = (time: string): string => `${humanDuration(nowMs - parseTimeMs(time)).toLowerCase()} ago`;
   return [
     "UpdateStatus:",
     ` State:\t\t${UpdateStatus.State ?? ""}`,

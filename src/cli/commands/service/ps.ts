@@ -5,7 +5,7 @@ import { filtersParam } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import type { FilterSet } from "../../flags/filter.js";
-import { timeOf } from "../../words.js";
+import { parseTimeMs } from "../../words.js";
 import type { World } from "../../world.js";
 import { resolveNode } from "../node/self.js";
 import { printTasks, taskFlags, taskTableOptions } from "../tasks.js";
@@ -19,22 +19,22 @@ export const ps = verb({
   flags: taskFlags,
   async run({ flags, args, client, world }) {
     const { ids, unknown } = await findServices(args, client);
-    const complaint = unknown.map((name) => `no such service: ${name}`).join("\n");
-    if (ids.length === 0) throw new CliError(complaint);
+    const errorText = unknown.map((name) => `no such service: ${name}`).join("\n");
+    if (ids.length === 0) throw new CliError(errorText);
     const filters = await withNodes({ ...flags.filter, service: ids }, client);
     const tasks = await client.get<readonly Task[]>("/tasks", { query: { filters: filtersParam(filters) } });
     await printTasks(tasks, taskTableOptions(flags), { client, world });
-    if (flags.quiet !== true && flags.format === undefined) pointToExplain(tasks, args, world);
-    if (complaint !== "") throw new CliError(complaint);
+    if (flags.quiet !== true && flags.format === undefined) suggestExplain(tasks, args, world);
+    if (errorText !== "") throw new CliError(errorText);
   },
 });
 
 /** A task that waits longer than this is worth an explanation. */
-const waitsLongMs = 5_000;
+const longWaitMs = 5_000;
 
 /** At a terminal: if a task has waited for long, names the command that explains more than a column can. */
-function pointToExplain(tasks: readonly Task[], [name = "SERVICE", ...others]: readonly string[], world: World): void {
-  const waits = tasks.some(({ Wait }) => Wait !== undefined && world.now() - timeOf(Wait.Since) > waitsLongMs);
+function suggestExplain(tasks: readonly Task[], [name = "SERVICE", ...others]: readonly string[], world: World): void {
+  const waits = tasks.some(({ Wait }) => Wait !== undefined && world.now() - parseTimeMs(Wait.Since) > longWaitMs);
   if (!world.stdout.isTerminal || !waits) return;
   world.stderr.write(
     `\n'skep service explain ${others.length === 0 ? name : "SERVICE"}' shows why tasks are waiting, and suggests fixes.\n`,
@@ -49,7 +49,7 @@ async function findServices(
     client.get("/services", { query: { filters: filtersParam(filters) } });
   const byId = await list({ id: names });
   const byName = await list({ name: names });
-  const found = names.map((name) => ({ name, id: matchOf(name, byId, byName) }));
+  const found = names.map((name) => ({ name, id: matchService(name, byId, byName) }));
   return {
     ids: found.flatMap(({ id }) => (id === undefined ? [] : [id])),
     unknown: found.flatMap(({ name, id }) => (id === undefined ? [name] : [])),
@@ -57,7 +57,7 @@ async function findServices(
 }
 
 /** Finds a service by full id, then by name, then by a unique id prefix. */
-function matchOf(name: string, byId: readonly Service[], byName: readonly Service[]): string | undefined {
+function matchService(name: string, byId: readonly Service[], byName: readonly Service[]): string | undefined {
   const exact = byId.find(({ ID }) => ID === name) ?? byName.find(({ Spec }) => Spec.Name === name);
   if (exact !== undefined) return exact.ID;
   const [first, ...others] = byId.filter(({ ID }) => ID.startsWith(name));

@@ -2,7 +2,7 @@
 // config.json.
 import { authConfigOf, encodeAuthConfig, messageOf, registryServer } from "../../../base/index.js";
 import type { AuthConfig } from "../../../docker/index.js";
-import { fileFault, readTextFile } from "../../text-file.js";
+import { fileErrorText, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 
 interface DockerConfig {
@@ -15,14 +15,14 @@ interface DockerConfig {
 export async function registryAuth(image: string, world: World): Promise<string> {
   const [first = "", ...rest] = image.split("/");
   const registry = registryServer(rest.length > 0 && /[.:A-Z]|^localhost$/.test(first) ? first : "docker.io");
-  return encodeAuthConfig(loginIn(configInEnv(world), registry) ?? (await storedLogin(registry, world)) ?? {});
+  return encodeAuthConfig(findLogin(configInEnv(world), registry) ?? (await storedLogin(registry, world)) ?? {});
 }
 
 async function storedLogin(registry: string, world: World): Promise<AuthConfig | undefined> {
   const folder = world.env["DOCKER_CONFIG"] || `${world.env["HOME"] ?? ""}/.docker`;
   const config = await readConfig(`${folder}/config.json`, world);
   const helper = config.credHelpers?.[registry] ?? config.credsStore;
-  if (!helper) return loginIn(config, registry);
+  if (!helper) return findLogin(config, registry);
   try {
     const credentials = await world.askCredentialHelper(helper, registry);
     return credentials && authConfigOf(credentials, registry);
@@ -48,7 +48,7 @@ async function readConfig(file: string, world: World): Promise<DockerConfig> {
   } catch (error) {
     const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
     // The parser's error quotes the text, which contains passwords.
-    const why = error instanceof SyntaxError ? `${file} is not valid JSON` : fileFault(file, error);
+    const why = error instanceof SyntaxError ? `${file} is not valid JSON` : fileErrorText(file, error);
     if (!isAbsent) world.stderr.write(`WARNING: Error loading config file: ${why}; no login is sent\n`);
     return {};
   }
@@ -59,20 +59,20 @@ function parseConfig(text: string): DockerConfig {
 }
 
 /** The registry's own key comes first. Other keys may be URLs, such as `https://registry.test/v2/`. */
-function loginIn({ auths }: DockerConfig, registry: string): AuthConfig | undefined {
+function findLogin({ auths }: DockerConfig, registry: string): AuthConfig | undefined {
   const entries = Object.entries(auths ?? {});
   const own = entries.filter(([key]) => key === registry);
-  const others = entries.filter(([key]) => registryServer(hostIn(key)) === registry);
-  const login = [...own, ...others].map(([, stored]) => loginOf(stored ?? {})).find((each) => each !== undefined);
+  const others = entries.filter(([key]) => registryServer(registryHost(key)) === registry);
+  const login = [...own, ...others].map(([, stored]) => decodeLogin(stored ?? {})).find((each) => each !== undefined);
   return login && { ...login, serveraddress: registry };
 }
 
-function hostIn(key: string): string {
+function registryHost(key: string): string {
   return key.replace(/^https?:\/\//i, "").replace(/\/.*/s, "");
 }
 
 /** Undefined for the empty entry that `docker login` leaves when a helper has the login. */
-function loginOf({ auth, username, password, identitytoken, registrytoken }: AuthConfig): AuthConfig | undefined {
+function decodeLogin({ auth, username, password, identitytoken, registrytoken }: AuthConfig): AuthConfig | undefined {
   const [user, ...secret] = auth ? Buffer.from(auth, "base64").toString().split(":") : [username, password];
   const fields = Object.entries({ username: user, password: secret.join(":"), identitytoken, registrytoken });
   const given = fields.filter(([, value]) => value);

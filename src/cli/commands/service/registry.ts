@@ -24,7 +24,7 @@ export async function withResolvedImage(
   const image = taggedImage(given) ?? given;
   const tagged = withImage(spec, image);
   if (!resolves) return tagged;
-  const answer = await askRegistry(image, auth, client);
+  const answer = await queryRegistry(image, auth, client);
   if (answer === undefined) {
     world.stderr.write(`${unpinnedWarning(image)}\n`);
     return tagged;
@@ -32,7 +32,7 @@ export async function withResolvedImage(
   return pinned(tagged, image, answer);
 }
 
-async function askRegistry(
+async function queryRegistry(
   image: string,
   auth: string | undefined,
   client: Client,

@@ -21,7 +21,7 @@ export const scale = verb({
   offers: { names: ["service"], after: "=" },
   flags: { detach },
   async run({ flags, args, client, world, help }) {
-    const targets = args.map((arg) => targetOf(arg, help.usage));
+    const targets = args.map((arg) => parseTarget(arg, help.usage));
     const failures: string[] = [];
     const scaled: { id: string; name: string }[] = [];
     for (const target of targets) {
@@ -46,7 +46,7 @@ export const scale = verb({
   },
 });
 
-function targetOf(arg: string, usage: string): Target {
+function parseTarget(arg: string, usage: string): Target {
   const at = arg.indexOf("=");
   if (at > 0 && at < arg.length - 1) return { name: arg.slice(0, at), count: arg.slice(at + 1) };
   throw new CliError(
@@ -55,7 +55,7 @@ function targetOf(arg: string, usage: string): Target {
 }
 
 async function scaleOne({ name, count }: Target, client: Client, world: World): Promise<string> {
-  const replicas = replicasOf(count);
+  const replicas = parseReplicas(count);
   const service = await client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } });
   const body = { ...service.Spec, Mode: scaledMode(service.Spec.Mode, replicas) };
   const query = { version: service.Version.Index };
@@ -65,7 +65,7 @@ async function scaleOne({ name, count }: Target, client: Client, world: World): 
   return service.ID;
 }
 
-export function replicasOf(count: string): number {
+export function parseReplicas(count: string): number {
   try {
     return parseUint(count, 64, 10);
   } catch (error) {

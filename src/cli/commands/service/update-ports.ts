@@ -11,14 +11,14 @@ export function changedPorts(
   removed: readonly PortConfig[],
 ): PortConfig[] {
   const byKey = new Map<string, PortConfig>();
-  const replaced = new Set(added.map(keyOf));
-  const put = (port: PortConfig): unknown => byKey.set(`${keyOf(port)} ${port.HostIP ?? ""}`, port);
+  const replaced = new Set(added.map(portKey));
+  const put = (port: PortConfig): unknown => byKey.set(`${portKey(port)} ${port.HostIP ?? ""}`, port);
   for (const port of before) {
-    if (!replaced.has(keyOf(port)) && !removed.some((gone) => isSameTarget(gone, port))) put(port);
+    if (!replaced.has(portKey(port)) && !removed.some((gone) => isSameTarget(gone, port))) put(port);
   }
   // The daemon keeps the address of a port unless the request has an empty address.
-  const bound = new Set(before.filter(({ HostIP }) => HostIP).map(keyOf));
-  for (const port of added) put(bound.has(keyOf(port)) ? { HostIP: "", ...port } : port);
+  const bound = new Set(before.filter(({ HostIP }) => HostIP).map(portKey));
+  for (const port of added) put(bound.has(portKey(port)) ? { HostIP: "", ...port } : port);
   return [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, port]) => port);
 }
 
@@ -30,6 +30,6 @@ function mode({ PublishMode }: PortConfig): string {
   return PublishMode || "ingress";
 }
 
-function keyOf(port: PortConfig): string {
+function portKey(port: PortConfig): string {
   return `${port.PublishedPort ?? 0}:${port.TargetPort ?? 0}/${port.Protocol || "tcp"}/${mode(port)}`;
 }

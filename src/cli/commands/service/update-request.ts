@@ -9,7 +9,7 @@ import type {
 import { type Client, segment } from "../../client.js";
 import { CliError } from "../../errors.js";
 import type { World } from "../../world.js";
-import { environmentOf } from "./env.js";
+import { parseEnvironment } from "./env.js";
 import { changedHostAccess } from "./host-access.js";
 import { attachments, configReferences, networkId, secretReferences, sortedByTarget } from "./references.js";
 import { withResolvedImage } from "./registry.js";
@@ -31,9 +31,9 @@ export async function updateRequest(
   { client, world }: { readonly client: Client; readonly world: World },
 ): Promise<UpdateRequest> {
   const service = await client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } });
-  if (given.rollback === true) refuseOthers(given);
+  if (given.rollback === true) refuseOtherFlags(given);
   const flags =
-    given["env-add"] === undefined ? given : { ...given, "env-add": environmentOf(given["env-add"], world) };
+    given["env-add"] === undefined ? given : { ...given, "env-add": parseEnvironment(given["env-add"], world) };
   const hostAccess = await changedHostAccess(service.Spec.TaskTemplate.ContainerSpec?.HostAccess, flags, world);
   const spec = updatedSpec(service.Spec, flags, { ...(await resolve(service.Spec, flags, client)), hostAccess });
   const image = spec.TaskTemplate.ContainerSpec?.Image ?? "";
@@ -59,7 +59,7 @@ export function sendUpdate(
   });
 }
 
-function refuseOthers(flags: UpdateValues): void {
+function refuseOtherFlags(flags: UpdateValues): void {
   const others = Object.keys(flags).filter((flag) => !["rollback", "detach", "quiet"].includes(flag));
   if (others.length > 0) throw new CliError("other flags may not be combined with --rollback");
 }

@@ -15,7 +15,7 @@ import type {
 import { capabilitiesToUpdate } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { keyValues } from "../../flags/pairs.js";
-import { asSent, plainFields } from "./container-fields.js";
+import { plainFields, withoutEmptyFields } from "./container-fields.js";
 import { changedEnv, changedHosts, changedRecord, changedSet } from "./container-lists.js";
 import { logDriver } from "./create-spec.js";
 import { genericResources } from "./generic-resources.js";
@@ -45,14 +45,14 @@ export function updatedSpec(spec: ServiceSpec, flags: UpdateValues, resolved: Up
     ...(deprecated && resolved.networks === undefined ? { Networks: deprecated } : {}),
     Labels: changedRecord(spec.Labels ?? {}, keyValues(flags["label-add"] ?? []), flags["label-rm"] ?? []),
     TaskTemplate: taskTemplate(spec.TaskTemplate, flags, resolved),
-    Mode: modeOf(spec.Mode, flags),
+    Mode: updatedMode(spec.Mode, flags),
     ...(update ? { UpdateConfig: update } : {}),
     ...(rollback ? { RollbackConfig: rollback } : {}),
     ...(endpoint === undefined ? {} : { EndpointSpec: endpoint }),
   });
 }
 
-function modeOf(mode: ServiceMode, flags: UpdateValues): ServiceMode {
+function updatedMode(mode: ServiceMode, flags: UpdateValues): ServiceMode {
   if (flags.replicas === undefined) return mode;
   if (!mode.Replicated) throw new CliError("replicas can only be used with replicated mode");
   return { Replicated: { Replicas: flags.replicas } };
@@ -77,16 +77,16 @@ function taskTemplate(task: TaskSpec, flags: UpdateValues, resolved: UpdateResol
   return ordered<TaskSpec>("swarm.TaskSpec", {
     ...rest,
     ContainerSpec: containerSpec(task.ContainerSpec ?? {}, flags, resolved),
-    ...resourcesOf(task, flags),
+    ...updatedResources(task, flags),
     ...(restart ? { RestartPolicy: restart } : {}),
-    ...placementOf(task, flags),
+    ...updatedPlacement(task, flags),
     ...(networks.length === 0 ? {} : { Networks: networks }),
     ...(log ? { LogDriver: log } : {}),
     ForceUpdate: (task.ForceUpdate ?? 0) + (flags.force === true ? 1 : 0),
   });
 }
 
-function resourcesOf(
+function updatedResources(
   { Resources: before }: TaskSpec,
   flags: UpdateValues,
 ): { readonly Resources?: ResourceRequirements } {
@@ -128,7 +128,7 @@ function changedGeneric(before: Readonly<Generic>, flags: UpdateValues): Generic
   return [...byKind.values()];
 }
 
-function placementOf({ Placement: before }: TaskSpec, flags: UpdateValues): { readonly Placement?: Placement } {
+function updatedPlacement({ Placement: before }: TaskSpec, flags: UpdateValues): { readonly Placement?: Placement } {
   const {
     "constraint-add": add,
     "constraint-rm": rm,
@@ -156,8 +156,8 @@ function placementOf({ Placement: before }: TaskSpec, flags: UpdateValues): { re
 function containerSpec(spec: ContainerSpec, flags: UpdateValues, resolved: UpdateResolved): ContainerSpec {
   const edited: ContainerSpec = {
     ...spec,
-    ...replaced(spec, flags),
-    ...lists(spec, flags),
+    ...replacedFields(spec, flags),
+    ...updatedLists(spec, flags),
     ...(resolved.hostAccess && { HostAccess: resolved.hostAccess }),
     ...(resolved.secrets === undefined ? {} : { Secrets: resolved.secrets }),
     ...(resolved.configs === undefined ? {} : { Configs: resolved.configs }),
@@ -172,7 +172,7 @@ function containerSpec(spec: ContainerSpec, flags: UpdateValues, resolved: Updat
   };
   const { Init, StopGracePeriod, DNSConfig, ...rest } = edited;
   return ordered<ContainerSpec>("swarm.ContainerSpec", {
-    ...asSent(rest),
+    ...withoutEmptyFields(rest),
     ...(Init === undefined || Init === null ? {} : { Init }),
     ...(StopGracePeriod === undefined || StopGracePeriod === null ? {} : { StopGracePeriod }),
     ...(DNSConfig === undefined || DNSConfig === null ? {} : { DNSConfig }),
@@ -180,7 +180,7 @@ function containerSpec(spec: ContainerSpec, flags: UpdateValues, resolved: Updat
 }
 
 /** The fields that flags replace. */
-function replaced(spec: ContainerSpec, flags: UpdateValues): Partial<ContainerSpec> {
+function replacedFields(spec: ContainerSpec, flags: UpdateValues): Partial<ContainerSpec> {
   const health = healthcheckOf(flags, spec.Healthcheck);
   return withoutUndefined({
     Image: flags.image,
@@ -194,7 +194,7 @@ function replaced(spec: ContainerSpec, flags: UpdateValues): Partial<ContainerSp
 }
 
 /** The lists that flags change entry by entry. */
-function lists(spec: ContainerSpec, flags: UpdateValues): Partial<ContainerSpec> {
+function updatedLists(spec: ContainerSpec, flags: UpdateValues): Partial<ContainerSpec> {
   const edit = <T>(given: unknown, value: () => T): T | undefined => (given === undefined ? undefined : value());
   const record = (before: ContainerSpec["Labels"], name: "container-label" | "sysctl") =>
     edit(

@@ -8,32 +8,32 @@ import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import type { ReadStack } from "./files.js";
 import { Images } from "./images.js";
-import { byName, membersOf, nameOf, type Parts } from "./members.js";
-import { blaming } from "./origin.js";
+import { byName, listStackObjects, objectName, type StackContext } from "./members.js";
+import { withErrorOrigin } from "./origin.js";
 import { type ResourceChanges, resourceChanges } from "./resources.js";
 import {
-  following,
-  forced,
+  hasClientLabel,
   imageOf,
   isJob,
-  isMarked,
-  marked,
+  keepEquivalentValues,
   payloadKey,
   payloadKeysOf,
   portKey,
   wholeSpecPrefix,
+  withClientLabel,
+  withForceUpdate,
   withNetworkNames,
   withPayloadIds,
   withTemplate,
 } from "./specs.js";
 
-const resolveWords = ["always", "changed", "never"];
+const resolveImageModes = ["always", "changed", "never"];
 
 export const changeFlags = {
   force: toggle("Stop running tasks even if no node can take their replacements"),
   prune: toggle("Prune services that are no longer referenced"),
   "resolve-image": oneOf(
-    resolveWords,
+    resolveImageModes,
     'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")',
     { shown: '"always"' },
   ),
@@ -64,7 +64,7 @@ export interface ServiceChange extends Candidate {
   readonly after: readonly string[];
 }
 
-interface Survey {
+interface StackSnapshot {
   readonly client: Client;
   readonly resources: ResourceChanges;
   /** The ports that this deploy frees, each with the name of its service. */
@@ -76,45 +76,52 @@ interface Survey {
 export async function stackChanges(
   stack: ReadStack,
   flags: FlagValues<typeof changeFlags>,
-  parts: Parts,
+  parts: StackContext,
 ): Promise<StackChanges> {
   const { "resolve-image": resolve = "always" } = flags;
-  if (!resolveWords.includes(resolve))
+  if (!resolveImageModes.includes(resolve))
     throw new CliError(`Invalid option ${resolve} for flag --resolve-image: use always, changed or never`);
   const { client } = parts;
-  const members = byName(await membersOf(stack.name, "services", client, { status: true }));
+  const members = byName(await listStackObjects(stack.name, "services", client, { status: true }));
   const resources = await resourceChanges(stack, parts);
   const images = new Images({ resolve, sendsAuth: flags["with-registry-auth"] === true }, parts);
-  const known = new Map(members.map((service) => [nameOf(service), service]));
+  const known = new Map(members.map((service) => [objectName(service), service]));
   const candidates = await Promise.all(
-    stack.services.map((service) => candidateOf(service, known.get(service.name), images)),
+    stack.services.map((service) => toCandidate(service, known.get(service.name), images)),
   );
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
-  const changing = members.filter((service) => flags.prune === true || wanted.has(nameOf(service)));
+  const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));
   const verdicts = await new ConvergencePoller({ stack: stack.name }, parts).poll();
-  const survey: Survey = { client, resources, verdicts, freed: freedPorts(changing, wanted), earlier: new Map() };
-  for (const candidate of candidates) survey.earlier.set(candidate.name, await changeOf(candidate, survey));
+  const snapshot: StackSnapshot = {
+    client,
+    resources,
+    verdicts,
+    freed: freedPorts(changing, wanted),
+    earlier: new Map(),
+  };
+  for (const candidate of candidates)
+    snapshot.earlier.set(candidate.name, await planServiceChange(candidate, snapshot));
   const present = candidates.flatMap(({ present }) =>
-    present && !isMarked(present.Spec) ? withNetworkNames(present.Spec, resources.networkNames) : [],
+    present && !hasClientLabel(present.Spec) ? withNetworkNames(present.Spec, resources.networkNames) : [],
   );
   const takeover = await stack.takeover(present);
   for (const warning of takeover.warnings) parts.world.stderr.write(`WARNING: ${warning}\n`);
   return {
     resources,
     takeover,
-    services: [...survey.earlier.values()],
-    orphans: members.filter((service) => !wanted.has(nameOf(service))),
+    services: [...snapshot.earlier.values()],
+    orphans: members.filter((service) => !wanted.has(objectName(service))),
   };
 }
 
-async function candidateOf(service: StackService, present: Service | undefined, images: Images): Promise<Candidate> {
+async function toCandidate(service: StackService, present: Service | undefined, images: Images): Promise<Candidate> {
   const pinned = await images.pin(service.spec, present?.Spec);
   const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
-  const spec = present ? following(pinned, present.Spec, RunningTasks >= DesiredTasks) : pinned;
+  const spec = present ? keepEquivalentValues(pinned, present.Spec, RunningTasks >= DesiredTasks) : pinned;
   // The mark alone is no reason for an update.
   return {
     ...service,
-    spec: present && isMarked(present.Spec) ? marked(spec) : spec,
+    spec: present && hasClientLabel(present.Spec) ? withClientLabel(spec) : spec,
     present,
     auth: await images.auth(imageOf(spec)),
   };
@@ -125,31 +132,31 @@ function freedPorts(
   wanted: ReadonlyMap<string, ServiceSpec>,
 ): ReadonlyMap<string, string> {
   const freed = services.flatMap((service) => {
-    const kept = new Set(wanted.get(nameOf(service))?.EndpointSpec?.Ports?.map(portKey));
+    const kept = new Set(wanted.get(objectName(service))?.EndpointSpec?.Ports?.map(portKey));
     const held = service.Spec.EndpointSpec?.Ports?.map(portKey) ?? [];
-    return held.filter((port) => !kept.has(port)).map((port) => [port, nameOf(service)] as const);
+    return held.filter((port) => !kept.has(port)).map((port) => [port, objectName(service)] as const);
   });
   return new Map(freed);
 }
 
-async function changeOf(candidate: Candidate, survey: Survey): Promise<ServiceChange> {
+async function planServiceChange(candidate: Candidate, snapshot: StackSnapshot): Promise<ServiceChange> {
   const { present } = candidate;
-  const restarts = restartCauses(candidate, survey);
-  const spec = restarts.length > 0 ? forced(candidate.spec) : candidate.spec;
-  const { trial, pending } = trialOf(spec, survey);
-  const after = (spec.EndpointSpec?.Ports ?? []).flatMap((port) => survey.freed.get(portKey(port)) ?? []);
+  const restarts = restartCauses(candidate, snapshot);
+  const spec = restarts.length > 0 ? withForceUpdate(candidate.spec) : candidate.spec;
+  const { trial: dryRun, pending } = dryRunSpec(spec, snapshot);
+  const after = (spec.EndpointSpec?.Ports ?? []).flatMap((port) => snapshot.freed.get(portKey(port)) ?? []);
   const ask = (body: object): Promise<Plan> =>
-    blaming(candidate, survey.client.post(`${wholeSpecPrefix}/skep/v1/services/plan`, { body }));
+    withErrorOrigin(candidate, snapshot.client.post(`${wholeSpecPrefix}/skep/v1/services/plan`, { body }));
   const change = { ...candidate, spec, after, causes: [] };
-  if (present === undefined) return { ...change, action: "create", plan: await ask({ Spec: trial }) };
+  if (present === undefined) return { ...change, action: "create", plan: await ask({ Spec: dryRun }) };
   if (isJob(present.Spec) !== isJob(spec)) {
-    const plan = await ask({ Spec: { ...trial, Name: "", EndpointSpec: {} } });
+    const plan = await ask({ Spec: { ...dryRun, Name: "", EndpointSpec: {} } });
     return { ...change, action: "replace", plan: { ...plan, Name: candidate.name } };
   }
   // A forced update stands in for the parts that the trial lacks.
-  const plan = await ask({ Service: present.ID, Spec: pending.length > 0 ? forced(trial) : trial });
+  const plan = await ask({ Service: present.ID, Spec: pending.length > 0 ? withForceUpdate(dryRun) : dryRun });
   const Changes = plan.Changes.filter(({ Field }) => Field !== "TaskTemplate.ForceUpdate");
-  const causes = [...pending, ...restarts, ...stateCauses(present, candidate, survey)];
+  const causes = [...pending, ...restarts, ...stateCauses(present, candidate, snapshot)];
   return {
     ...change,
     action: Changes.length + causes.length === 0 ? "keep" : "update",
@@ -159,28 +166,31 @@ async function changeOf(candidate: Candidate, survey: Survey): Promise<ServiceCh
 }
 
 /** The reasons to replace the tasks even if the spec is the same. */
-function restartCauses({ present, dependencies }: Candidate, survey: Survey): readonly string[] {
+function restartCauses({ present, dependencies }: Candidate, snapshot: StackSnapshot): readonly string[] {
   const causes = dependencies
-    .filter(({ service, restarts }) => restarts && survey.earlier.get(service)?.plan.Rollout)
+    .filter(({ service, restarts }) => restarts && snapshot.earlier.get(service)?.plan.Rollout)
     .map(({ service }) => `${service} gets new tasks`);
-  const hasGivenUp = present && !isJob(present.Spec) && survey.verdicts.get(present.ID)?.Outcome === "failed";
+  const hasGivenUp = present && !isJob(present.Spec) && snapshot.verdicts.get(present.ID)?.Outcome === "failed";
   return hasGivenUp ? [...causes, "its tasks have failed, and its restart policy starts no more"] : causes;
 }
 
 /** The spec without the networks, secrets, configs and ports that the deploy must provide first. */
-function trialOf(spec: ServiceSpec, { resources, freed }: Survey): { trial: ServiceSpec; pending: readonly string[] } {
+function dryRunSpec(
+  spec: ServiceSpec,
+  { resources, freed }: StackSnapshot,
+): { trial: ServiceSpec; pending: readonly string[] } {
   const [networks, ports] = [spec.TaskTemplate.Networks ?? [], spec.EndpointSpec?.Ports ?? []];
   const isNew = (target: string | undefined): boolean => resources.newNetworks.some(({ name }) => name === target);
   const used = new Set(payloadKeysOf(spec));
   const payloads = resources.payloads.filter(
     ({ kind, name, action }) => action !== "relabel" && used.has(payloadKey(kind, name)),
   );
-  const trial = withTemplate(withPayloadIds(spec, resources.ids), {
+  const dryRun = withTemplate(withPayloadIds(spec, resources.ids), {
     Networks: networks.filter(({ Target }) => !isNew(Target)),
   });
   return {
     trial: {
-      ...trial,
+      ...dryRun,
       EndpointSpec: { ...spec.EndpointSpec, Ports: ports.filter((port) => !freed.has(portKey(port))) },
     },
     pending: [
@@ -197,14 +207,14 @@ function trialOf(spec: ServiceSpec, { resources, freed }: Survey): { trial: Serv
 }
 
 /** Each update runs a job again. So a job that has completed gets no update for a new login alone. */
-function stateCauses(service: Service, { auth }: Candidate, survey: Survey): readonly string[] {
+function stateCauses(service: Service, { auth }: Candidate, snapshot: StackSnapshot): readonly string[] {
   const { Spec, ServiceStatus, UpdateStatus } = service;
   if (isJob(Spec)) {
     const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
     const total = Spec.Mode.ReplicatedJob?.TotalCompletions ?? Math.max(1, DesiredTasks + CompletedTasks);
     return RunningTasks === 0 && CompletedTasks < total ? ["the job has not completed"] : [];
   }
-  if (survey.verdicts.get(service.ID)?.Outcome === "completed") return [];
+  if (snapshot.verdicts.get(service.ID)?.Outcome === "completed") return [];
   if (UpdateStatus?.State?.endsWith("paused")) return ["the last update is paused"];
   return auth === undefined ? [] : ["the registry login is sent again"];
 }

@@ -7,8 +7,8 @@ import { quietProgress } from "../../flags/shared.js";
 import { changeFlags, stackChanges } from "./changes.js";
 import { Deployment } from "./deployment.js";
 import { fileFlags, readStack } from "./files.js";
-import { refusalOf } from "./losses.js";
-import { nameOf } from "./members.js";
+import { capacityLossError } from "./losses.js";
+import { objectName } from "./members.js";
 import { applyResources } from "./resources.js";
 import { withPayloadIds } from "./specs.js";
 
@@ -30,15 +30,15 @@ export const deploy = verb({
     const parts = { client, world };
     const stack = await readStack(name, flags, world);
     const changes = await stackChanges(stack, flags, parts);
-    const refusal = flags.force === true ? undefined : refusalOf(changes, flags.prune === true);
+    const refusal = flags.force === true ? undefined : capacityLossError(changes, flags.prune === true);
     if (refusal !== undefined) throw new CliError(refusal);
     const { resources, services, orphans } = changes;
     const ids = await applyResources(resources, stack, parts);
     for (const orphan of flags.prune === true ? orphans : []) {
-      world.stdout.write(`Removing service ${nameOf(orphan)}\n`);
+      world.stdout.write(`Removing service ${objectName(orphan)}\n`);
       await client.delete(`/services/${orphan.ID}`);
     }
-    const [first, ...others] = flags.prune === true ? [] : orphans.map(nameOf);
+    const [first, ...others] = flags.prune === true ? [] : orphans.map(objectName);
     const likewise = others.length === 0 ? "" : `. Likewise: ${others.join(", ")}`;
     if (first) world.stderr.write(`WARNING: the service ${first} is not in the file: --prune removes it${likewise}\n`);
     const options = {

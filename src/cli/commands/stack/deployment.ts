@@ -6,10 +6,10 @@ import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { Explainer } from "../../progress/explainer.js";
 import { ProgressView } from "../../progress/render.js";
-import { despiteOutage, pollMs } from "../../progress/wait.js";
+import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { humanDuration } from "../../words.js";
 import type { ServiceChange } from "./changes.js";
-import type { Parts } from "./members.js";
+import type { StackContext } from "./members.js";
 import { sendService } from "./send.js";
 
 export interface DeploymentOptions {
@@ -35,14 +35,14 @@ const redrawnLinesMax = 20;
 
 export class Deployment {
   readonly #options: DeploymentOptions;
-  readonly #parts: Parts;
+  readonly #context: StackContext;
   readonly #members: ReadonlyMap<string, Member>;
   readonly #view: ProgressView;
   readonly #stop = new AbortController();
 
-  constructor(options: DeploymentOptions, parts: Parts) {
+  constructor(options: DeploymentOptions, parts: StackContext) {
     this.#options = options;
-    this.#parts = parts;
+    this.#context = parts;
     this.#members = new Map(options.changes.map((change) => [change.name, { change }]));
     const { stdout } = parts.world;
     const isTerminal = stdout.isTerminal && options.changes.length <= redrawnLinesMax;
@@ -51,7 +51,7 @@ export class Deployment {
 
   /** @throws CliError that names each service that does not run */
   async run(): Promise<void> {
-    const forget = this.#parts.world.onInterrupt(() => this.#stop.abort());
+    const forget = this.#context.world.onInterrupt(() => this.#stop.abort());
     try {
       await this.#converge();
     } catch (error) {
@@ -62,58 +62,58 @@ export class Deployment {
   }
 
   async #converge(): Promise<void> {
-    const { world } = this.#parts;
+    const { world } = this.#context;
     const { signal } = this.#stop;
     const startMs = world.monotonic();
-    const poller = new ConvergencePoller({ stack: this.#options.stack }, this.#parts);
+    const poller = new ConvergencePoller({ stack: this.#options.stack }, this.#context);
     await this.#sendReady();
-    while (!(this.#options.detaches && this.#all.every(({ sent }) => sent))) {
-      this.#record(await despiteOutage(() => poller.poll(signal), world, signal));
+    while (!(this.#options.detaches && this.#allMembers.every(({ sent }) => sent))) {
+      this.#record(await retryDuringOutage(() => poller.poll(signal), world, signal));
       await this.#sendReady();
       await this.#show();
-      if (this.#all.every(({ verdict }) => verdict?.State === "converged"))
+      if (this.#allMembers.every(({ verdict }) => verdict?.State === "converged"))
         return this.#view.note(`Stack ${this.#options.stack} converged`);
-      const reason = this.#reasonToGiveUp(startMs, world.monotonic());
+      const reason = this.#abortReason(startMs, world.monotonic());
       if (reason !== undefined) throw this.#failure(reason);
       await world.sleep(pollMs, signal);
     }
   }
 
-  get #all(): readonly Member[] {
+  get #allMembers(): readonly Member[] {
     return [...this.#members.values()];
   }
 
   async #sendReady(): Promise<void> {
-    const { world } = this.#parts;
+    const { world } = this.#context;
     const isReady = ({ sent, change }: Member): boolean => !sent && this.#awaitedBy(change).length === 0;
-    for (let member = this.#all.find(isReady); member !== undefined; member = this.#all.find(isReady)) {
+    for (let member = this.#allMembers.find(isReady); member !== undefined; member = this.#allMembers.find(isReady)) {
       this.#stop.signal.throwIfAborted();
       this.#view.erase();
-      const late = this.#behind(member.change, "waived");
+      const late = this.#dependenciesAt(member.change, "waived");
       const subject = `${late.join(", ")} ${late.length === 1 ? "is" : "are"}`;
       if (late.length > 0) world.stderr.write(`WARNING: ${member.change.name} starts although ${subject} not ready\n`);
-      const id = await sendService(member.change, this.#parts);
-      member.sent = { id, explainer: new Explainer(id, { ...this.#parts, view: this.#view }, "") };
+      const id = await sendService(member.change, this.#context);
+      member.sent = { id, explainer: new Explainer(id, { ...this.#context, view: this.#view }, "") };
     }
   }
 
   #awaitedBy(change: ServiceChange): readonly string[] {
-    const holders = change.after.filter((name) => this.#members.has(name) && !this.#members.get(name)?.sent);
-    return [...this.#behind(change, "closed"), ...holders.map((name) => `a port of ${name}`)];
+    const blockers = change.after.filter((name) => this.#members.has(name) && !this.#members.get(name)?.sent);
+    return [...this.#dependenciesAt(change, "closed"), ...blockers.map((name) => `a port of ${name}`)];
   }
 
   /** The dependencies whose gate has this state. */
-  #behind({ action, dependencies }: ServiceChange, gate: "closed" | "waived"): readonly string[] {
+  #dependenciesAt({ action, dependencies }: ServiceChange, gate: "closed" | "waived"): readonly string[] {
     if (action === "keep") return [];
     return dependencies.flatMap((dependency) => {
       const other = this.#members.get(dependency.service);
-      return other && gateOf(dependency, other.verdict) === gate ? [dependency.service] : [];
+      return other && dependencyGate(dependency, other.verdict) === gate ? [dependency.service] : [];
     });
   }
 
   /** A rollback that this deploy caused is a failure of the deploy, although the service converges. */
   #record(verdicts: ReadonlyMap<string, Convergence>): void {
-    for (const member of this.#all) {
+    for (const member of this.#allMembers) {
       const { sent, change } = member;
       if (sent === undefined) continue;
       const verdict = verdicts.get(sent.id);
@@ -128,24 +128,24 @@ export class Deployment {
 
   async #show(): Promise<void> {
     this.#view.show(
-      this.#all.map((member) => this.#lineOf(member)),
+      this.#allMembers.map((member) => this.#statusLine(member)),
       [],
       [],
     );
-    for (const { sent, verdict } of this.#all) {
+    for (const { sent, verdict } of this.#allMembers) {
       if (verdict?.State === "progressing" || verdict?.State === "stalled")
         await sent?.explainer.explain(verdict.IdleMs, this.#stop.signal);
     }
   }
 
-  #lineOf({ change, sent, verdict }: Member): string {
+  #statusLine({ change, sent, verdict }: Member): string {
     if (sent) return `${change.name}: ${verdict ? statusText(verdict) : "starting"}`;
     return `${change.name}: not ${change.present ? "updated" : "created"} yet, waits for ${this.#awaitedBy(change).join(", ")}`;
   }
 
-  #reasonToGiveUp(startMs: number, nowMs: number): string | undefined {
+  #abortReason(startMs: number, nowMs: number): string | undefined {
     const { timeoutMs } = this.#options;
-    const verdicts = this.#all.filter(({ sent }) => sent).map(({ verdict }) => verdict);
+    const verdicts = this.#allMembers.filter(({ sent }) => sent).map(({ verdict }) => verdict);
     const open = verdicts.filter((verdict) => verdict?.State !== "converged" && verdict?.State !== "failed");
     if (open.length === 0) return "failed";
     if (timeoutMs !== undefined)
@@ -160,7 +160,9 @@ export class Deployment {
     const { stack } = this.#options;
     const lines = [
       `the deploy of ${stack} ${reason}:`,
-      ...this.#all.filter(({ verdict }) => verdict?.State !== "converged").map((member) => `  ${this.#lineOf(member)}`),
+      ...this.#allMembers
+        .filter(({ verdict }) => verdict?.State !== "converged")
+        .map((member) => `  ${this.#statusLine(member)}`),
       `The changes so far stay. See 'skep stack logs ${stack}' and 'skep service explain SERVICE', then deploy again.`,
     ];
     return new CliError(lines.join("\n"), exitCode);
@@ -178,7 +180,10 @@ function statusText({ State, Reason, Update, Mode, Done, Total, Error }: Converg
 }
 
 /** `waived`: the condition does not hold, but the dependent service starts. A task runs only once it is healthy. */
-function gateOf({ condition, isRequired }: Dependency, verdict: Convergence | undefined): "open" | "waived" | "closed" {
+function dependencyGate(
+  { condition, isRequired }: Dependency,
+  verdict: Convergence | undefined,
+): "open" | "waived" | "closed" {
   if (verdict === undefined) return "closed";
   const { State, Started, IdleMs } = verdict;
   const isOrderOnly = condition === "service_started";

@@ -6,7 +6,7 @@ import { CliError } from "../../errors.js";
 import { list } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { words } from "../../flags/words.js";
-import { fileFault, readBytes } from "../../text-file.js";
+import { fileErrorText, readBytes } from "../../text-file.js";
 import type { World } from "../../world.js";
 
 export const fileFlags = {
@@ -27,14 +27,19 @@ export interface ReadStack extends Compose.Stack {
 }
 
 export function readStack(given: string | undefined, flags: FileValues, world: World): Promise<ReadStack> {
-  return withProject(given, flags, world, async (project, { stackOf, takeoverOf }) => {
-    const { name } = project;
-    if (name === undefined)
-      throw new CliError('the stack needs a name: give it as an argument, or as "name" in the file');
-    checkStackName(name);
-    const stack = await stackOf(project, name);
-    return { ...stack, takeover: (present) => takeoverOf(project, stack, present) };
-  });
+  return withProject(
+    given,
+    flags,
+    world,
+    async (project, { convertStack: convertStack, analyzeTakeover: analyzeTakeover }) => {
+      const { name } = project;
+      if (name === undefined)
+        throw new CliError('the stack needs a name: give it as an argument, or as "name" in the file');
+      checkStackName(name);
+      const stack = await convertStack(project, name);
+      return { ...stack, takeover: (present) => analyzeTakeover(project, stack, present) };
+    },
+  );
 }
 
 export function checkStackName(name: string): void {
@@ -75,6 +80,6 @@ async function read(path: string, world: World): Promise<Uint8Array | undefined>
     const code = error instanceof Error && "code" in error ? error.code : "";
     // A virtual environment of Python is often a folder named .env.
     if (code === "ENOENT" || (code === "EISDIR" && path.endsWith("/.env"))) return undefined;
-    throw new Error(fileFault(path, error));
+    throw new Error(fileErrorText(path, error));
   }
 }

@@ -1,10 +1,10 @@
 // Pins the images of a stack to their digests. The registry is asked once for each image.
 import type { ServiceSpec } from "../../../docker/index.js";
-import { patiently } from "../../patience.js";
+import { withSlowNotice } from "../../slow-notice.js";
 import { hasDigest, taggedImage } from "../image.js";
 import { withResolvedImage } from "../service/registry.js";
 import { registryAuth } from "../service/registry-login.js";
-import type { Parts } from "./members.js";
+import type { StackContext } from "./members.js";
 import { imageOf, withContainer, withTemplate } from "./specs.js";
 
 export interface ImageOptions {
@@ -15,19 +15,19 @@ export interface ImageOptions {
 
 export class Images {
   readonly #options: ImageOptions;
-  readonly #parts: Parts;
-  readonly #answers = new Map<string, Promise<ServiceSpec>>();
+  readonly #context: StackContext;
+  readonly #resolved = new Map<string, Promise<ServiceSpec>>();
   readonly #logins = new Map<string, Promise<string>>();
 
-  constructor(options: ImageOptions, parts: Parts) {
+  constructor(options: ImageOptions, parts: StackContext) {
     this.#options = options;
-    this.#parts = parts;
+    this.#context = parts;
   }
 
   /** The X-Registry-Auth header. Secret. */
   async auth(image: string): Promise<string | undefined> {
     if (this.#options.sendsAuth && !this.#logins.has(image))
-      this.#logins.set(image, registryAuth(image, this.#parts.world));
+      this.#logins.set(image, registryAuth(image, this.#context.world));
     return this.#logins.get(image);
   }
 
@@ -38,7 +38,8 @@ export class Images {
     const had = present && (taggedImage(imageOf(present)) ?? imageOf(present));
     const kept = had !== undefined && hasDigest(had) && `${had}@`.startsWith(`${image}@`) ? present : undefined;
     const isChanged = kept === undefined && had !== image;
-    const answer = resolve === "always" || (resolve === "changed" && isChanged) ? await this.#ask(image) : undefined;
+    const answer =
+      resolve === "always" || (resolve === "changed" && isChanged) ? await this.#queryRegistry(image) : undefined;
     const source = answer && isAnswered(answer, image) ? answer : kept;
     const { Placement } = spec.TaskTemplate;
     const Platforms = Placement?.Platforms ?? source?.TaskTemplate.Placement?.Platforms ?? [];
@@ -47,16 +48,17 @@ export class Images {
     });
   }
 
-  #ask(image: string): Promise<ServiceSpec> {
+  #queryRegistry(image: string): Promise<ServiceSpec> {
     const answer =
-      this.#answers.get(image) ?? patiently(`the registry of ${image}`, this.#resolve(image), this.#parts.world);
-    this.#answers.set(image, answer);
+      this.#resolved.get(image) ??
+      withSlowNotice(`the registry of ${image}`, this.#resolve(image), this.#context.world);
+    this.#resolved.set(image, answer);
     return answer;
   }
 
   async #resolve(Image: string): Promise<ServiceSpec> {
     const bare = { Labels: {}, Mode: {}, TaskTemplate: { ForceUpdate: 0, ContainerSpec: { Image } } };
-    return withResolvedImage(bare, { resolves: true, auth: await this.auth(Image) }, this.#parts);
+    return withResolvedImage(bare, { resolves: true, auth: await this.auth(Image) }, this.#context);
   }
 }
 

@@ -11,7 +11,7 @@ import { compareNatural } from "../../words.js";
 import { serviceListing } from "../service/ls.js";
 import { withNodes } from "../service/ps.js";
 import { printTasks, taskFlags, taskTableOptions } from "../tasks.js";
-import { byName, membersOf } from "./members.js";
+import { byName, listStackObjects } from "./members.js";
 
 export const ls = verb({
   name: "ls",
@@ -49,7 +49,9 @@ export const ps = verb({
   offers: { names: ["stack"] },
   flags: taskFlags,
   async run({ flags, args: [stack = ""], client, world }) {
-    const tasks = await membersOf(stack, "tasks", client, { filters: await withNodes(flags.filter ?? {}, client) });
+    const tasks = await listStackObjects(stack, "tasks", client, {
+      filters: await withNodes(flags.filter ?? {}, client),
+    });
     if (tasks.length === 0) throw new CliError(`nothing found in stack: ${stack}`);
     await printTasks(tasks, taskTableOptions(flags), { client, world });
   },
@@ -63,7 +65,7 @@ export const services = verb({
   offers: { names: ["stack"] },
   flags: { filter: filter(), format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },
   async run({ flags: { filter: filters, format, quiet = false }, args: [stack = ""], client, world }) {
-    const found = await membersOf(stack, "services", client, { filters, status: !quiet });
+    const found = await listStackObjects(stack, "services", client, { filters, status: !quiet });
     if (found.length === 0) world.stderr.write(`Nothing found in stack: ${stack}\n`);
     else world.stdout.write(renderListing(serviceListing, byName(found), { format, quiet }));
   },

@@ -10,7 +10,7 @@ import type { World } from "../../world.js";
 import { type LogFrame, logFrames } from "../service/log-frames.js";
 import { LogLines } from "../service/log-lines.js";
 import { lineOptions, logFlags, logQuery } from "../service/logs.js";
-import { membersOf, nameOf } from "./members.js";
+import { listStackObjects, objectName } from "./members.js";
 
 interface Line {
   readonly stream: LogFrame["stream"];
@@ -36,16 +36,16 @@ export const logs = verb({
     const windowMs = isEndless ? followWindowMs : historyWindowMs;
     const merged = new MergedStream<Line>(
       { windowMs, expectMs: 0, bytesMax: heldBytesMax, bytesOf: ({ text }) => text.length },
-      clockOf(world),
+      worldClock(world),
     );
     let exitCode = 0;
     await untilInterrupted(world, async (signal) => {
       const call = { query: logQuery({ ...flags, timestamps: true }, world.now()), signal, isEndless };
 
       const readings = services.map((service) =>
-        merged.attach(service.ID, linesOf(service, call, client)).catch(({ message }: Error) => {
+        merged.attach(service.ID, serviceLogLines(service, call, client)).catch(({ message }: Error) => {
           if (signal.aborted) return;
-          world.stderr.write(`${nameOf(service)}: ${message}\n`);
+          world.stderr.write(`${objectName(service)}: ${message}\n`);
           exitCode = 1;
         }),
       );
@@ -64,17 +64,21 @@ export const logs = verb({
 });
 
 async function chosenServices(stack: string, names: readonly string[], client: Client): Promise<readonly Service[]> {
-  const all = await membersOf(stack, "services", client);
+  const all = await listStackObjects(stack, "services", client);
   if (all.length === 0) throw new CliError(`nothing found in stack: ${stack}`);
   const chosen = names.map((name) => {
-    const service = all.find((each) => [name, `${stack}_${name.replaceAll(".", "-")}`].includes(nameOf(each)));
+    const service = all.find((each) => [name, `${stack}_${name.replaceAll(".", "-")}`].includes(objectName(each)));
     if (service === undefined) throw new CliError(`no such service in stack ${stack}: ${name}`);
     return service;
   });
   return names.length === 0 ? all : [...new Set(chosen)];
 }
 
-async function* linesOf({ ID, Spec }: Service, call: CallOptions, client: Client): AsyncGenerator<readonly Line[]> {
+async function* serviceLogLines(
+  { ID, Spec }: Service,
+  call: CallOptions,
+  client: Client,
+): AsyncGenerator<readonly Line[]> {
   const { body } = await client.stream(`/services/${ID}/logs`, call);
   for await (const { stream, payload } of Spec.TaskTemplate.ContainerSpec?.TTY ? wholeLines(body) : logFrames(body)) {
     yield Buffer.from(payload)
@@ -100,7 +104,7 @@ async function* wholeLines(body: AsyncIterable<Uint8Array>): AsyncGenerator<LogF
   yield { stream: "stdout", payload: held };
 }
 
-function clockOf(world: World): Clock {
+function worldClock(world: World): Clock {
   return {
     now: () => world.now(),
     monotonic: () => world.monotonic(),

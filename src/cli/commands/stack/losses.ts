@@ -3,31 +3,34 @@ import { plural } from "../../../base/index.js";
 import type { Plan, Service } from "../../../docker/index.js";
 import { helpLines } from "../service/explain-text.js";
 import type { ServiceChange, StackChanges } from "./changes.js";
-import { nameOf } from "./members.js";
+import { objectName } from "./members.js";
 
 /** The refusal of the deploy; undefined: every stopped task gets its replacement. */
-export function refusalOf({ services, orphans }: StackChanges, prunes: boolean): string | undefined {
-  const pruned = prunes ? orphans.filter((service) => runningOf(service) > 0) : [];
+export function capacityLossError({ services, orphans }: StackChanges, prunes: boolean): string | undefined {
+  const pruned = prunes ? orphans.filter((service) => runningCount(service) > 0) : [];
   const losses = services.flatMap((change) => {
-    const loss = lossOf(change, pruned);
+    const loss = serviceLoss(change, pruned);
     return loss === undefined ? [] : [`${change.origin}: ${loss}`, ...helpLines(change.plan.WouldHelp)];
   });
   if (losses.length === 0) return undefined;
   return [...losses, "Nothing was changed. Mend the file or the nodes, or deploy with --force."].join("\n");
 }
 
-function lossOf({ action, name, present, spec, plan }: ServiceChange, pruned: readonly Service[]): string | undefined {
+function serviceLoss(
+  { action, name, present, spec, plan }: ServiceChange,
+  pruned: readonly Service[],
+): string | undefined {
   const { Running, After, Removed } = plan.Tasks;
   const unplaced = `no node can take ${plural(plan.Unplaced, "new task")} of ${name}: ${plan.UnplacedWhy?.Reason}`;
   if (action === "keep") return undefined;
   if (action === "update" && spec.Mode.Global && Running > 0 && After === 0)
     return `${name} would lose all of its tasks, because no node meets its placement`;
-  const leaving = action === "replace" && present && runningOf(present) > 0 ? [present, ...pruned] : pruned;
-  if (plan.Unplaced === 0 || makesRoom(leaving, plan)) return undefined;
+  const leaving = action === "replace" && present && runningCount(present) > 0 ? [present, ...pruned] : pruned;
+  if (plan.Unplaced === 0 || freesCapacity(leaving, plan)) return undefined;
   if (action !== "update") {
     // A service with a new key replaces a service that --prune removes.
     const isLoss = leaving.length > 0 && plan.Unplaced === After;
-    return isLoss ? `the deploy would remove ${leaving.map(nameOf).join(", ")}, but ${unplaced}` : undefined;
+    return isLoss ? `the deploy would remove ${leaving.map(objectName).join(", ")}, but ${unplaced}` : undefined;
   }
   // Tasks that already wait for a node are no loss. Under start-first, an old task stays until its replacement runs.
   const stops = plan.Rollout?.Order === "stop-first" || (Removed > 0 && !spec.Mode.Replicated);
@@ -35,13 +38,13 @@ function lossOf({ action, name, present, spec, plan }: ServiceChange, pruned: re
   return isLoss ? `the deploy would stop running tasks, but ${unplaced}` : undefined;
 }
 
-const runningOf = ({ ServiceStatus }: Service): number => ServiceStatus?.RunningTasks ?? 0;
+const runningCount = ({ ServiceStatus }: Service): number => ServiceStatus?.RunningTasks ?? 0;
 
 /** The plan still counts the reservations of the services that the deploy removes first. */
-function makesRoom(leaving: readonly Service[], { UnplacedWhy }: Plan): boolean {
+function freesCapacity(leaving: readonly Service[], { UnplacedWhy }: Plan): boolean {
   const reserves = leaving.some(({ Spec }) => Object.keys(Spec.TaskTemplate.Resources?.Reservations ?? {}).length > 0);
-  const lacksOnlyRoom = UnplacedWhy?.Nodes?.some(({ Checks }) =>
+  const lacksOnlyCapacity = UnplacedWhy?.Nodes?.some(({ Checks }) =>
     Checks.every(({ Filter, Passes }) => Passes || Filter === "resources"),
   );
-  return reserves && lacksOnlyRoom === true;
+  return reserves && lacksOnlyCapacity === true;
 }

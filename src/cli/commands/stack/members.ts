@@ -6,12 +6,12 @@ import type { FilterSet } from "../../flags/filter.js";
 import { compareNatural } from "../../words.js";
 import type { World } from "../../world.js";
 
-export interface Parts {
+export interface StackContext {
   readonly client: Client;
   readonly world: World;
 }
 
-interface Members {
+interface StackObjects {
   readonly services: Service;
   readonly tasks: Task;
   readonly networks: Network;
@@ -25,12 +25,12 @@ interface ListOptions {
   readonly signal?: AbortSignal;
 }
 
-export function membersOf<Kind extends keyof Members>(
+export function listStackObjects<Kind extends keyof StackObjects>(
   stack: string,
   kind: Kind,
   client: Client,
   { filters, status, signal }: ListOptions = {},
-): Promise<readonly Members[Kind][]> {
+): Promise<readonly StackObjects[Kind][]> {
   if (stack.trim() === "") throw new CliError(`invalid stack name: "${stack}"`);
   const label = [...(filters?.["label"] ?? []), `${stackLabel}=${stack}`];
   return client.get(`/${kind}`, {
@@ -39,8 +39,8 @@ export function membersOf<Kind extends keyof Members>(
   });
 }
 
-export const nameOf = ({ Spec }: Service | Payload): string => Spec.Name ?? "";
+export const objectName = ({ Spec }: Service | Payload): string => Spec.Name ?? "";
 
 export function byName<T extends Service | Payload>(objects: readonly T[]): readonly T[] {
-  return objects.toSorted((a, b) => compareNatural(nameOf(a), nameOf(b)));
+  return objects.toSorted((a, b) => compareNatural(objectName(a), objectName(b)));
 }

@@ -1,7 +1,7 @@
 // Connects a refusal of the daemon with the line of the Compose file that caused it.
 import { CliError, DaemonError } from "../../errors.js";
 
-export async function blaming<T>({ origin }: { readonly origin: string }, request: Promise<T>): Promise<T> {
+export async function withErrorOrigin<T>({ origin }: { readonly origin: string }, request: Promise<T>): Promise<T> {
   try {
     return await request;
   } catch (error) {

@@ -4,14 +4,14 @@ import { goJson } from "../../../gotemplate/index.js";
 import { type Paint, paintFor } from "../../colour.js";
 import { verb } from "../../command.js";
 import { inspectFormat } from "../../flags/shared.js";
-import { recordsOf } from "../node/plan.js";
+import { fetchVolumeRecords } from "../node/plan.js";
 import { renderOne } from "../render-one.js";
 import { dataName } from "../service/data-text.js";
 import { planLines } from "../service/plan-text.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
 import { fileFlags, readStack } from "./files.js";
-import { refusalOf } from "./losses.js";
-import { nameOf } from "./members.js";
+import { capacityLossError } from "./losses.js";
+import { objectName } from "./members.js";
 
 export const plan = verb({
   name: "plan",
@@ -23,9 +23,9 @@ export const plan = verb({
   async run({ flags, args: [name], client, world }) {
     const stack = await readStack(name, flags, world);
     const changes = await stackChanges(stack, flags, { client, world });
-    const records = flags.prune === true && changes.orphans.length > 0 ? await recordsOf(client) : [];
-    const Steps = stepsOf(changes, flags.prune === true, records);
-    const Refusal = flags.force === true ? undefined : refusalOf(changes, flags.prune === true);
+    const records = flags.prune === true && changes.orphans.length > 0 ? await fetchVolumeRecords(client) : [];
+    const Steps = planSteps(changes, flags.prune === true, records);
+    const Refusal = flags.force === true ? undefined : capacityLossError(changes, flags.prune === true);
     const answer = {
       Name: stack.name,
       Changed: Steps.some(({ Action }) => Action !== "keep"),
@@ -53,7 +53,7 @@ interface Step {
   readonly Plan?: Plan;
 }
 
-function stepsOf(
+function planSteps(
   { resources, services, orphans, takeover }: StackChanges,
   prunes: boolean,
   records: readonly VolumeRecord[],
@@ -78,8 +78,8 @@ function stepsOf(
       step(
         prunes ? "remove" : "keep",
         "service",
-        nameOf(service),
-        prunes ? dataNotes(nameOf(service), records) : ["not in the file: --prune removes it"],
+        objectName(service),
+        prunes ? dataNotes(objectName(service), records) : ["not in the file: --prune removes it"],
       ),
     ),
     ...services.map(({ action, name, causes, plan }) => ({

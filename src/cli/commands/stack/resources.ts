@@ -7,10 +7,10 @@ import {
   type Rotation,
   stackLabel,
 } from "../../../docker/index.js";
-import { type Client, orMissing, type Query, segment } from "../../client.js";
+import { type Client, type Query, segment, unlessNotFound } from "../../client.js";
 import { CliError } from "../../errors.js";
-import { nameOf, type Parts } from "./members.js";
-import { blaming } from "./origin.js";
+import { objectName, type StackContext } from "./members.js";
+import { withErrorOrigin } from "./origin.js";
 import { payloadKey } from "./specs.js";
 
 export interface ResourceChanges {
@@ -28,7 +28,7 @@ export interface PayloadChange extends StackPayload {
   readonly others: readonly string[];
 }
 
-export async function resourceChanges(stack: Stack, parts: Parts): Promise<ResourceChanges> {
+export async function resourceChanges(stack: Stack, parts: StackContext): Promise<ResourceChanges> {
   const networks = await parts.client.get<readonly Network[]>("/networks");
   const newNetworks = missingNetworks(stack, networks, parts);
   const ids = new Map<string, string>();
@@ -42,7 +42,11 @@ export async function resourceChanges(stack: Stack, parts: Parts): Promise<Resou
   return { newNetworks, networkNames: new Map(networks.map(({ Id, Name }) => [Id, Name])), payloads, ids };
 }
 
-function missingNetworks({ networks }: Stack, all: readonly Network[], { world }: Parts): readonly StackNetwork[] {
+function missingNetworks(
+  { networks }: Stack,
+  all: readonly Network[],
+  { world }: StackContext,
+): readonly StackNetwork[] {
   const known = new Map(all.filter(({ Scope }) => Scope === "swarm").map((network) => [network.Name, network]));
   const kept: { readonly name: string; readonly origin: string; readonly differing: string }[] = [];
   const missing = networks.filter(({ name, origin, request }) => {
@@ -89,9 +93,9 @@ function differences(wanted: NetworkCreateRequest, present: Network): readonly s
 }
 
 async function findPayload({ kind, name }: StackPayload, client: Client): Promise<Payload | undefined> {
-  const found = await orMissing(client.get<Payload>(`/${kind}s/${segment(name)}`));
+  const found = await unlessNotFound(client.get<Payload>(`/${kind}s/${segment(name)}`));
   // The daemon also matches the name as an id prefix.
-  return found && nameOf(found) === name ? found : undefined;
+  return found && objectName(found) === name ? found : undefined;
 }
 
 async function payloadChange(
@@ -121,7 +125,7 @@ async function payloadChange(
 function rotate(payload: StackPayload, stack: Stack, client: Client, query: Query = {}): Promise<Rotation> {
   const except = stack.services.map(({ name }) => name).join(",");
   const path = `/skep/v1/${payload.kind}s/${segment(payload.name)}/rotate`;
-  return blaming(
+  return withErrorOrigin(
     payload,
     client.post(path, { query: { ...query, except }, body: { Templating: {}, ...payload.spec } }),
   );
@@ -131,13 +135,13 @@ function rotate(payload: StackPayload, stack: Stack, client: Client, query: Quer
 export async function applyResources(
   changes: ResourceChanges,
   stack: Stack,
-  { client, world }: Parts,
+  { client, world }: StackContext,
 ): Promise<ReadonlyMap<string, string>> {
   const ids = new Map(changes.ids);
   const made: { readonly title: string; readonly path: string }[] = [];
   const create = async (kind: string, object: StackNetwork | StackPayload, body: unknown): Promise<string> => {
     world.stdout.write(`Creating ${kind} ${object.name}\n`);
-    const { Id = "", ID = Id } = await blaming(
+    const { Id = "", ID = Id } = await withErrorOrigin(
       object,
       client.post<{ Id?: string; ID?: string }>(`/${kind}s/create`, { body }),
     );

@@ -5,10 +5,10 @@ import { segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError, forEach, isNotFound } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
-import { patiently } from "../../patience.js";
-import { despiteOutage, pollMs } from "../../progress/wait.js";
+import { pollMs, retryDuringOutage } from "../../progress/wait.js";
+import { withSlowNotice } from "../../slow-notice.js";
 import { compareNatural } from "../../words.js";
-import { byName, membersOf, nameOf, type Parts } from "./members.js";
+import { byName, listStackObjects, objectName, type StackContext } from "./members.js";
 
 /** The wait fails if no task stops for this long, plus the longest grace period. */
 const stopWaitMs = 2 * 60_000;
@@ -37,15 +37,15 @@ export const rm = verb({
 });
 
 /** Returns the number of removed objects. */
-async function removeStack(stack: string, detaches: boolean, parts: Parts): Promise<number> {
+async function removeStack(stack: string, detaches: boolean, parts: StackContext): Promise<number> {
   const { client, world } = parts;
-  const services = await pathsOf(stack, ["service"], parts);
-  const others = await pathsOf(stack, ["secret", "config"], parts);
-  for (const { Name, Id } of await membersOf(stack, "networks", client))
+  const services = await objectPaths(stack, ["service"], parts);
+  const others = await objectPaths(stack, ["secret", "config"], parts);
+  for (const { Name, Id } of await listStackObjects(stack, "networks", client))
     others.set(`network ${Name}`, `/networks/${Id}`);
   await removeAll(services, parts);
   try {
-    if (!detaches) await patiently(`the tasks of ${stack} to stop`, untilStopped(stack, parts), world);
+    if (!detaches) await withSlowNotice(`the tasks of ${stack} to stop`, untilStopped(stack, parts), world);
   } finally {
     await removeAll(others, parts);
   }
@@ -53,9 +53,9 @@ async function removeStack(stack: string, detaches: boolean, parts: Parts): Prom
 }
 
 /** Returns the number of removed volumes. */
-async function removeVolumes(stack: string, { client, world }: Parts): Promise<number> {
+async function removeVolumes(stack: string, { client, world }: StackContext): Promise<number> {
   const request = client.post<NodeVolumesReport[]>(`/skep/v1/stacks/${segment(stack)}/volumes/prune`);
-  const nodes = await patiently(`the nodes to remove the volumes of ${stack}`, request, world);
+  const nodes = await withSlowNotice(`the nodes to remove the volumes of ${stack}`, request, world);
   nodes.sort((a, b) => compareNatural(a.Hostname, b.Hostname));
   const removed = nodes.flatMap(({ Hostname, VolumesDeleted }) =>
     VolumesDeleted.map((name) => `${name} on ${Hostname}`),
@@ -69,20 +69,20 @@ async function removeVolumes(stack: string, { client, world }: Parts): Promise<n
 }
 
 /** `service shop_web` → the path of the object */
-async function pathsOf(
+async function objectPaths(
   stack: string,
   kinds: readonly ("service" | "secret" | "config")[],
-  { client }: Parts,
+  { client }: StackContext,
 ): Promise<Map<string, string>> {
   const paths = new Map<string, string>();
   for (const kind of kinds) {
-    for (const each of byName(await membersOf(stack, `${kind}s`, client)))
-      paths.set(`${kind} ${nameOf(each)}`, `/${kind}s/${each.ID}`);
+    for (const each of byName(await listStackObjects(stack, `${kind}s`, client)))
+      paths.set(`${kind} ${objectName(each)}`, `/${kind}s/${each.ID}`);
   }
   return paths;
 }
 
-function removeAll(paths: ReadonlyMap<string, string>, { client, world }: Parts): Promise<void> {
+function removeAll(paths: ReadonlyMap<string, string>, { client, world }: StackContext): Promise<void> {
   return forEach([...paths.keys()], async (title) => {
     world.stdout.write(`Removing ${title}\n`);
     await client.delete(paths.get(title) ?? "").catch((error: Error) => {
@@ -91,11 +91,11 @@ function removeAll(paths: ReadonlyMap<string, string>, { client, world }: Parts)
   });
 }
 
-async function untilStopped(stack: string, { client, world }: Parts): Promise<void> {
+async function untilStopped(stack: string, { client, world }: StackContext): Promise<void> {
   let [fewest, movedAtMs] = [Number.POSITIVE_INFINITY, 0];
-  const look = () => Promise.all([membersOf(stack, "tasks", client), client.get<readonly Node[]>("/nodes")]);
+  const poll = () => Promise.all([listStackObjects(stack, "tasks", client), client.get<readonly Node[]>("/nodes")]);
   for (;;) {
-    const [tasks, nodes] = await despiteOutage(look, world);
+    const [tasks, nodes] = await retryDuringOutage(poll, world);
     const down = new Set(nodes.filter(({ Status }) => Status.State === "down").map(({ ID }) => ID));
     const left = tasks.filter(({ NodeID = "" }) => !down.has(NodeID));
     if (left.length === 0) {

@@ -3,14 +3,14 @@ import type { Service, ServiceCreateResponse, ServiceUpdateResponse } from "../.
 import type { Client } from "../../client.js";
 import { hasCode } from "../../errors.js";
 import type { ServiceChange } from "./changes.js";
-import type { Parts } from "./members.js";
-import { blaming } from "./origin.js";
-import { marked, wholeSpecPrefix } from "./specs.js";
+import type { StackContext } from "./members.js";
+import { withErrorOrigin } from "./origin.js";
+import { wholeSpecPrefix, withClientLabel } from "./specs.js";
 
 /** Returns the id of the service. */
-export async function sendService(change: ServiceChange, { client, world }: Parts): Promise<string> {
+export async function sendService(change: ServiceChange, { client, world }: StackContext): Promise<string> {
   const { action, name, present, spec, auth } = change;
-  const request = { body: marked(spec), headers: auth === undefined ? {} : { "X-Registry-Auth": auth } };
+  const request = { body: withClientLabel(spec), headers: auth === undefined ? {} : { "X-Registry-Auth": auth } };
   const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
     Warnings?.forEach((text) => world.stderr.write(`${text}\n`));
   if (present && action === "keep") {
@@ -19,7 +19,7 @@ export async function sendService(change: ServiceChange, { client, world }: Part
   }
   if (present && action === "update") {
     world.stdout.write(`Updating service ${name} (id: ${present.ID})\n`);
-    warn(await blaming(change, update(present.ID, request, client)));
+    warn(await withErrorOrigin(change, update(present.ID, request, client)));
     return present.ID;
   }
   if (present) {
@@ -27,7 +27,7 @@ export async function sendService(change: ServiceChange, { client, world }: Part
     await client.delete(`/services/${present.ID}`);
   }
   world.stdout.write(`Creating service ${name}\n`);
-  const answer = await blaming(change, client.post<ServiceCreateResponse>("/services/create", request));
+  const answer = await withErrorOrigin(change, client.post<ServiceCreateResponse>("/services/create", request));
   warn(answer);
   return answer.ID;
 }

@@ -37,13 +37,13 @@ export function withNetworkNames(spec: ServiceSpec, names: ReadonlyMap<string | 
 /** Tells that `skep stack` read the service's file. A deploy with the stock CLI removes the label. */
 const clientLabel = "skep.stack.client";
 
-export const isMarked = ({ Labels }: ServiceSpec): boolean => Labels?.[clientLabel] !== undefined;
-export const marked = (spec: ServiceSpec): ServiceSpec => ({
+export const hasClientLabel = ({ Labels }: ServiceSpec): boolean => Labels?.[clientLabel] !== undefined;
+export const withClientLabel = (spec: ServiceSpec): ServiceSpec => ({
   ...spec,
   Labels: { ...spec.Labels, [clientLabel]: "skep" },
 });
 
-export const forced = (spec: ServiceSpec): ServiceSpec =>
+export const withForceUpdate = (spec: ServiceSpec): ServiceSpec =>
   withTemplate(spec, { ForceUpdate: spec.TaskTemplate.ForceUpdate + 1 });
 
 /** Leaves out the secrets and configs that have no id yet. */
@@ -69,7 +69,7 @@ export function withPayloadIds(spec: ServiceSpec, ids: ReadonlyMap<string, strin
  * Keeps two values whose change would replace tasks needlessly. The first is the count of forced updates. The second is
  * a bind mount from the stock CLI, which never asks to create the folder.
  */
-export function following(spec: ServiceSpec, present: ServiceSpec, isRunning: boolean): ServiceSpec {
+export function keepEquivalentValues(spec: ServiceSpec, present: ServiceSpec, isRunning: boolean): ServiceSpec {
   const pathsOf = ({ Source, Target }: Mount): string => `${Source}:${Target}`;
   const plain = new Set(
     present.TaskTemplate.ContainerSpec?.Mounts?.filter(({ BindOptions }) => !BindOptions?.CreateMountpoint).map(

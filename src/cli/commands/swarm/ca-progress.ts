@@ -12,29 +12,29 @@ const pollMs = 500;
 export const rotationMaxMs = 10 * 60_000;
 const namedNodesMax = 5;
 
-const continuing =
+const backgroundNotice =
   "Operation continuing in background.\nUse `skep node ls --format '{{.Hostname}} {{.TLSStatus}}'` to check progress.";
 
-interface Parts {
+interface RotationContext {
   readonly client: Client;
   readonly world: World;
 }
 
 /** The swarm with its new root; undefined after Ctrl-C. */
-export async function waitForRotation(isQuiet: boolean, parts: Parts): Promise<Swarm | undefined> {
+export async function waitForRotation(isQuiet: boolean, parts: RotationContext): Promise<Swarm | undefined> {
   const swarm = await untilInterrupted(parts.world, (signal) => watch(isQuiet, parts, signal));
-  if (swarm === undefined) parts.world.stderr.write(`${continuing}\n`);
+  if (swarm === undefined) parts.world.stderr.write(`${backgroundNotice}\n`);
   return swarm;
 }
 
-async function watch(isQuiet: boolean, { client, world }: Parts, signal: AbortSignal): Promise<Swarm> {
+async function watch(isQuiet: boolean, { client, world }: RotationContext, signal: AbortSignal): Promise<Swarm> {
   const untilMs = world.monotonic() + rotationMaxMs;
   let shown = "";
   while (world.monotonic() <= untilMs) {
     let line: string | undefined;
     try {
       const swarm = await client.get<Swarm>("/swarm", { signal });
-      line = progressOf(swarm, await client.get<readonly Node[]>("/nodes", { signal }));
+      line = rotationProgress(swarm, await client.get<readonly Node[]>("/nodes", { signal }));
       if (line === undefined) return swarm;
     } catch (error) {
       if (!isTemporary(error)) throw error;
@@ -44,21 +44,22 @@ async function watch(isQuiet: boolean, { client, world }: Parts, signal: AbortSi
     shown = line;
     await world.sleep(pollMs, signal);
   }
-  throw new CliError(`the root rotation has not converged within 10 minutes.\n${shown}\n${continuing}`);
+  throw new CliError(`the root rotation has not converged within 10 minutes.\n${shown}\n${backgroundNotice}`);
 }
 
 /** Undefined: the rotation is over. */
-function progressOf(swarm: Swarm, nodes: readonly Node[]): string | undefined {
-  const { name, isDone } = stepOf(swarm);
+function rotationProgress(swarm: Swarm, nodes: readonly Node[]): string | undefined {
+  const { name, isDone } = rotationStep(swarm);
   const late = nodes.filter((node) => !isDone(node));
   if (late.length === 0 && !swarm.RootRotationInProgress) return undefined;
   const count = `${name}: ${nodes.length - late.length}/${nodes.length} nodes`;
   const away = late.filter(({ Status }) => Status.State !== "ready");
-  if (away.length > 0) return `${count}, waiting for ${namesOf(away)} (down: start the node, or use \`skep node rm\`)`;
-  return late.length > 0 ? `${count}, waiting for ${namesOf(late)}` : count;
+  if (away.length > 0)
+    return `${count}, waiting for ${nodeNamesText(away)} (down: start the node, or use \`skep node rm\`)`;
+  return late.length > 0 ? `${count}, waiting for ${nodeNamesText(late)}` : count;
 }
 
-function stepOf({ RootRotationInProgress, TLSInfo: wanted }: Swarm): {
+function rotationStep({ RootRotationInProgress, TLSInfo: wanted }: Swarm): {
   readonly name: string;
   readonly isDone: (node: Node) => boolean;
 } {
@@ -86,6 +87,6 @@ function hasKey(bundle: string | undefined, key: string): boolean {
   return (bundle ?? "").split(/-----[A-Z ]+-----/).some((base64) => Buffer.from(base64, "base64").includes(bytes));
 }
 
-function namesOf(nodes: readonly Node[]): string {
+function nodeNamesText(nodes: readonly Node[]): string {
   return listSome(nodes.map(({ ID, Description }) => Description.Hostname ?? ID).sort(), namedNodesMax);
 }

@@ -4,8 +4,14 @@ import type { Client } from "../../client.js";
 import { noArguments, verb } from "../../command.js";
 import { CliError, hasCode } from "../../errors.js";
 import { oneOf, text, toggle, uint32 } from "../../flags/basic.js";
-import { addressPools, availabilities, availabilityOf, defaultListenAddr, listenAddress } from "../../flags/swarm.js";
-import { patiently } from "../../patience.js";
+import {
+  addressPools,
+  availabilities,
+  defaultListenAddr,
+  listenAddress,
+  parseAvailability,
+} from "../../flags/swarm.js";
+import { withSlowNotice } from "../../slow-notice.js";
 import { editedSpec, emptySpec, specFlags } from "./spec.js";
 import { joinCommand, unlockText } from "./words.js";
 
@@ -43,12 +49,12 @@ export const init = verb({
       ForceNewCluster: given["force-new-cluster"] ?? false,
       Spec: await editedSpec(emptySpec, given, world),
       AutoLockManagers: given.autolock ?? false,
-      Availability: availabilityOf(given.availability),
+      Availability: parseAvailability(given.availability),
       DefaultAddrPool: given["default-addr-pool"] ?? [],
       SubnetSize: given["default-addr-pool-mask-length"] ?? defaultSubnetSize,
     };
     const nodeId = await initialize(() =>
-      patiently("the first manager to start", client.post<string>("/swarm/init", { body }), world),
+      withSlowNotice("the first manager to start", client.post<string>("/swarm/init", { body }), world),
     );
     world.stdout.write(`Swarm initialized: current node (${nodeId}) is now a manager.\n\n`);
     const command = await joinCommand(client, nodeId, "worker");

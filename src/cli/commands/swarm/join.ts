@@ -2,8 +2,8 @@
 import type { Info, JoinRequest } from "../../../docker/index.js";
 import { oneArgument, verb } from "../../command.js";
 import { oneOf, text } from "../../flags/basic.js";
-import { availabilities, availabilityOf, defaultListenAddr, listenAddress } from "../../flags/swarm.js";
-import { patiently } from "../../patience.js";
+import { availabilities, defaultListenAddr, listenAddress, parseAvailability } from "../../flags/swarm.js";
+import { withSlowNotice } from "../../slow-notice.js";
 
 const flags = {
   "advertise-addr": text('Advertised address (format: "<ip|interface>[:port]")'),
@@ -26,9 +26,9 @@ export const join = verb({
       DataPathAddr: given["data-path-addr"] ?? "",
       RemoteAddrs: [remote],
       JoinToken: given.token ?? "",
-      Availability: availabilityOf(given.availability),
+      Availability: parseAvailability(given.availability),
     };
-    await patiently(`the manager at ${remote}`, client.post("/swarm/join", { body }), world);
+    await withSlowNotice(`the manager at ${remote}`, client.post("/swarm/join", { body }), world);
     const { Swarm } = await client.get<Info>("/info");
     world.stdout.write(`This node joined a swarm as a ${Swarm.ControlAvailable ? "manager" : "worker"}.\n`);
   },

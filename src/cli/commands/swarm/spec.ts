@@ -6,7 +6,7 @@ import { int, oneOf, uint } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { duration } from "../../flags/quantities.js";
 import { type ExternalCaFlag, externalCas } from "../../flags/swarm.js";
-import { fileFault, readTextFile } from "../../text-file.js";
+import { fileErrorText, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 
 export const specFlags = {
@@ -87,6 +87,6 @@ async function readExternalCas(
 
 async function readCert(file: string, world: World): Promise<string> {
   return readTextFile(file, world, decodePem).catch((error: unknown) => {
-    throw new CliError(`unable to read CA cert for external CA: ${fileFault(file, error)}`, 125);
+    throw new CliError(`unable to read CA cert for external CA: ${fileErrorText(file, error)}`, 125);
   });
 }

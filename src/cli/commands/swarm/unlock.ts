@@ -3,7 +3,7 @@ import type { Info, Swarm, UnlockKey } from "../../../docker/index.js";
 import { noArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
-import { fileFault, readText } from "../../text-file.js";
+import { fileErrorText, readText } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { rotateQuery } from "./rotate.js";
 import { unlockKeyText } from "./words.js";
@@ -27,7 +27,7 @@ export async function readKey({ stdin }: World): Promise<string> {
   const typed = stdin.isTerminal
     ? await stdin.readSecret("Enter unlock key: ")
     : await readText(stdin.bytes()).catch((error: unknown) => {
-        throw new CliError(fileFault("standard input", error));
+        throw new CliError(fileErrorText("standard input", error));
       });
   return typed.trim().split(/\s*\n/)[0] ?? "";
 }

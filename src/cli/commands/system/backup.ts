@@ -7,8 +7,8 @@ import { CliError, hasCode } from "../../errors.js";
 import { text } from "../../flags/basic.js";
 import { showBytes } from "../../flags/quantities.js";
 import { listenAddress } from "../../flags/swarm.js";
-import { patiently } from "../../patience.js";
-import { fileFault } from "../../text-file.js";
+import { withSlowNotice } from "../../slow-notice.js";
+import { fileErrorText } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { readKey } from "../swarm/unlock.js";
 import { readKeyFile, readOrMakeKeyFile } from "./key-file.js";
@@ -32,9 +32,9 @@ export const backup = verb({
       throw new CliError("--key-file needs a newer Skep on this manager: nothing was written");
     }
     const written = world.writeSecretFile(file, whole(body)).catch((error: unknown) => {
-      throw error instanceof CliError ? error : new CliError(fileFault(file, error));
+      throw error instanceof CliError ? error : new CliError(fileErrorText(file, error));
     });
-    const bytes = await patiently("the manager to send its state", written, world);
+    const bytes = await withSlowNotice("the manager to send its state", written, world);
     world.stdout.write(`Swarm state written to ${file} (${showBytes(bytes)}).\n`);
     world.stderr.write(
       keyFile !== undefined
@@ -100,8 +100,8 @@ interface Upload {
 
 async function upload({ file, client, world, query, headers }: Upload): Promise<string> {
   const chunks = await world.openFile(file).catch((error: unknown) => {
-    throw new CliError(fileFault(file, error));
+    throw new CliError(fileErrorText(file, error));
   });
   const restored = client.post<string>("/skep/v1/restore", { upload: chunks, query, headers });
-  return patiently("the swarm to come up", restored, world);
+  return withSlowNotice("the swarm to come up", restored, world);
 }

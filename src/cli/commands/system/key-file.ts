@@ -1,11 +1,11 @@
 // The file with the key of a backup. The key has the form of an unlock key.
 import { CliError } from "../../errors.js";
-import { fileFault, readTextFile } from "../../text-file.js";
+import { fileErrorText, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 
 export async function readKeyFile(file: string, world: World): Promise<string> {
   const text = await readTextFile(file, world).catch((error: unknown) => {
-    throw new CliError(fileFault(file, error), 1, error);
+    throw new CliError(fileErrorText(file, error), 1, error);
   });
   if (/^SWMKEY-1-[A-Za-z0-9+/]{43}$/.test(text.trim())) return text.trim();
   throw new CliError(`--key-file ${file}: the file must hold one key, which is SWMKEY-1- followed by 43 characters`);
@@ -21,12 +21,12 @@ export async function readOrMakeKeyFile(file: string, world: World): Promise<str
   const key = `SWMKEY-1-${Buffer.from(crypto.getRandomValues(new Uint8Array(32)))
     .toString("base64")
     .slice(0, 43)}`;
-  await world.writeSecretFile(file, lineOf(key)).catch((error: unknown) => {
-    throw new CliError(fileFault(file, error));
+  await world.writeSecretFile(file, keyLine(key)).catch((error: unknown) => {
+    throw new CliError(fileErrorText(file, error));
   });
   return key;
 }
 
-async function* lineOf(text: string): AsyncGenerator<Uint8Array> {
+async function* keyLine(text: string): AsyncGenerator<Uint8Array> {
   yield Buffer.from(`${text}\n`);
 }

@@ -12,7 +12,7 @@ import type {
 import { goJson } from "../../../gotemplate/index.js";
 import { noArguments, verb } from "../../command.js";
 import { inspectFormat } from "../../flags/shared.js";
-import { humanDuration, shortId, timeOf } from "../../words.js";
+import { humanDuration, parseTimeMs, shortId } from "../../words.js";
 import { renderOne } from "../render-one.js";
 
 export const status = verb({
@@ -66,8 +66,8 @@ function memberText({ ClusterID, Managers, Leader }: MemberStatus): string {
 function swarmText({ ID, Nodes, Managers, Leader, Raft }: SwarmStatusSummary): string {
   const raft = [
     Leader === undefined ? "no leader" : `leader ${Leader.Hostname}`,
-    ...(Raft === undefined ? [] : [`term ${Raft.Term}`, `${count(Raft.LastIndex)} entries`]),
-    ...(Raft === undefined || Raft.SnapshotIndex === 0 ? [] : [`snapshot at ${count(Raft.SnapshotIndex)}`]),
+    ...(Raft === undefined ? [] : [`term ${Raft.Term}`, `${formatCount(Raft.LastIndex)} entries`]),
+    ...(Raft === undefined || Raft.SnapshotIndex === 0 ? [] : [`snapshot at ${formatCount(Raft.SnapshotIndex)}`]),
   ];
   const down = Nodes.Down === 0 ? "" : `, ${Nodes.Down} down`;
   return `${shortId(ID)} · ${plural(Managers.Total, "manager")} (${raft.join(", ")}) · ${plural(Nodes.Total, "node")}${down}`;
@@ -78,11 +78,11 @@ const stages: Readonly<Record<string, string>> = { node: "on their nodes", resta
 function tasksText({ Running, Pending, Failing, FailingSince, Waiting }: TasksSummary, nowMs: number): string {
   const waiting = Waiting.map(
     ({ Stage, Count, OldestSince }) =>
-      `${Count} ${stages[Stage] ?? `in the ${Stage}`}, oldest ${humanDuration(nowMs - timeOf(OldestSince)).toLowerCase()}`,
+      `${Count} ${stages[Stage] ?? `in the ${Stage}`}, oldest ${humanDuration(nowMs - parseTimeMs(OldestSince)).toLowerCase()}`,
   );
   const pending = `${Pending} pending${waiting.length === 0 ? "" : ` (${waiting.join("; ")})`}`;
   const since =
-    FailingSince === undefined ? "" : ` (oldest ${humanDuration(nowMs - timeOf(FailingSince)).toLowerCase()})`;
+    FailingSince === undefined ? "" : ` (oldest ${humanDuration(nowMs - parseTimeMs(FailingSince)).toLowerCase()})`;
   return `${Running} running · ${pending} · ${Failing} failing${since}`;
 }
 
@@ -111,6 +111,6 @@ function nodeText(node: LocalNodeStatus): string {
 }
 
 /** Formats 12408 as 12,408. */
-function count(number: number): string {
+function formatCount(number: number): string {
   return String(number).replace(/\B(?=(\d{3})+$)/g, ",");
 }

@@ -32,7 +32,7 @@ export const version = verb({
       failure = error;
       return undefined;
     });
-    const ours = clientVersion(failure === undefined ? (await client.hello()).apiVersion : apiVersionMax);
+    const ours = clientVersion(failure === undefined ? (await client.negotiate()).apiVersion : apiVersionMax);
     const data = { Client: ours, Server: server ?? null };
     world.stdout.write(
       flags.format === undefined ? page(ours, server) : renderOne(flags.format, data, () => goJson(data)),

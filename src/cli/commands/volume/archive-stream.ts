@@ -18,16 +18,16 @@ const stepTexts: Readonly<Record<ArchiveStatus["Step"], string | undefined>> = {
 /** The connection ended before the daemon said how the work ended. */
 export class ConnectionLost extends CliError {}
 
-export interface Following {
+export interface FollowOptions {
   readonly world: World;
   readonly quiet: boolean;
   readonly onStatus?: (status: ArchiveStatus) => void;
 }
 
 /** Yields the bytes of a backup, and returns the outcome. */
-export async function* follow(
+export async function* followArchive(
   body: AsyncIterable<Uint8Array>,
-  { world, quiet, onStatus }: Following,
+  { world, quiet, onStatus }: FollowOptions,
 ): AsyncGenerator<Uint8Array, ArchiveOutcome, void> {
   const bar = quiet ? undefined : new ByteProgress(world.stderr);
   try {

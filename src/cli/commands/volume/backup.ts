@@ -5,9 +5,9 @@ import { oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { oneOf, text } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
-import { fileFault } from "../../text-file.js";
+import { fileErrorText } from "../../text-file.js";
 import type { World } from "../../world.js";
-import { follow } from "./archive-stream.js";
+import { followArchive } from "./archive-stream.js";
 import { nodeFlag } from "./flags.js";
 import { warn } from "./words.js";
 
@@ -42,14 +42,14 @@ export const backup = verb({
           "POST",
         )
         .catch(needsNewerManagers("volume backup"));
-      outcome = yield* follow(body, { world, quiet });
+      outcome = yield* followArchive(body, { world, quiet });
     }
     const forget = world.onInterrupt(() => stop.abort(new CliError("the backup was interrupted")));
     try {
       await (output === "-" ? print(archive(), world) : world.writeSecretFile(output, archive()));
     } catch (error) {
       if (stop.signal.aborted) throw stop.signal.reason;
-      throw error instanceof CliError ? error : new CliError(fileFault(output, error));
+      throw error instanceof CliError ? error : new CliError(fileErrorText(output, error));
     } finally {
       forget();
       stop.abort();

@@ -4,7 +4,7 @@ import { segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { needsNewerManagers } from "../../errors.js";
 import { inspectFormat } from "../../flags/shared.js";
-import { patiently } from "../../patience.js";
+import { withSlowNotice } from "../../slow-notice.js";
 import { inspectEach } from "../inspect.js";
 import { GoStruct } from "../typed.js";
 
@@ -18,7 +18,7 @@ export const inspect = verb({
   async run({ flags, args, client, world }) {
     const fetch = (name: string): Promise<SwarmVolume> => {
       const request = client.get<SwarmVolume>(`/skep/v1/volumes/${segment(name)}`);
-      return patiently(`the nodes to measure ${name}`, request.catch(needsNewerManagers("volume inspect")), world);
+      return withSlowNotice(`the nodes to measure ${name}`, request.catch(needsNewerManagers("volume inspect")), world);
     };
     // A template may ask for a part that is absent.
     const typed = (volume: SwarmVolume) =>

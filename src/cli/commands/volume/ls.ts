@@ -7,10 +7,10 @@ import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
-import { patiently } from "../../patience.js";
+import { withSlowNotice } from "../../slow-notice.js";
 import { compareNatural } from "../../words.js";
 import { nodeFlag, withNode } from "./flags.js";
-import { lastWriteOf, sizeOf, warn } from "./words.js";
+import { copySizeText, lastWriteText, warn } from "./words.js";
 
 interface Line {
   readonly volume: SwarmVolume;
@@ -35,8 +35,8 @@ export const ls = verb({
     const request = client
       .get<SwarmVolumeList>("/skep/v1/volumes", { query: { filters, size: showsSize } })
       .catch(needsNewerManagers("volume ls"));
-    const { Volumes, Warnings } = await patiently("the nodes to list their volumes", request, world);
-    const lines = Volumes.toSorted((a, b) => compareNatural(a.Name, b.Name)).flatMap(linesOf);
+    const { Volumes, Warnings } = await withSlowNotice("the nodes to list their volumes", request, world);
+    const lines = Volumes.toSorted((a, b) => compareNatural(a.Name, b.Name)).flatMap(volumeRows);
     const shown = quiet ? [...new Map(lines.map((line) => [line.copy.Name, line])).values()] : lines;
     world.stdout.write(renderListing(listing(world.now()), shown, { format, quiet }));
     warn(Warnings, world);
@@ -44,7 +44,7 @@ export const ls = verb({
 });
 
 /** The home's line tells of a move, so the staging copy has no line. */
-function linesOf(volume: SwarmVolume): readonly Line[] {
+function volumeRows(volume: SwarmVolume): readonly Line[] {
   return volume.Copies.filter(({ Role, Presence }) => Role !== "staging" && (Role === "home" || Presence !== "missing"))
     .sort(
       (a, b) =>
@@ -79,9 +79,9 @@ function listing(nowMs: number): Listing<Line> {
       Name: () => copy.Name,
       Node: () => copy.Node.Hostname,
       State: () => stateText(volume, copy),
-      Size: () => sizeOf(copy),
-      LastWrite: () => lastWriteOf(copy, nowMs),
-      Users: () => usersOf(volume, copy).join(","),
+      Size: () => copySizeText(copy),
+      LastWrite: () => lastWriteText(copy, nowMs),
+      Users: () => usersText(volume, copy).join(","),
       Error: () => (copy.Role === "home" ? (volume.Warning?.Message ?? volume.Failure?.Message ?? "") : ""),
       Labels: () =>
         Object.entries(copy.Labels)
@@ -101,7 +101,7 @@ function stateText(volume: SwarmVolume, copy: SwarmVolumeCopy): string {
 }
 
 /** No service uses an older copy. */
-function usersOf({ Services }: SwarmVolume, { Role, Containers }: SwarmVolumeCopy): readonly string[] {
+function usersText({ Services }: SwarmVolume, { Role, Containers }: SwarmVolumeCopy): readonly string[] {
   const services = ["home", "local", "remote"].includes(Role) ? Services : [];
   return [...services, ...Containers.filter((name) => !services.some((service) => name.startsWith(`${service}.`)))];
 }

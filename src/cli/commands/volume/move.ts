@@ -7,7 +7,7 @@ import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
 import { untilInterrupted } from "../../interrupt.js";
-import { despiteOutage, pollMs, waitOnService } from "../../progress/wait.js";
+import { pollMs, retryDuringOutage, waitOnService } from "../../progress/wait.js";
 import { ByteProgress } from "./progress.js";
 
 const flags = {
@@ -16,7 +16,7 @@ const flags = {
   quiet: quietProgress,
 };
 
-type Parts = Invocation<typeof flags>;
+type MoveInvocation = Invocation<typeof flags>;
 
 export const move = verb({
   name: "move",
@@ -43,7 +43,7 @@ export const move = verb({
   },
 });
 
-async function follow(path: string, begun: MoveBegun, parts: Parts): Promise<void> {
+async function follow(path: string, begun: MoveBegun, parts: MoveInvocation): Promise<void> {
   const {
     args,
     flags: { quiet = false },
@@ -62,11 +62,16 @@ async function follow(path: string, begun: MoveBegun, parts: Parts): Promise<voi
   for (const { ID, Name } of ended.Services) await waitOnService({ id: ID, name: Name, quiet }, parts);
 }
 
-async function untilEnded(path: string, begun: MoveBegun, parts: Parts, signal: AbortSignal): Promise<MoveStatus> {
+async function untilEnded(
+  path: string,
+  begun: MoveBegun,
+  parts: MoveInvocation,
+  signal: AbortSignal,
+): Promise<MoveStatus> {
   const { client, world } = parts;
   const bar = parts.flags.quiet ? undefined : new ByteProgress(world.stdout);
   for (;;) {
-    const status = await despiteOutage(() => client.get<MoveStatus>(path, { signal }), world, signal);
+    const status = await retryDuringOutage(() => client.get<MoveStatus>(path, { signal }), world, signal);
     const { Move } = status;
     if (Move?.ID !== begun.ID) return status;
     const step = Move.Phase === "copying" ? `copying to ${begun.Hostname}` : "stopping the tasks and copying the rest";

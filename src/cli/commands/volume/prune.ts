@@ -5,12 +5,12 @@ import { noArguments, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
-import { patiently } from "../../patience.js";
+import { withSlowNotice } from "../../slow-notice.js";
 import { alignTable } from "../../table.js";
 import { compareNatural } from "../../words.js";
 import { confirm } from "../confirm.js";
 import { nodeFlag, withNode } from "./flags.js";
-import { humanSize, lastWriteOf, sizeOf, warn } from "./words.js";
+import { copySizeText, humanSize, lastWriteText, warn } from "./words.js";
 
 export const prune = verb({
   name: "prune",
@@ -28,7 +28,7 @@ export const prune = verb({
     const query = { all: flags.all, filters: filtersParam(withNode(flags.filter, flags.node)) };
     const ask = (what: string, options: Parameters<typeof client.post>[1]): Promise<VolumeRemoval> => {
       const request = client.post<VolumeRemoval>("/skep/v1/volumes/prune", options);
-      return patiently(`the nodes to ${what}`, request.catch(needsNewerManagers("volume prune")), world);
+      return withSlowNotice(`the nodes to ${what}`, request.catch(needsNewerManagers("volume prune")), world);
     };
     const planned = await ask("list their volumes", { query: { ...query, dryRun: true } });
     warn(planned.Warnings, world);
@@ -36,7 +36,7 @@ export const prune = verb({
       world.stdout.write("Nothing to remove.\n");
       return undefined;
     }
-    const table = tableOf(planned.Removed, world.now());
+    const table = copiesTable(planned.Removed, world.now());
     if (flags["dry-run"] === true) {
       world.stdout.write(`${table}Nothing was removed.\n`);
       return undefined;
@@ -58,11 +58,11 @@ export const prune = verb({
   },
 });
 
-function tableOf(copies: readonly SwarmVolumeCopy[], nowMs: number): string {
+function copiesTable(copies: readonly SwarmVolumeCopy[], nowMs: number): string {
   const rows = sorted(copies).map((copy) => {
     const isOnly = copy.Presence === "present" && (copy.Role === "home" || copy.Role === "local");
     const state = `${copy.Role}${isOnly ? ", only copy" : copy.Presence === "present" ? "" : ", already gone"}`;
-    return [copy.Name, copy.Node.Hostname, state, sizeOf(copy), lastWriteOf(copy, nowMs)].join("\t");
+    return [copy.Name, copy.Node.Hostname, state, copySizeText(copy), lastWriteText(copy, nowMs)].join("\t");
   });
   return alignTable(["VOLUME NAME\tNODE\tSTATE\tSIZE\tLAST WRITE", ...rows]);
 }

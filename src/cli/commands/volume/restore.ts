@@ -5,13 +5,13 @@ import { oneArgument, verb } from "../../command.js";
 import { CliError, isNotFound, needsNewerManagers } from "../../errors.js";
 import { text } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
-import { fileFault } from "../../text-file.js";
-import { ConnectionLost, follow } from "./archive-stream.js";
+import { fileErrorText } from "../../text-file.js";
+import { ConnectionLost, followArchive } from "./archive-stream.js";
 import { nodeFlag } from "./flags.js";
 import { warn } from "./words.js";
 
 /** The size of one request. The daemon takes at most 4 MiB. */
-const pieceBytes = 1024 * 1024;
+const chunkBytes = 1024 * 1024;
 
 export const restore = verb({
   name: "restore",
@@ -29,7 +29,7 @@ export const restore = verb({
     const over = new AbortController();
     const { signal } = over;
     const fault = (error: unknown): CliError =>
-      error instanceof CliError ? error : new CliError(fileFault(input, error));
+      error instanceof CliError ? error : new CliError(fileErrorText(input, error));
     const file =
       input === "-" ? undefined : await world.openFile(input).catch((error: unknown) => Promise.reject(fault(error)));
     const { body } = await client
@@ -46,7 +46,7 @@ export const restore = verb({
     };
     let outcome: ArchiveOutcome;
     try {
-      const last = await follow(body, { world, quiet, onStatus }).next();
+      const last = await followArchive(body, { world, quiet, onStatus }).next();
       if (!last.done) throw new CliError("the daemon's answer is not that of a restore");
       outcome = last.value;
     } catch (error) {
@@ -71,9 +71,9 @@ async function send(
   signal: AbortSignal,
 ): Promise<void> {
   let offset = 0;
-  for await (const piece of piecesOf(archive)) {
+  for await (const piece of toChunks(archive)) {
     for (const first = offset; offset < first + piece.length; ) {
-      const rest = only(piece.subarray(offset - first));
+      const rest = singleChunk(piece.subarray(offset - first));
       offset = (await client.post<{ Offset: number }>(`${path}/input`, { upload: rest, query: { offset }, signal }))
         .Offset;
     }
@@ -81,19 +81,19 @@ async function send(
   await client.post(`${path}/close`, { query: { offset }, signal });
 }
 
-async function* piecesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* toChunks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const held: Uint8Array[] = [];
   let heldBytes = 0;
   for await (const chunk of chunks) {
     held.push(chunk);
     heldBytes += chunk.length;
-    if (heldBytes < pieceBytes) continue;
+    if (heldBytes < chunkBytes) continue;
     yield Buffer.concat(held.splice(0));
     heldBytes = 0;
   }
   yield Buffer.concat(held);
 }
 
-async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   yield bytes;
 }

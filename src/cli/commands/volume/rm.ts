@@ -4,7 +4,7 @@ import { segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError, forEach, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
-import { patiently } from "../../patience.js";
+import { withSlowNotice } from "../../slow-notice.js";
 import { nodeFlag } from "./flags.js";
 import { warn } from "./words.js";
 
@@ -24,7 +24,7 @@ export const rm = verb({
       const request = client
         .delete<VolumeRemoval>(`/skep/v1/volumes/${segment(name)}`, { query: { force, node } })
         .catch(needsNewerManagers("volume rm"));
-      const { Warnings, Errors } = await patiently(`the nodes to remove ${name}`, request, world);
+      const { Warnings, Errors } = await withSlowNotice(`the nodes to remove ${name}`, request, world);
       warn(Warnings, world);
       if (Errors.length > 0) throw new CliError(Errors.join("\n"));
       world.stdout.write(`${name}\n`);

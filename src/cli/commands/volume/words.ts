@@ -1,6 +1,6 @@
 // The words that the `volume` commands share.
 import type { SwarmVolumeCopy } from "../../../docker/index.js";
-import { humanDuration, timeOf } from "../../words.js";
+import { humanDuration, parseTimeMs } from "../../words.js";
 import type { World } from "../../world.js";
 
 /** Decimal units with three digits, as in `docker system df`. */
@@ -11,12 +11,12 @@ export function humanSize(bytes: number): string {
   return `${Number((rounded / 1000 ** power).toPrecision(3))}${units[power]}`;
 }
 
-export function sizeOf({ Usage }: SwarmVolumeCopy): string {
+export function copySizeText({ Usage }: SwarmVolumeCopy): string {
   return Usage === undefined ? "N/A" : `${Usage.Partial ? ">" : ""}${humanSize(Usage.Size)}`;
 }
 
-export function lastWriteOf({ Usage }: SwarmVolumeCopy, nowMs: number): string {
-  return Usage?.LastWrite === undefined ? "" : `${humanDuration(nowMs - timeOf(Usage.LastWrite))} ago`;
+export function lastWriteText({ Usage }: SwarmVolumeCopy, nowMs: number): string {
+  return Usage?.LastWrite === undefined ? "" : `${humanDuration(nowMs - parseTimeMs(Usage.LastWrite))} ago`;
 }
 
 export function warn(warnings: readonly string[], { stderr }: World): void {

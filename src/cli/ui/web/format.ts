@@ -3,7 +3,7 @@
 import { inBinaryUnit, plural } from "../../../base/index.js";
 import type { NodeOverview, ServiceOverview } from "../../../docker/index.js";
 import type { Health } from "../../board/board.js";
-import { capital, humanDuration } from "../../words.js";
+import { capitalize, humanDuration } from "../../words.js";
 
 export function bytes(size: number): string {
   const [value, unit] = inBinaryUnit(size);
@@ -35,13 +35,13 @@ export function clockTime(atMs: number): string {
 
 export function nodeState({ State, Availability, Manager }: NodeOverview, health: Health): string {
   if (health === "busy") return "Joining";
-  if (State !== "ready") return capital(State);
+  if (State !== "ready") return capitalize(State);
   if (Manager === "unreachable") return "Unreachable";
-  return Availability === "active" ? "Ready" : capital(Availability);
+  return Availability === "active" ? "Ready" : capitalize(Availability);
 }
 
 export function nodeRole({ Manager, Role }: NodeOverview): string {
-  return Manager === "leader" ? "Leader" : capital(Role);
+  return Manager === "leader" ? "Leader" : capitalize(Role);
 }
 
 export const updateStates: Readonly<Record<string, string>> = {

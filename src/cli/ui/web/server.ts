@@ -12,7 +12,7 @@ export interface Session {
 
 const stopped = "'skep ui' does not answer. Start it again, and open its new address.";
 /** The command passes on the leader's heartbeat. A longer silence shows a suspended command or a broken tunnel. */
-const silenceMaxMs = 5_000;
+const idleTimeoutMs = 5_000;
 
 export function useSession(): Session {
   const [session, setSession] = useState<Session>({ board: emptyBoard, allowsChanges: false });
@@ -22,7 +22,7 @@ export function useSession(): Session {
     onError,
   });
   useEffect(() => {
-    const timer = setTimeout(() => session.board.stale || document.hidden || onError(), silenceMaxMs);
+    const timer = setTimeout(() => session.board.stale || document.hidden || onError(), idleTimeoutMs);
     return () => clearTimeout(timer);
   }, [session]);
   return session;
@@ -61,7 +61,7 @@ export function useEvents<T>(path: string, { onMessage, onOpen, onError }: Handl
 }
 
 /** Asks again whenever `version` changes. The last answer stays until the next answer comes. */
-export function useAnswer<T>(path: string, version: unknown): { readonly value?: T; readonly error?: string } {
+export function useFetch<T>(path: string, version: unknown): { readonly value?: T; readonly error?: string } {
   const [answer, setAnswer] = useState<{ value?: T; error?: string }>({});
   useEffect(() => {
     let isCurrent = true;

@@ -16,7 +16,7 @@ export class BalancersCheck {
   /** The version at which an address first served for a frontend, by "frontend address". */
   readonly #firstServed = new Map<string, number>();
   /** The version at which a node last left a network. */
-  readonly #left = new Map<string, number>();
+  readonly #leftAt = new Map<string, number>();
   /** The addresses that serve now, by frontend. */
   #serving = new Map<string, string[]>();
   /** The version at which the store last gave up a backend that had crashed, by "host frontend". */
@@ -26,7 +26,7 @@ export class BalancersCheck {
   committed(changes: readonly RowChange[], view: View, hosts: readonly SimHost[]): void {
     for (const change of changes) {
       const owner = change.table === "address" && !change.row ? change.previous?.owner : undefined;
-      if (owner?.$case === "nodeId") this.#left.set(owner.value, view.version);
+      if (owner?.$case === "nodeId") this.#leftAt.set(owner.value, view.version);
     }
     const before = this.#servedSince;
     const served = this.#serving;
@@ -52,15 +52,17 @@ export class BalancersCheck {
     this.#seen.set(host, now);
     if (!before || !now || before === now || host.isLeaving || !view.table("node").get(host.nodeId)) return [];
     return [...before.frontends]
-      .filter(([frontend, backends]) => !now.frontends.has(frontend) && this.#isUnbroken(host, frontend, backends))
+      .filter(
+        ([frontend, backends]) => !now.frontends.has(frontend) && this.#servedWithoutGap(host, frontend, backends),
+      )
       .map(([frontend]) => `${host.name} has no backend for ${frontend}, whose tasks served all the time`);
   }
 
-  #isUnbroken(host: SimHost, frontend: string, backends: readonly string[]): boolean {
+  #servedWithoutGap(host: SimHost, frontend: string, backends: readonly string[]): boolean {
     if (this.#serving.get(frontend)?.some((ip) => wasDown(host, ip))) return false;
     const known = Math.max(...backends.map((each) => this.#firstServed.get(`${frontend} ${each.split(":")[0]}`) ?? 0));
     const since = this.#servedSince.get(frontend);
-    const brokenAt = Math.max(this.#left.get(host.nodeId) ?? 0, this.#crashed.get(`${host.name} ${frontend}`) ?? 0);
+    const brokenAt = Math.max(this.#leftAt.get(host.nodeId) ?? 0, this.#crashed.get(`${host.name} ${frontend}`) ?? 0);
     return since !== undefined && since <= known && brokenAt < known;
   }
 }

@@ -10,13 +10,13 @@ import { BalancersCheck } from "./balancers.js";
 import { ConsensusCheck } from "./consensus.js";
 import { ContainersCheck } from "./containers.js";
 import { DetachCheck } from "./detach.js";
-import { backwardMoves } from "./forward.js";
-import { departures } from "./homes.js";
+import { backwardTransitions } from "./forward.js";
+import { homeViolations } from "./homes.js";
 import { NetworkCheck, stopsWithoutAddress } from "./network.js";
-import { hastyStops } from "./outages.js";
+import { prematureStops } from "./outages.js";
 import { foreignWrites } from "./ownership.js";
 import { doublePorts, misplacements } from "./placement.js";
-import { givenUp, needlessStops } from "./reasons.js";
+import { nodesMarkedDown, unjustifiedStops } from "./reasons.js";
 import { type Instant, SlotsCheck } from "./slots.js";
 import { SurplusCheck } from "./surplus.js";
 import { WaitingCheck } from "./waiting.js";
@@ -55,18 +55,18 @@ export class Checks {
       for (const what of foreignWrites(part, change)) this.add("one writer per field", `${what} (${change.id})`);
     }
     for (const what of misplacements(changes, view)) this.add("placement fits", what);
-    for (const what of departures(part, changes, view)) this.add("no task starts away from its home unasked", what);
-    for (const what of hastyStops(changes, view)) this.add("a short outage restarts nothing", what);
+    for (const what of homeViolations(part, changes, view)) this.add("no task starts away from its home unasked", what);
+    for (const what of prematureStops(changes, view)) this.add("a short outage restarts nothing", what);
     for (const what of stopsWithoutAddress(changes, view)) this.add("an update waits for addresses", what);
-    for (const what of needlessStops(changes, view)) this.add("nothing is stopped without a reason", what);
+    for (const what of unjustifiedStops(changes, view)) this.add("nothing is stopped without a reason", what);
   }
 
   committed(changes: readonly RowChange[], store: Store, hosts: readonly SimHost[], instant: Instant): void {
-    for (const nodeId of givenUp(changes)) {
+    for (const nodeId of nodesMarkedDown(changes)) {
       const host = hosts.find((each) => each.nodeId === nodeId);
       if (host && !host.isDisturbed) this.add("a node is given up for a reason", `${host.name} has long been well`);
     }
-    for (const change of changes) for (const what of backwardMoves(change)) this.add("only forward", what);
+    for (const change of changes) for (const what of backwardTransitions(change)) this.add("only forward", what);
     this.#detach.committed(changes, store, instant);
     this.#balancers.committed(changes, store, hosts);
     this.#writers.committed(changes, store);
@@ -97,19 +97,19 @@ export class Checks {
     for (const what of this.#consensus.leads(name, term)) this.add("one leader in a term", what);
   }
 
-  look(hosts: readonly SimHost[], store: Store | undefined, instant: Instant, { isLed, inTime }: Leadership): void {
+  check(hosts: readonly SimHost[], store: Store | undefined, instant: Instant, { isLed, inTime }: Leadership): void {
     const containers = containersOf(hosts);
-    for (const what of this.#containers.look(containers)) this.add("one container per task", what);
-    for (const what of this.#networks.look(containers, hosts)) this.add("addresses lead to one container", what);
-    for (const what of this.#writers.look(hosts)) this.add("an only copy has one writer", what);
+    for (const what of this.#containers.check(containers)) this.add("one container per task", what);
+    for (const what of this.#networks.check(containers, hosts)) this.add("addresses lead to one container", what);
+    for (const what of this.#writers.check(hosts)) this.add("an only copy has one writer", what);
     if (!store || !isLed) {
       this.#surplus.reset();
       return this.#waiting.reset();
     }
-    for (const what of this.#surplus.look(containers, hosts, store, instant.nowMs)) this.add("surplus stops", what);
-    for (const what of this.#slots.look(containers, store, instant)) this.add("one task per slot", what);
+    for (const what of this.#surplus.check(containers, hosts, store, instant.nowMs)) this.add("surplus stops", what);
+    for (const what of this.#slots.check(containers, store, instant)) this.add("one task per slot", what);
     if (!inTime) return this.#waiting.reset();
-    for (const what of this.#waiting.look(store, instant.nowMs)) this.add("nothing waits silently", what);
+    for (const what of this.#waiting.check(store, instant.nowMs)) this.add("nothing waits silently", what);
   }
 
   add(rule: string, what: string): void {

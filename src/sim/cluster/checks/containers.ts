@@ -5,7 +5,7 @@ import type { SimContainer } from "../containers.js";
 export class ContainersCheck {
   readonly #containerOf = new Map<string, string>();
 
-  look(containers: readonly Pick<SimContainer, "containerId" | "taskId">[]): readonly string[] {
+  check(containers: readonly Pick<SimContainer, "containerId" | "taskId">[]): readonly string[] {
     const wrong: string[] = [];
     for (const { taskId, containerId } of containers) {
       const known = this.#containerOf.get(taskId);

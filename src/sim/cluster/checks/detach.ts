@@ -19,12 +19,12 @@ export class DetachCheck {
 
   committed(changes: readonly RowChange[], view: View, at: Instant): void {
     for (const change of changes) {
-      if (change.table === "node" && !isUp(view, change.id)) this.#excuse(change.id);
+      if (change.table === "node" && !isUp(view, change.id)) this.#exemptNode(change.id);
       if (change.table !== "task") continue;
       const { id, row, previous } = change;
       if (row?.status?.state !== TaskState.RUNNING) this.#leaving.delete(id);
       else if (previous && serves(view, previous) && !serves(view, row))
-        this.#leaving.set(id, { at, places: placesOf(view, row) });
+        this.#leaving.set(id, { at, places: addressesOf(view, row) });
     }
   }
 
@@ -43,12 +43,12 @@ export class DetachCheck {
     );
   }
 
-  #excuse(nodeId: string): void {
+  #exemptNode(nodeId: string): void {
     for (const { places } of this.#leaving.values()) for (const { nodeIds } of places) nodeIds.delete(nodeId);
   }
 }
 
-function placesOf(view: View, { id }: Task): Leaving["places"] {
+function addressesOf(view: View, { id }: Task): Leaving["places"] {
   return [...view.table("address").by("owner", id)].map((address) => {
     const live = [...view.table("address").by("network", address.networkId)].filter(({ endedAt }) => !endedAt);
     const nodeIds = live.map(({ owner }) => owner?.value ?? "").filter((ownerId) => isUp(view, ownerId));

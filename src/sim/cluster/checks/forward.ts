@@ -4,7 +4,7 @@ import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { stateText } from "../../../model/index.js";
 import type { RowChange } from "../../../store/index.js";
 
-export function backwardMoves(change: RowChange): readonly string[] {
+export function backwardTransitions(change: RowChange): readonly string[] {
   if (change.table !== "task" || !change.row || !change.previous) return [];
   const { row, previous } = change;
   const wrong: string[] = [];

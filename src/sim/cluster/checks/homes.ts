@@ -10,7 +10,7 @@ import { mayWrite, type RowChange, specOf, taskSpecOf, type View } from "../../.
 const slotTemplate = "{{.Task.Slot}}";
 
 /** `part` wrote `changes`; `view` includes them. */
-export function departures(part: string, changes: readonly RowChange[], view: View): readonly string[] {
+export function homeViolations(part: string, changes: readonly RowChange[], view: View): readonly string[] {
   if (part === "mover") return changes.flatMap((change) => earlyMove(change, view) ?? []);
   if (part !== "scheduler") return [];
   const wrong: string[] = [];
@@ -27,7 +27,7 @@ export function departures(part: string, changes: readonly RowChange[], view: Vi
 
 /** The node on which the task belongs; undefined: it may run anywhere. */
 export function homeOf(task: Task, view: View): string | undefined {
-  const use = useOf(task, view);
+  const use = volumeUse(task, view);
   const row = use && view.table("volume").get(use.name);
   if (use === undefined || row === undefined || row.home === "") return undefined;
   const isScaledUp = use.isReplicated && use.isWritten && !use.isOnlyCopy && row.service === use.spec.annotations?.name;
@@ -46,7 +46,7 @@ function earlyMove(change: RowChange, view: View): string | undefined {
   if (move?.phase !== MovePhase.SWITCHING || move.to !== change.row?.home)
     return `volume ${id} moved without a last pass`;
   const left = [...view.table("task").by("node", home)].find(
-    (task) => isOnNode(task) && useOf(task, view)?.name === id,
+    (task) => isOnNode(task) && volumeUse(task, view)?.name === id,
   );
   return left && `volume ${id} left ${home}, where task ${left.id} may still run`;
 }
@@ -56,14 +56,14 @@ export function policyOf(task: Task, view: View): string | undefined {
 }
 
 function placementProblem(task: Task, view: View): string | undefined {
-  const use = useOf(task, view);
+  const use = volumeUse(task, view);
   if (use === undefined || !mayWrite(view, "volume")) return undefined;
   const row = view.table("volume").get(use.name);
   if (row === undefined) return use.isOnlyCopy ? `its volume ${use.name} got no home` : undefined;
   const home = homeOf(task, view);
   if (home === undefined || home === task.nodeId) return undefined;
-  const isTold = policyOf(task, view) === "prefer" && row.warning !== undefined;
-  return isTold ? undefined : `its volume ${use.name} is on ${home}`;
+  const hasWarning = policyOf(task, view) === "prefer" && row.warning !== undefined;
+  return hasWarning ? undefined : `its volume ${use.name} is on ${home}`;
 }
 
 /** The scheduler changes a home only for a task under prefer, or for a copy that it could not ask for before. */
@@ -71,7 +71,7 @@ function mayChange({ home, successor, unasked, isUnverified }: Volume): boolean 
   return home === "" || successor !== "" || unasked.length > 0 || isUnverified;
 }
 
-interface Use {
+interface VolumeUse {
   readonly name: string;
   readonly spec: ServiceSpec;
   readonly isReplicated: boolean;
@@ -79,7 +79,7 @@ interface Use {
   readonly isOnlyCopy: boolean;
 }
 
-function useOf(task: Task, view: View): Use | undefined {
+function volumeUse(task: Task, view: View): VolumeUse | undefined {
   const mount = taskSpecOf(view, task).task?.container?.mounts[0];
   if (mount === undefined) return undefined;
   const spec = currentSpec(task, view);

@@ -14,9 +14,9 @@ import type { Balancer, Tables } from "../../../worker/index.js";
 import type { SimHost } from "../host.js";
 
 /** Undefined: the kernel and the engine have what the rows say, and nothing else. */
-export function unequalTables({ name, nodeId, kernel, engine }: SimHost, view: View): string | undefined {
+export function tableMismatch({ name, nodeId, kernel, engine }: SimHost, view: View): string | undefined {
   const networks = networksOf(view, nodeId);
-  const wanted = new Set(networks.flatMap((network) => [...wantedLines(view, network, nodeId)]));
+  const wanted = new Set(networks.flatMap((network) => [...expectedLines(view, network, nodeId)]));
   const surplus = [...kernelLines(kernel.tables)].filter((line) => !wanted.delete(line));
   if (wanted.size > 0) return `${name} lacks: ${[...wanted].join("; ")}`;
   if (surplus.length > 0) return `${name} should not have: ${surplus.join("; ")}`;
@@ -87,7 +87,7 @@ function each(word: string, values: Iterable<string> = []): readonly string[] {
 }
 
 /** One network on one node. */
-interface Site {
+interface NodeNetwork {
   readonly view: View;
   readonly nodeId: string;
   readonly vni: number;
@@ -95,7 +95,7 @@ interface Site {
   readonly addresses: readonly Address[];
 }
 
-function* wantedLines(view: View, { id, spec, allocation }: Network, nodeId: string): Iterable<string> {
+function* expectedLines(view: View, { id, spec, allocation }: Network, nodeId: string): Iterable<string> {
   const { vni = 0, mtu = 0, subnet = "", gateway = "" } = allocation ?? {};
   const addresses = [...view.table("address").by("network", id)];
   const site = { view, nodeId, vni, isIngress: spec?.ingress ?? false, addresses };
@@ -111,7 +111,7 @@ function* wantedLines(view: View, { id, spec, allocation }: Network, nodeId: str
   }
 }
 
-function* endpointLines(site: Site, address: Address): Iterable<string> {
+function* endpointLines(site: NodeNetwork, address: Address): Iterable<string> {
   const { view, vni } = site;
   const [node, ip, isTask] = [nodeWith(view, address), ipOf(address), address.owner?.$case === "taskId"];
   if (node === undefined) return;
@@ -130,7 +130,7 @@ function* endpointLines(site: Site, address: Address): Iterable<string> {
 }
 
 /** Simulated services publish only TCP ports. */
-function* serviceLines(site: Site, serviceId: string, vip: string): Iterable<string> {
+function* serviceLines(site: NodeNetwork, serviceId: string, vip: string): Iterable<string> {
   const { view, vni, addresses } = site;
   const backends = addresses.flatMap((address) => {
     const task = taskWith(view, address);
@@ -147,7 +147,7 @@ function* serviceLines(site: Site, serviceId: string, vip: string): Iterable<str
 }
 
 /** For the ingress address of a local task with other networks: its address in the first network by name. */
-function relayOf({ view, nodeId, isIngress }: Site, address: Address): string | undefined {
+function relayOf({ view, nodeId, isIngress }: NodeNetwork, address: Address): string | undefined {
   const task = isIngress ? taskWith(view, address) : undefined;
   if (task?.nodeId !== nodeId) return undefined;
   const nameOf = ({ networkId }: Address): string => view.table("network").get(networkId)?.name ?? "";

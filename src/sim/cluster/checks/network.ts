@@ -21,11 +21,11 @@ import { networksOf } from "./network-tables.js";
 import type { Instant } from "./slots.js";
 
 /** A released address must stay unused for this long. */
-const restMs = 30_000;
+const quarantineMs = 30_000;
 
 type Host = Pick<SimHost, "name" | "nodeId" | "kernel">;
 
-interface Ended {
+interface ReleasedAddress {
   readonly ownerId: string;
   readonly at: Instant;
 }
@@ -34,7 +34,7 @@ interface Ended {
 export class NetworkCheck {
   /** The nodes that ever had an address in a network, by its VXLAN id. */
   readonly #nodes = new Map<number, Set<string>>();
-  readonly #ended = new Map<string, Ended>();
+  readonly #ended = new Map<string, ReleasedAddress>();
   readonly #seen = new WeakMap<object, number>();
 
   committed(changes: readonly RowChange[], view: View, instant: Instant): readonly string[] {
@@ -49,7 +49,7 @@ export class NetworkCheck {
       if (isTaken && !unplaced.has(ownerId)) this.#ended.set(previous.id, { ownerId, at: instant });
       if (!change.row) continue;
       const { id, networkId, owner, endedAt } = change.row;
-      if (owner?.$case === "nodeId") this.#takesPart(view.table("network").get(networkId), owner.value);
+      if (owner?.$case === "nodeId") this.#recordParticipant(view.table("network").get(networkId), owner.value);
       const ended = this.#ended.get(id);
       if (endedAt) {
         if (!change.previous?.endedAt) this.#ended.set(id, { ownerId: owner?.value ?? "", at: instant });
@@ -59,16 +59,16 @@ export class NetworkCheck {
       if (!ended || ended.ownerId === owner?.value) continue;
       // The leader measures with its own clock, which may run fast.
       const tookMs = instant.nowMs - ended.at.nowMs + (instant.gainedMs - ended.at.gainedMs);
-      if (tookMs < restMs) wrong.push(`address ${id} is given again after ${Math.round(tookMs)} ms`);
+      if (tookMs < quarantineMs) wrong.push(`address ${id} is given again after ${Math.round(tookMs)} ms`);
     }
     return wrong;
   }
 
-  look(containers: readonly SimContainer[], hosts: readonly Host[]): readonly string[] {
+  check(containers: readonly SimContainer[], hosts: readonly Host[]): readonly string[] {
     return [...doubleAddresses(containers), ...hosts.flatMap((host) => this.#entriesOf(host, containers))];
   }
 
-  #takesPart(network: Network | undefined, nodeId: string): void {
+  #recordParticipant(network: Network | undefined, nodeId: string): void {
     const vni = network?.allocation?.vni;
     if (vni !== undefined) this.#nodes.set(vni, (this.#nodes.get(vni) ?? new Set()).add(nodeId));
   }
@@ -84,8 +84,8 @@ export class NetworkCheck {
     }
     for (const { name: container, places } of own) {
       for (const { vni, ip } of places) {
-        const there = networks.get(vni)?.remote.get(ip);
-        if (there !== undefined) wrong.push(`${name} sends what is for its own ${container} (${ip}) to ${there}`);
+        const remote = networks.get(vni)?.remote.get(ip);
+        if (remote !== undefined) wrong.push(`${name} sends what is for its own ${container} (${ip}) to ${remote}`);
       }
     }
     return wrong;
@@ -136,18 +136,18 @@ function doubleAddresses(containers: readonly SimContainer[]): readonly string[]
 }
 
 /** Compares a host's digests with those that the leader sent last. */
-export async function unequalDigests(host: SimHost, view: View): Promise<string | undefined> {
-  const held = await host.rememberedNetworks();
+export async function digestMismatch(host: SimHost, view: View): Promise<string | undefined> {
+  const held = await host.storedNetworks();
   const ids = networksOf(view, host.nodeId).map(({ id }) => id);
   const foreign = held.find(({ id }) => !ids.includes(id));
   if (foreign) return `${host.name} remembers network ${foreign.id}, and has no part in it`;
   for (const id of ids) {
     const rows = held.find((each) => each.id === id)?.rows ?? [];
     const digest = rows.reduce((sum, row) => networkDigest(sum, networkRowHash(row)), 0);
-    const told = host.toldDigests.get(id);
+    const received = host.receivedDigests.get(id);
     // A power cut can take a host back to rows that are right again. Then the leader has nothing to send.
-    if (digest === told || digest === new NetworkFeeds(view).of(id)?.digest) continue;
-    return `${host.name} comes to ${digest} for network ${id}, its leader to ${told}`;
+    if (digest === received || digest === new NetworkFeeds(view).of(id)?.digest) continue;
+    return `${host.name} comes to ${digest} for network ${id}, its leader to ${received}`;
   }
   return undefined;
 }

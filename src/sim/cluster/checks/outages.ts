@@ -7,7 +7,7 @@ import { dataUserOf, mayWrite, type RowChange, slotKey, specOf, type View } from
 import { satisfiesAll } from "./placement.js";
 
 /** Tasks that were told to stop only because their node was silent; `view` includes the changes. */
-export function hastyStops(changes: readonly RowChange[], view: View): readonly string[] {
+export function prematureStops(changes: readonly RowChange[], view: View): readonly string[] {
   const wrong: string[] = [];
   for (const change of changes) {
     if (change.table !== "task" || change.row?.desiredState !== TaskState.SHUTDOWN) continue;

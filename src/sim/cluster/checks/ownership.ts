@@ -135,12 +135,13 @@ const owners: Readonly<
 export function foreignWrites(part: string, change: RowChange): readonly string[] {
   const { table, row, previous } = change;
   const own = owners[table];
-  if (row === undefined) return may(own.deletes, part, `deleted a ${table}`);
-  if (previous === undefined) return [...may(own.creates, part, `made a ${table}`), ...birth(change)];
+  if (row === undefined) return requireOwner(own.deletes, part, `deleted a ${table}`);
+  if (previous === undefined)
+    return [...requireOwner(own.creates, part, `made a ${table}`), ...creationViolations(change)];
   const fields = changedFields(row, previous).flatMap((field) =>
-    may(own.fields[field] ?? [], part, `changed ${table}.${field}`),
+    requireOwner(own.fields[field] ?? [], part, `changed ${table}.${field}`),
   );
-  return [...fields, ...more(part, change)];
+  return [...fields, ...transitionViolations(part, change)];
 }
 
 /** The names of the fields in which two rows differ, without those that the store sets. */
@@ -151,28 +152,29 @@ export function changedFields(row: object, previous: object): readonly string[] 
   return [...names].filter((name) => name !== "meta" && !deepEqual(after.get(name), before.get(name)));
 }
 
-function may(allowed: readonly string[], part: string, what: string): readonly string[] {
+function requireOwner(allowed: readonly string[], part: string, what: string): readonly string[] {
   return allowed.includes(part) ? [] : [`${part} ${what}`];
 }
 
-function birth(change: RowChange): readonly string[] {
+function creationViolations(change: RowChange): readonly string[] {
   if (change.table !== "task" || !change.row) return [];
-  return stateOf(change.row) === TaskState.NEW ? [] : [`a task was made ${stateText(stateOf(change.row))}`];
+  return observedState(change.row) === TaskState.NEW ? [] : [`a task was made ${stateText(observedState(change.row))}`];
 }
 
 /** Rules that depend on more than the field's name. */
-function more(part: string, change: RowChange): readonly string[] {
-  if (change.table === "task" && change.row && change.previous) return taskMoves(part, change.row, change.previous);
+function transitionViolations(part: string, change: RowChange): readonly string[] {
+  if (change.table === "task" && change.row && change.previous)
+    return taskTransitions(part, change.row, change.previous);
   if (change.table === "service" && change.row && change.previous)
-    return serviceMoves(part, change.row, change.previous);
+    return serviceTransitions(part, change.row, change.previous);
   return [];
 }
 
-function taskMoves(part: string, row: Task, previous: Task): readonly string[] {
+function taskTransitions(part: string, row: Task, previous: Task): readonly string[] {
   const wrong: string[] = [];
-  const [from, to] = [stateOf(previous), stateOf(row)];
+  const [from, to] = [observedState(previous), observedState(row)];
   const isOnNode = from >= TaskState.ASSIGNED || previous.nodeId !== "";
-  if (!deepEqual(row.status, previous.status) && !mayMove(part, { from, to, isOnNode })) {
+  if (!deepEqual(row.status, previous.status) && !mayTransition(part, { from, to, isOnNode })) {
     wrong.push(`${part} moved a task from ${stateText(from)} to ${stateText(to)}`);
   }
   if (row.wait && !deepEqual(row.wait, previous.wait) && part !== (to === TaskState.NEW ? "allocator" : "scheduler")) {
@@ -181,14 +183,14 @@ function taskMoves(part: string, row: Task, previous: Task): readonly string[] {
   return wrong;
 }
 
-interface Move {
+interface Transition {
   readonly from: TaskState;
   readonly to: TaskState;
   /** Whether the task has a node: from the scheduler or, in a global service, from the beginning. */
   readonly isOnNode: boolean;
 }
 
-function mayMove(part: string, { from, to, isOnNode }: Move): boolean {
+function mayTransition(part: string, { from, to, isOnNode }: Transition): boolean {
   const isPlaced = from >= TaskState.ASSIGNED;
   switch (part) {
     case "allocator":
@@ -209,7 +211,7 @@ function mayMove(part: string, { from, to, isOnNode }: Move): boolean {
   }
 }
 
-function serviceMoves(part: string, row: Service, previous: Service): readonly string[] {
+function serviceTransitions(part: string, row: Service, previous: Service): readonly string[] {
   const isSpecChanged = row.specVersion !== previous.specVersion;
   const isRollback = row.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
   // A rollback that has no task to replace ends in the transaction that starts it.
@@ -225,6 +227,6 @@ function serviceMoves(part: string, row: Service, previous: Service): readonly s
   return [];
 }
 
-function stateOf(task: Task): TaskState {
+function observedState(task: Task): TaskState {
   return task.status?.state ?? TaskState.NEW;
 }

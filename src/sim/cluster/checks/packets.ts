@@ -9,7 +9,7 @@ import type { SimHost } from "../host.js";
 import { type Arrivals, Wires } from "../wires.js";
 import { ipOf } from "./network-tables.js";
 
-interface Scene {
+interface PacketContext {
   readonly view: View;
   readonly wires: Wires;
   readonly hosts: readonly SimHost[];
@@ -17,34 +17,41 @@ interface Scene {
 }
 
 /** The first packet that goes astray in a cluster at rest; undefined: there is none. */
-export function strayPacket(hosts: readonly SimHost[], view: View): string | undefined {
+export function misroutedPacket(hosts: readonly SimHost[], view: View): string | undefined {
   const running = containersOf(hosts).filter(({ isRunning }) => isRunning);
-  const scene = { view, hosts, running, wires: new Wires(hosts, running) };
+  const context = { view, hosts, running, wires: new Wires(hosts, running) };
   const services = [...view.table("service").all()];
   return [
-    ...running.flatMap((from) => running.flatMap((to) => (from === to ? [] : between(scene, from, to)))),
-    ...services.flatMap((service) => [...toVirtualAddresses(scene, service), ...toPorts(scene, service)]),
+    ...running.flatMap((from) => running.flatMap((to) => (from === to ? [] : checkTaskToTask(context, from, to)))),
+    ...services.flatMap((service) => [
+      ...checkVirtualAddresses(context, service),
+      ...checkPublishedPorts(context, service),
+    ]),
   ][0];
 }
 
-function between({ view, wires }: Scene, from: SimContainer, to: SimContainer): readonly string[] {
+function checkTaskToTask({ view, wires }: PacketContext, from: SimContainer, to: SimContainer): readonly string[] {
   return [...view.table("address").by("owner", to.taskId)].flatMap((address) => {
     const wanted = joins(view, from, address.networkId) ? [to] : [];
-    return compared(`${from.name} to ${ipOf(address)}`, wires.fromContainer(from, ipOf(address)), wanted);
+    return compareArrivals(`${from.name} to ${ipOf(address)}`, wires.fromContainer(from, ipOf(address)), wanted);
   });
 }
 
-function toVirtualAddresses({ view, wires, running }: Scene, { id, name }: Service): readonly string[] {
+function checkVirtualAddresses({ view, wires, running }: PacketContext, { id, name }: Service): readonly string[] {
   const backends = running.filter(({ serviceName }) => serviceName === name);
   return [...view.table("address").by("owner", id)].flatMap((address) =>
     running.flatMap((from) => {
       const wanted = !address.endedAt && joins(view, from, address.networkId) ? backends : [];
-      return compared(`${from.name} to the address of ${name}`, wires.fromContainer(from, ipOf(address)), wanted);
+      return compareArrivals(
+        `${from.name} to the address of ${name}`,
+        wires.fromContainer(from, ipOf(address)),
+        wanted,
+      );
     }),
   );
 }
 
-function toPorts({ view, wires, running, hosts }: Scene, service: Service): readonly string[] {
+function checkPublishedPorts({ view, wires, running, hosts }: PacketContext, service: Service): readonly string[] {
   // An update that waits for data can leave tasks from before the service had a port.
   const isPublished = ({ taskId }: SimContainer): boolean => {
     const task = view.table("task").get(taskId);
@@ -54,7 +61,9 @@ function toPorts({ view, wires, running, hosts }: Scene, service: Service): read
   return ingressPorts(specOf(view, service)).flatMap(({ publishedPort }, at) => {
     const port = publishedPort || service.endpoint?.ports[at]?.publishedPort;
     if (!port) return `${service.name} has no number for a port`;
-    return hosts.flatMap(({ name }) => compared(`outside to ${name}:${port}`, wires.toPort(name, port), backends));
+    return hosts.flatMap(({ name }) =>
+      compareArrivals(`outside to ${name}:${port}`, wires.toPort(name, port), backends),
+    );
   });
 }
 
@@ -68,7 +77,7 @@ function joins(view: View, { serviceName }: SimContainer, networkId: string): bo
   return (service && specOf(view, service).task?.networks.some(({ target }) => target === networkId)) ?? false;
 }
 
-function compared(way: string, arrivals: Arrivals, wanted: readonly SimContainer[]): readonly string[] {
+function compareArrivals(way: string, arrivals: Arrivals, wanted: readonly SimContainer[]): readonly string[] {
   const textOf = (all: Arrivals): string =>
     all
       .map((one) => one?.name ?? "nobody")

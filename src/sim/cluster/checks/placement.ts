@@ -38,7 +38,7 @@ function problems(task: Task, view: View): readonly string[] {
   const node = view.table("node").get(task.nodeId);
   if (node === undefined) return ["it does not exist"];
   const spec = taskSpecOf(view, task);
-  const there = [...view.table("task").by("node", node.id)].filter(occupies);
+  const tasksOnNode = [...view.table("task").by("node", node.id)].filter(occupies);
   const wrong: string[] = [];
   if (node.status?.state !== NodeState.READY) wrong.push("it is not READY");
   if (node.status?.suspended) wrong.push("it takes nothing new");
@@ -46,7 +46,7 @@ function problems(task: Task, view: View): readonly string[] {
   const isKept = staysUntilMoved(task, view);
   if (node.spec?.availability !== NodeAvailability.ACTIVE && !isPausedHome && !isKept) wrong.push("it is not active");
   for (const kind of ["nanoCpus", "memoryBytes"] as const) {
-    const used = there.reduce((sum, each) => sum + reserved(taskSpecOf(view, each), kind), 0);
+    const used = tasksOnNode.reduce((sum, each) => sum + reserved(taskSpecOf(view, each), kind), 0);
     const isAsked = reserved(spec, kind) > 0;
     if (isAsked && used > (node.description?.resources?.[kind] ?? 0)) wrong.push(`${kind} ${used} are too many`);
   }
@@ -54,7 +54,9 @@ function problems(task: Task, view: View): readonly string[] {
     if (!satisfies(constraint, node) && !isKept) wrong.push(`it does not satisfy ${constraint}`);
   }
   const max = spec.task?.placement?.maxReplicas ?? 0;
-  const same = there.filter((each) => each.serviceId === task.serviceId && each.desiredState <= TaskState.COMPLETE);
+  const same = tasksOnNode.filter(
+    (each) => each.serviceId === task.serviceId && each.desiredState <= TaskState.COMPLETE,
+  );
   // A replacement that is held back may get the node of its stranded task in the moment of that node's return.
   // It may also get the node of the task that stops for it now that it has its addresses. SlotsCheck sees that the two
   // never run together.

@@ -6,7 +6,7 @@ import { type RowChange, specOf, type View } from "../../../store/index.js";
 import { satisfiesAll } from "./placement.js";
 
 /** Running tasks that were told to stop without a reason; `view` includes the changes. */
-export function needlessStops(changes: readonly RowChange[], view: View): readonly string[] {
+export function unjustifiedStops(changes: readonly RowChange[], view: View): readonly string[] {
   const stopped = changes.flatMap((change) => (isStop(change) ? [change.row] : []));
   return stopped
     .filter((task) => !hasReason(task, stopped, view))
@@ -14,7 +14,7 @@ export function needlessStops(changes: readonly RowChange[], view: View): readon
 }
 
 /** The nodes among `changes` that became DOWN. */
-export function givenUp(changes: readonly RowChange[]): readonly string[] {
+export function nodesMarkedDown(changes: readonly RowChange[]): readonly string[] {
   return changes.flatMap((change) => {
     if (change.table !== "node" || !change.row || !change.previous) return [];
     const isDown = change.row.status?.state === NodeState.DOWN;

@@ -22,29 +22,29 @@ export interface Instant {
 
 export class SlotsCheck {
   /** Tasks that were on a node when it was given up. */
-  readonly #givenUp = new Set<string>();
+  readonly #onDownNode = new Set<string>();
   /** When each task was made. */
-  readonly #madeAt = new Map<string, Instant>();
+  readonly #createdAt = new Map<string, Instant>();
 
   committed(changes: readonly RowChange[], view: View, instant: Instant): void {
     for (const change of changes) {
-      if (change.table === "task" && !change.previous) this.#madeAt.set(change.id, instant);
-      if (change.table === "task" && !change.row) this.#madeAt.delete(change.id);
-      if (change.table === "node" && change.row?.status?.state !== NodeState.READY) this.#giveUp(change.id, view);
-      if (change.table === "task" && isWrittenOff(change.row)) this.#givenUp.add(change.id);
+      if (change.table === "task" && !change.previous) this.#createdAt.set(change.id, instant);
+      if (change.table === "task" && !change.row) this.#createdAt.delete(change.id);
+      if (change.table === "node" && change.row?.status?.state !== NodeState.READY) this.#markNodeDown(change.id, view);
+      if (change.table === "task" && isPresumedEnded(change.row)) this.#onDownNode.add(change.id);
     }
   }
 
-  look(containers: readonly SimContainer[], view: View, instant: Instant): readonly string[] {
+  check(containers: readonly SimContainer[], view: View, instant: Instant): readonly string[] {
     const wrong: string[] = [];
     const slots = new Map<string, Task[]>();
     const jobs = new Map<string, number>();
     for (const { taskId, host, isRunning } of containers) {
-      if (!isRunning || this.#givenUp.has(taskId)) continue;
+      if (!isRunning || this.#onDownNode.has(taskId)) continue;
       const task = view.table("task").get(taskId);
       if (task === undefined) {
         wrong.push(`a container runs on ${host} for task ${taskId}, which is gone`);
-        this.#givenUp.add(taskId);
+        this.#onDownNode.add(taskId);
         continue;
       }
       const key = slotOf(task, view);
@@ -56,15 +56,15 @@ export class SlotsCheck {
       if (count > max) wrong.push(`job ${serviceId} runs ${count} at once, and not ${max}`);
     }
     for (const [key, tasks] of slots) {
-      const max = Math.max(...tasks.map((task) => allowed(task, view)));
-      const counted = tasks.filter((task) => !this.#isNotWaitedFor(task, tasks, instant));
+      const max = Math.max(...tasks.map((task) => allowedTaskCount(task, view)));
+      const counted = tasks.filter((task) => !this.#hasStopWaitExpired(task, tasks, instant));
       if (counted.length > max) wrong.push(`slot ${key} runs ${counted.map(({ id }) => id).join(" and ")}`);
     }
     return wrong;
   }
 
   /** Whether the task was told to stop, and its successor has waited long enough for that. */
-  #isNotWaitedFor(task: Task, slot: readonly Task[], instant: Instant): boolean {
+  #hasStopWaitExpired(task: Task, slot: readonly Task[], instant: Instant): boolean {
     return (
       task.desiredState >= TaskState.SHUTDOWN &&
       slot.some((other) => other.id !== task.id && this.#waitedMs(other, instant) > stopWaitMaxMs)
@@ -73,13 +73,13 @@ export class SlotsCheck {
 
   /** The wait as any leader's clock may have measured it. */
   #waitedMs({ id, meta }: Task, { nowMs, wallMs, gainedMs }: Instant): number {
-    const made = this.#madeAt.get(id);
+    const created = this.#createdAt.get(id);
     const byWallMs = wallMs - millis(meta?.createdAt);
-    return made ? Math.max(byWallMs, nowMs - made.nowMs) + gainedMs - made.gainedMs : byWallMs;
+    return created ? Math.max(byWallMs, nowMs - created.nowMs) + gainedMs - created.gainedMs : byWallMs;
   }
 
-  #giveUp(nodeId: string, view: View): void {
-    for (const task of view.table("task").by("node", nodeId)) this.#givenUp.add(task.id);
+  #markNodeDown(nodeId: string, view: View): void {
+    for (const task of view.table("task").by("node", nodeId)) this.#onDownNode.add(task.id);
   }
 }
 
@@ -110,11 +110,11 @@ function specNow(serviceId: string, view: View): ServiceSpec | undefined {
 }
 
 /** Whether the leader decided that the task has ended while its container may still run. */
-function isWrittenOff(task: Task | undefined): boolean {
+function isPresumedEnded(task: Task | undefined): boolean {
   return task?.status?.state === TaskState.ORPHANED || task?.status?.state === TaskState.REJECTED;
 }
 
-function allowed(task: Task, view: View): number {
+function allowedTaskCount(task: Task, view: View): number {
   const service = view.table("service").get(task.serviceId);
   const specs = [task.revision, service?.revision].map((number) =>
     number === undefined ? undefined : view.table("revision").get(revisionId(task.serviceId, number))?.spec,

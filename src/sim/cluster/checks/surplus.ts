@@ -22,14 +22,14 @@ export class SurplusCheck {
     this.#since.clear();
   }
 
-  look(containers: readonly SimContainer[], hosts: readonly SimHost[], view: View, nowMs: number): readonly string[] {
-    const well = new Set(hosts.filter((host) => host.isConnected && host.isWell).map(({ name }) => name));
+  check(containers: readonly SimContainer[], hosts: readonly SimHost[], view: View, nowMs: number): readonly string[] {
+    const healthy = new Set(hosts.filter((host) => host.isConnected && host.isHealthy).map(({ name }) => name));
     const before = this.#since;
     this.#since = new Map();
     const wrong: string[] = [];
     for (const { containerId, taskId, host, isRunning } of containers) {
       const task = view.table("task").get(taskId);
-      if (!isRunning || !well.has(host) || !isSurplus(task)) continue;
+      if (!isRunning || !healthy.has(host) || !isSurplus(task)) continue;
       const since = before.get(containerId) ?? nowMs;
       this.#since.set(containerId, since);
       if (nowMs - since > boundMs + graceMs(task, view)) {

@@ -5,37 +5,37 @@ import { stateText } from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
 
 /** The longest time that a task may wait for the allocator or the scheduler without a reason. */
-const silentMaxMs = 5_000;
+const unexplainedMaxMs = 5_000;
 
 export class WaitingCheck {
   /** Since when a task has waited without a reason. */
-  #silentSince = new Map<string, number>();
+  #unexplainedSince = new Map<string, number>();
 
   /** Time without a leader does not count. */
   reset(): void {
-    this.#silentSince.clear();
+    this.#unexplainedSince.clear();
   }
 
-  look(view: View, nowMs: number): readonly string[] {
-    const before = this.#silentSince;
-    this.#silentSince = new Map();
+  check(view: View, nowMs: number): readonly string[] {
+    const before = this.#unexplainedSince;
+    this.#unexplainedSince = new Map();
     const wrong: string[] = [];
     for (const task of view.table("task").all()) {
-      if (!isSilent(task)) continue;
+      if (!waitsWithoutReason(task)) continue;
       const since = before.get(task.id) ?? nowMs;
-      this.#silentSince.set(task.id, since);
-      if (nowMs - since > silentMaxMs) {
+      this.#unexplainedSince.set(task.id, since);
+      if (nowMs - since > unexplainedMaxMs) {
         wrong.push(
           `task ${task.id} has been ${stateText(task.status?.state ?? 0)} for ${nowMs - since} ms without a reason`,
         );
-        this.#silentSince.set(task.id, Number.POSITIVE_INFINITY);
+        this.#unexplainedSince.set(task.id, Number.POSITIVE_INFINITY);
       }
     }
     return wrong;
   }
 }
 
-function isSilent(task: Task): boolean {
+function waitsWithoutReason(task: Task): boolean {
   const state = task.status?.state ?? TaskState.NEW;
   const isWaiting = state === TaskState.NEW || state === TaskState.PENDING;
   return isWaiting && task.desiredState <= TaskState.COMPLETE && !task.wait?.reason;

@@ -13,7 +13,7 @@ interface Owner {
   readonly serviceId: string;
   readonly onlyCopies: readonly string[];
   /** The store's version at the task's creation. */
-  readonly madeAt: number;
+  readonly createdAt: number;
 }
 
 export class WritersCheck {
@@ -25,7 +25,7 @@ export class WritersCheck {
 
   committed(changes: readonly RowChange[], view: View): void {
     for (const change of changes) {
-      if (change.table === "task" && change.row && !change.previous) this.#made(change.row, view);
+      if (change.table === "task" && change.row && !change.previous) this.#recordCreation(change.row, view);
       if (change.table !== "service" || !change.row) continue;
       const { update, rollback } = specOf(view, change.row);
       if ([update?.order, rollback?.order].includes(UpdateOrder.START_FIRST)) {
@@ -36,7 +36,7 @@ export class WritersCheck {
     }
   }
 
-  look(hosts: readonly SimHost[]): readonly string[] {
+  check(hosts: readonly SimHost[]): readonly string[] {
     if (this.#owners.size === 0) return [];
     const wrong: string[] = [];
     for (const host of hosts) {
@@ -47,11 +47,11 @@ export class WritersCheck {
     return wrong;
   }
 
-  #made(task: Task, view: View): void {
+  #recordCreation(task: Task, view: View): void {
     const data = localDataOf(taskSpecOf(view, task), task.serviceId, shownSlot(task));
     const onlyCopies = data.filter(({ isOnlyCopy }) => isOnlyCopy).map(({ id }) => id);
     if (onlyCopies.length === 0) return;
-    this.#owners.set(task.id, { serviceId: task.serviceId, onlyCopies, madeAt: view.version });
+    this.#owners.set(task.id, { serviceId: task.serviceId, onlyCopies, createdAt: view.version });
   }
 
   *#doubleWriters(host: SimHost): Iterable<string> {
@@ -69,6 +69,8 @@ export class WritersCheck {
   }
 
   #mayOverlap(a: Owner, b: Owner): boolean {
-    return a.serviceId === b.serviceId && (this.#startFirstUntil.get(a.serviceId) ?? 0) >= Math.min(a.madeAt, b.madeAt);
+    return (
+      a.serviceId === b.serviceId && (this.#startFirstUntil.get(a.serviceId) ?? 0) >= Math.min(a.createdAt, b.createdAt)
+    );
   }
 }

@@ -4,13 +4,13 @@ import type { SeededRandom } from "../../random.js";
 import type { SimCluster } from "../cluster.js";
 import type { SimHost } from "../host.js";
 
-export type End = () => void;
+export type EndFault = () => void;
 
 /** Begins a fault; undefined where it makes no sense now. It lasts `extraMs` longer than planned. */
 export type Fault = (
   cluster: SimCluster,
   random: SeededRandom,
-) => { readonly what: string; readonly end?: End; readonly extraMs?: number } | undefined;
+) => { readonly what: string; readonly end?: EndFault; readonly extraMs?: number } | undefined;
 
 export type Faults = Readonly<Record<string, readonly [weight: number, fault: Fault]>>;
 
@@ -29,7 +29,7 @@ export function onHost(fault: (target: Target) => ReturnType<Fault>): Fault {
 }
 
 /** Without power there is nothing to repair on a host, because it comes back healthy. */
-export function ifPowered(host: SimHost, end: () => void): End {
+export function ifPowered(host: SimHost, end: () => void): EndFault {
   return () => {
     if (host.isPowered) end();
   };

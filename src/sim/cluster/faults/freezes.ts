@@ -8,12 +8,12 @@ import type { Fault, Faults } from "./fault.js";
 type Role = "worker" | "follower" | "leader";
 
 /** The silence after which a node is DOWN. A frozen leader is replaced only after a longer one. */
-const silenceMs = 3_000;
+const nodeDownMs = 3_000;
 
 export const freezeFaults: Faults = {
-  "freeze worker": [2, freeze("worker", silenceMs)],
-  "freeze follower": [1, freeze("follower", silenceMs)],
-  "freeze leader": [1, freeze("leader", 2 * silenceMs)],
+  "freeze worker": [2, freeze("worker", nodeDownMs)],
+  "freeze follower": [1, freeze("follower", nodeDownMs)],
+  "freeze leader": [1, freeze("leader", 2 * nodeDownMs)],
 };
 
 function freeze(role: Role, extraMs: number): Fault {

@@ -10,7 +10,7 @@ import { networkFaults } from "./network.js";
 
 const all = { ...hostFaults, ...managerFaults, ...networkFaults, ...kernelFaults, ...clockFaults, ...freezeFaults };
 
-export type { End } from "./fault.js";
+export type { EndFault } from "./fault.js";
 
 export const faultNames: readonly (readonly [name: string, weight: number])[] = Object.entries(all).map(
   ([name, [weight]]) => [name, weight],

@@ -5,7 +5,7 @@ import { type Fault, type Faults, onHost, type Target } from "./fault.js";
 /** The time that each change then takes. */
 const slowMs = 400;
 /** The time in which nodes notice a lost peer. */
-const noticedMs = 20_000;
+const detectionMs = 20_000;
 
 export const kernelFaults: Faults = {
   "slow kernel": [1, onHost(slowKernel)],
@@ -37,7 +37,7 @@ function blockVxlan({ host: { name, kernel } }: Target): ReturnType<Fault> {
   const end = (): void => {
     kernel.dropsVxlan = false;
   };
-  return { what: `a firewall drops the VXLAN packets to ${name}`, end, extraMs: noticedMs };
+  return { what: `a firewall drops the VXLAN packets to ${name}`, end, extraMs: detectionMs };
 }
 
 function alterTables({ host, random }: Target): ReturnType<Fault> {

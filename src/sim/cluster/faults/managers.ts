@@ -13,11 +13,11 @@ export const managerFaults: Faults = {
   "manager loses power": [4, onManager(powerOff)],
   outage: [1, outage],
   "manager pauses": [2, onManager(managerPauses)],
-  "manager dies at its disk": [3, onManager(diesWithin)],
+  "manager dies at its disk": [3, onManager(crashDuringWrite)],
   "slow disk": [2, onManager(slowDisk)],
   "full disk": [2, onManager(fullDisk)],
   "failed disk": [2, onManager(failedDisk)],
-  "wiped manager": [2, onManager(wiped)],
+  "wiped manager": [2, onManager(wipeLog)],
   "flipped bit": [2, onManager(flippedBit)],
   "hand over": [2, handOver],
 };
@@ -40,7 +40,7 @@ function managerPauses(target: ManagerTarget): ReturnType<Fault> {
 }
 
 /** Dies in the middle of a write, after a number of disk operations. */
-function diesWithin({ manager, host, random }: ManagerTarget): ReturnType<Fault> {
+function crashDuringWrite({ manager, host, random }: ManagerTarget): ReturnType<Fault> {
   if (!manager.isUp) return undefined;
   const operations = 1 + random.int(12);
   manager.disk.crashAfter(operations);
@@ -56,24 +56,24 @@ function slowDisk({ manager, cluster, random }: ManagerTarget): ReturnType<Fault
   const ms = random.pick([5, 30, 150, 600]) ?? diskMs;
   cluster.disturb();
   manager.disk.delayMs.sync = ms;
-  return { what: `each sync of manager ${manager.name} takes ${ms} ms`, end: () => mend(cluster, manager) };
+  return { what: `each sync of manager ${manager.name} takes ${ms} ms`, end: () => repair(cluster, manager) };
 }
 
 function fullDisk({ manager, cluster }: ManagerTarget): ReturnType<Fault> {
   cluster.disturb();
   manager.disk.capacityBytes = 0;
-  return { what: `the disk of manager ${manager.name} is full`, end: () => mend(cluster, manager) };
+  return { what: `the disk of manager ${manager.name} is full`, end: () => repair(cluster, manager) };
 }
 
 function failedDisk({ manager, cluster, random }: ManagerTarget): ReturnType<Fault> {
   const kind = random.pick(["sync", "write", "syncFolder", "rename"] as const) ?? "sync";
   cluster.disturb();
   manager.disk.failNext = kind;
-  return { what: `the next ${kind} of manager ${manager.name} fails`, end: () => mend(cluster, manager) };
+  return { what: `the next ${kind} of manager ${manager.name} fails`, end: () => repair(cluster, manager) };
 }
 
 /** The manager forgets its promises. So this strikes only one at a time, while the others do not need it. */
-function wiped({ manager, host, cluster }: ManagerTarget): ReturnType<Fault> {
+function wipeLog({ manager, host, cluster }: ManagerTarget): ReturnType<Fault> {
   if (!cluster.managers.mayLose(manager) || !host.isDaemonUp) return undefined;
   manager.wipe();
   void manager.restart();
@@ -94,9 +94,9 @@ function handOver(cluster: SimCluster): ReturnType<Fault> {
   return { what: `manager ${leader.name} hands leadership over` };
 }
 
-function mend(cluster: SimCluster, manager: SimManager): void {
+function repair(cluster: SimCluster, manager: SimManager): void {
   cluster.disturb();
-  manager.mendDisk();
+  manager.repairDisk();
 }
 
 function hostsOf(cluster: SimCluster): readonly SimHost[] {

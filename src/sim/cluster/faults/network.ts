@@ -10,21 +10,21 @@ const slowRate = 4;
 export const networkFaults: Faults = {
   partition: [3, partition],
   "one-way partition": [3, oneWay],
-  "leader alone": [2, leaderAlone],
-  "slow leader alone": [2, slowLeaderAlone],
+  "leader alone": [2, isolateLeader],
+  "slow leader alone": [2, isolateSlowLeader],
   "broken connections": [2, brokenConnections],
   replay: [2, replay],
 };
 
 function partition(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  const names = namesOf(cluster);
+  const names = machineNames(cluster);
   const side = names.filter(() => random.chance(0.4));
   return cut(cluster, side, names, "both", `${side.join(", ")} and the others do not reach each other`);
 }
 
 function oneWay(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
-  const names = namesOf(cluster);
-  const victim = aMachine(cluster, random);
+  const names = machineNames(cluster);
+  const victim = randomMachine(cluster, random);
   if (victim === undefined) return undefined;
   const way = random.chance(0.5) ? "out" : "in";
   const some = names.filter((name) => name === victim || random.chance(0.7));
@@ -32,7 +32,7 @@ function oneWay(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
 }
 
 /** The leader still hears its agents, but no other manager. */
-function leaderAlone(cluster: SimCluster): ReturnType<Fault> {
+function isolateLeader(cluster: SimCluster): ReturnType<Fault> {
   const { leader } = cluster.managers;
   if (!leader) return undefined;
   const managers = cluster.managers.all.map(({ name }) => name);
@@ -40,8 +40,8 @@ function leaderAlone(cluster: SimCluster): ReturnType<Fault> {
 }
 
 /** With its slow clock, the leader continues long after the others have given it up. So do its agents and users. */
-function slowLeaderAlone(cluster: SimCluster): ReturnType<Fault> {
-  const alone = leaderAlone(cluster);
+function isolateSlowLeader(cluster: SimCluster): ReturnType<Fault> {
+  const alone = isolateLeader(cluster);
   const host = cluster.members.find(({ name }) => name === cluster.managers.leader?.name);
   if (!alone || !host) return undefined;
   host.skew(slowRate);
@@ -94,11 +94,11 @@ function cut(
   return { what, end };
 }
 
-function namesOf(cluster: SimCluster): readonly string[] {
+function machineNames(cluster: SimCluster): readonly string[] {
   return cluster.members.map(({ name }) => name);
 }
 
-function aMachine(cluster: SimCluster, random: SeededRandom): string | undefined {
-  const name = random.pick(namesOf(cluster));
+function randomMachine(cluster: SimCluster, random: SeededRandom): string | undefined {
+  const name = random.pick(machineNames(cluster));
   return random.chance(0.5) ? (cluster.managers.leader?.name ?? name) : name;
 }

@@ -68,9 +68,9 @@ export function start(command: Command, { signal, cwd, usesSocket = false }: Pro
   input.on("error", () => undefined);
   // Node drops the output of an ended program unless somebody listens.
   output.on("readable", () => undefined).on("error", () => undefined);
-  let said = "";
+  let stderrText = "";
   child.stderr?.on("data", (chunk: Buffer) => {
-    if (said.length < messageLengthMax) said += chunk.toString();
+    if (stderrText.length < messageLengthMax) stderrText += chunk.toString();
   });
   const kill = (): void => {
     output.destroy();
@@ -83,7 +83,7 @@ export function start(command: Command, { signal, cwd, usesSocket = false }: Pro
   signal.addEventListener("abort", kill, { once: true });
   const exit = new Promise<Exit>((resolve) => {
     child.once("error", (error) => resolve({ code: -1, message: error.message }));
-    child.once("close", (code) => resolve({ code: code ?? -1, message: oneLine(said) }));
+    child.once("close", (code) => resolve({ code: code ?? -1, message: oneLine(stderrText) }));
   }).finally(() => signal.removeEventListener("abort", kill));
   return { input, output, exit };
 }
@@ -98,7 +98,7 @@ export async function run(
   input.end();
   for await (const chunk of output) await onOutput(chunk as Buffer);
   const ended = await exit;
-  if (ended.code !== 0 && ended.code !== options.tolerated) throw failureOf(command[0], ended);
+  if (ended.code !== 0 && ended.code !== options.tolerated) throw exitError(command[0], ended);
 }
 
 /** Connects a program with a pipe to the leader, and returns its exit. The program has ended when this settles. */
@@ -130,7 +130,7 @@ export async function runOnPipe(
   return exit;
 }
 
-export function failureOf(program: string, { code, message }: Exit): SwarmError {
+export function exitError(program: string, { code, message }: Exit): SwarmError {
   return new SwarmError("Unknown", message || `${program} ended with ${code < 0 ? "a signal" : `code ${code}`}`);
 }
 

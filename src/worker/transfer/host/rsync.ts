@@ -4,10 +4,10 @@
 import { writeFile } from "node:fs/promises";
 import { type SendRun, SendScope } from "../../../gen/skep/v1/transfer.js";
 import type { Step, StepResult } from "../files.js";
-import { failureOf, runOnPipe } from "./programs.js";
+import { exitError, runOnPipe } from "./programs.js";
 
 const exitCodes = { partial: 23, vanished: 24 } as const;
-const keepsAll = ["--links", "--perms", "--times", "--owner", "--group", "--numeric-ids", "-D", "-HAX"];
+const preserveFlags = ["--links", "--perms", "--times", "--owner", "--group", "--numeric-ids", "-D", "-HAX"];
 /** rsync takes this for ssh. It connects rsync with file descriptor 3, and ignores its arguments. */
 const remoteShell = "sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'";
 
@@ -20,7 +20,7 @@ export async function send(tree: string, listing: string, run: SendRun, { signal
     [SendScope.FOLDERS]: [...named("others"), "--dirs", "--delete"],
   };
   const options = [
-    ...keepsAll,
+    ...preserveFlags,
     ...scopes[run.scope],
     ...(run.hasHoles ? ["--sparse"] : []),
     // rsync sends holes as zeros.
@@ -30,8 +30,8 @@ export async function send(tree: string, listing: string, run: SendRun, { signal
   const place = { cwd: tree, signal, usesSocket: true };
   const exit = await runOnPipe(["rsync", ...options, "./", "target::staging/"], place, pipe);
   if (exit.code === 0 || exit.code === exitCodes.vanished) return {};
-  if (exit.code === exitCodes.partial) return { incomplete: failureOf("rsync", exit).message };
-  throw failureOf("rsync", exit);
+  if (exit.code === exitCodes.partial) return { incomplete: exitError("rsync", exit).message };
+  throw exitError("rsync", exit);
 }
 
 /** The client reports the errors of both ends. */

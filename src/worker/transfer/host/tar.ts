@@ -4,14 +4,14 @@
 import { createHash } from "node:crypto";
 import { SwarmError } from "../../../base/index.js";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../files.js";
-import { type Exit, failureOf, runOnPipe } from "./programs.js";
+import { type Exit, exitError, runOnPipe } from "./programs.js";
 
 const blockBytes = 512;
 /** The comment is one argument of tar, and Linux allows 128 KiB for that. */
 const headBytesMax = 128 * 1024;
 const commentStart = "skep-volume-1:";
 const trailerStart = "skep-sha256:";
-const keepsAll = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
+const preserveFlags = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
 /** tar ends with this code if a file changed while it was read. */
 const changedCode = 1;
 
@@ -21,7 +21,7 @@ export async function pack(cwd: string, facts: ArchiveFacts, { order, signal, pi
   const format = ["--format=posix", "--sparse", `--pax-option=delete=atime,delete=ctime,comment=${comment}`];
   const mayChange = !order.isFinal && !order.isSnapshot;
   const isWhole = ({ code }: Exit): boolean => code === 0 || (code === changedCode && mayChange);
-  async function* sealed(archive: Bytes, exit: Promise<Exit>): Bytes {
+  async function* withChecksum(archive: Bytes, exit: Promise<Exit>): Bytes {
     const hash = createHash("sha256");
     for await (const bytes of archive) {
       hash.update(bytes);
@@ -30,17 +30,17 @@ export async function pack(cwd: string, facts: ArchiveFacts, { order, signal, pi
     if (isWhole(await exit)) yield trailerOf(hash.digest("hex"));
   }
   const exit = await runOnPipe(
-    ["tar", "-c", "-f", "-", ...format, ...keepsAll, "--warning=no-file-ignored", "."],
+    ["tar", "-c", "-f", "-", ...format, ...preserveFlags, "--warning=no-file-ignored", "."],
     { cwd, signal },
-    (archive, ended) => pipe(sealed(archive, ended)),
+    (archive, ended) => pipe(withChecksum(archive, ended)),
   );
-  if (!isWhole(exit)) throw failureOf("tar", exit);
+  if (!isWhole(exit)) throw exitError("tar", exit);
 }
 
 /** tar refuses `..` in a path, and makes a link that points outside only after the last file. */
 export async function unpack(cwd: string, { signal, pipe }: Step): Promise<StepResult> {
   const check = new ArchiveCheck();
-  async function* checked(archive: Bytes): Bytes {
+  async function* verifyChecksum(archive: Bytes): Bytes {
     for await (const bytes of archive) {
       check.add(bytes);
       yield bytes;
@@ -48,13 +48,13 @@ export async function unpack(cwd: string, { signal, pipe }: Step): Promise<StepR
     // tar accepts an archive that stops after a file. It reads this block only then, and fails.
     yield Buffer.alloc(blockBytes, "x");
   }
-  const keeps = [...keepsAll, "--same-owner", "--same-permissions", "--delay-directory-restore"];
+  const keeps = [...preserveFlags, "--same-owner", "--same-permissions", "--delay-directory-restore"];
   const exit = await runOnPipe(
     ["tar", "-x", "-f", "-", ...keeps, "--warning=no-timestamp", "--warning=no-unknown-keyword"],
     { cwd, signal },
-    (output) => checked(pipe(output)),
+    (output) => verifyChecksum(pipe(output)),
   );
-  if (exit.code !== 0) throw check.compressed() ?? damaged(failureOf("tar", exit).message);
+  if (exit.code !== 0) throw check.compressed() ?? corruptArchiveError(exitError("tar", exit).message);
   const facts = check.end();
   return { ...facts, isVerified: facts !== undefined, incomplete: exit.message };
 }
@@ -77,18 +77,18 @@ export class ArchiveCheck {
   /** Undefined: another program made the archive. Throws unless the archive is complete. */
   end(): ArchiveFacts | undefined {
     const tail = this.#tail;
-    if (tail.length < 2 * blockBytes) throw damaged("it is too short");
+    if (tail.length < 2 * blockBytes) throw corruptArchiveError("it is too short");
     const comment = new RegExp(`^\\d+ comment=${commentStart}([0-9a-f]*)\n`).exec(
       this.#head.toString("latin1", blockBytes),
     )?.[1];
     const trailer = tail.subarray(blockBytes);
     if (!trailer.toString("latin1").startsWith(trailerStart)) {
       if (comment === undefined && tail.every((byte) => byte === 0)) return undefined;
-      throw damaged("its end is missing");
+      throw corruptArchiveError("its end is missing");
     }
     const sum = this.#hash.update(tail.subarray(0, blockBytes)).digest("hex");
-    if (!trailer.equals(trailerOf(sum))) throw damaged("its checksum is wrong");
-    return factsIn(comment ?? "");
+    if (!trailer.equals(trailerOf(sum))) throw corruptArchiveError("its checksum is wrong");
+    return parseArchiveFacts(comment ?? "");
   }
 
   compressed(): SwarmError | undefined {
@@ -101,14 +101,14 @@ export class ArchiveCheck {
 
 const magics = { gzip: "1f8b", bzip2: "425a68", xz: "fd377a58", zstd: "28b52ffd" } as const;
 
-function factsIn(comment: string): ArchiveFacts {
+function parseArchiveFacts(comment: string): ArchiveFacts {
   try {
     const { labels, idMapping } = JSON.parse(Buffer.from(comment, "hex").toString()) as ArchiveFacts;
     if ([idMapping, ...Object.values(labels)].every((text) => typeof text === "string")) return { labels, idMapping };
   } catch {
     // Refused below.
   }
-  throw damaged("its first header is unreadable");
+  throw corruptArchiveError("its first header is unreadable");
 }
 
 function trailerOf(sum: string): Buffer {
@@ -117,6 +117,6 @@ function trailerOf(sum: string): Buffer {
   return block;
 }
 
-function damaged(reason: string): SwarmError {
+function corruptArchiveError(reason: string): SwarmError {
   return new SwarmError("InvalidArgument", `the archive is truncated or damaged: ${reason}`);
 }

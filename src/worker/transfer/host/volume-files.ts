@@ -51,21 +51,21 @@ export class HostVolumeFiles implements VolumeFiles {
   }
 
   async prepare(staging: EngineVolume, { order, signal }: Step): Promise<StepResult> {
-    const tree = treeOf(staging);
+    const tree = treePath(staging);
     await chmod(staging.mountpoint, 0o700);
     await rm(join(this.#notesPath(order), "installing"), { force: true });
     if (order.isFresh) await empty(staging, signal);
     const isNew = (await mkdir(tree, { recursive: true })) !== undefined;
-    const committed = isNew ? undefined : await readNote<Committed>(committedOf(staging));
+    const committed = isNew ? undefined : await readNote<Committed>(committedPath(staging));
     const size = committed?.size ?? (await measure({ cwd: tree, signal, isLive: false }));
     // An interrupted first pass left files whose content nobody knows.
     const pass = committed?.pass ?? ((await isEmpty(tree)) ? "" : "unknown");
-    return { pass, size: { bytes: size.bytes, files: size.files }, free: await freeAt(tree) };
+    return { pass, size: { bytes: size.bytes, files: size.files }, free: await freeBytesAt(tree) };
   }
 
   async scan({ mountpoint: cwd }: EngineVolume, { order, signal }: Step): Promise<StepResult> {
     const notes = await this.#notes(order);
-    const [listing, base] = [listingOf(notes, order.pass), listingOf(notes, order.base)];
+    const [listing, base] = [listingPath(notes, order.pass), listingPath(notes, order.base)];
     for (const name of await readdir(notes)) {
       if (name.startsWith("listing") && join(notes, name) !== base) await rm(join(notes, name));
     }
@@ -81,7 +81,7 @@ export class HostVolumeFiles implements VolumeFiles {
   async send({ mountpoint }: EngineVolume, step: Step): Promise<StepResult> {
     const { order } = step;
     if (order.run === undefined) throw new SwarmError("InvalidArgument", "the order names no run");
-    return send(mountpoint, listingOf(await this.#notes(order), order.pass), order.run, step);
+    return send(mountpoint, listingPath(await this.#notes(order), order.pass), order.run, step);
   }
 
   async digest({ mountpoint: cwd }: EngineVolume, { order, signal }: Step): Promise<StepResult> {
@@ -90,30 +90,30 @@ export class HostVolumeFiles implements VolumeFiles {
 
   async receive(staging: EngineVolume, step: Step): Promise<StepResult> {
     const configPath = join(await this.#notes(step.order), "rsyncd.conf");
-    await whileFlushing(staging, receive(treeOf(staging), configPath, step), step.signal);
+    await whileFlushing(staging, receive(treePath(staging), configPath, step), step.signal);
     return {};
   }
 
   async commit(staging: EngineVolume, { order, signal }: Step): Promise<StepResult> {
-    const place = { cwd: treeOf(staging), signal };
+    const place = { cwd: treePath(staging), signal };
     const [digest] = await Promise.all([
       order.isFinal ? digestOf(join(await this.#notes(order), "staging-digest"), place) : "",
       run(["sync", "--file-system", "."], place),
     ]);
-    await writeNote<Committed>(committedOf(staging), { pass: order.pass, size: order.size });
+    await writeNote<Committed>(committedPath(staging), { pass: order.pass, size: order.size });
     return { digest };
   }
 
   async pack(volume: EngineVolume, facts: ArchiveFacts, step: Step): Promise<StepResult> {
     const { isSnapshot } = step.order;
     if (isSnapshot) await requireSnapshot(volume);
-    await pack(isSnapshot ? treeOf(volume) : volume.mountpoint, facts, step);
+    await pack(isSnapshot ? treePath(volume) : volume.mountpoint, facts, step);
     if (isSnapshot) await requireSnapshot(volume);
     return {};
   }
 
   unpack(staging: EngineVolume, step: Step): Promise<StepResult> {
-    return whileFlushing(staging, unpack(treeOf(staging), step), step.signal);
+    return whileFlushing(staging, unpack(treePath(staging), step), step.signal);
   }
 
   isEmpty({ mountpoint }: EngineVolume): Promise<boolean> {
@@ -127,15 +127,15 @@ export class HostVolumeFiles implements VolumeFiles {
   }
 
   async install({ staging, target, aside }: Installation, { order, signal }: Step): Promise<void> {
-    const committed = await readNote<Committed>(committedOf(staging));
+    const committed = await readNote<Committed>(committedPath(staging));
     if (committed === undefined) throw new SwarmError("Aborted", `the staging copy ${staging.name} is incomplete`);
-    const installing = { pass: committed.pass, aside: aside?.name ?? "", inode: await inodeOf(treeOf(staging)) };
+    const installing = { pass: committed.pass, aside: aside?.name ?? "", inode: await inodeOf(treePath(staging)) };
     await writeNote<Installing>(join(await this.#notes(order), "installing"), installing);
     signal.throwIfAborted();
     // Nothing may come between these renames, because the volume has no folder there.
     if (aside) renameSync(target.mountpoint, aside.mountpoint);
     try {
-      renameSync(treeOf(staging), target.mountpoint);
+      renameSync(treePath(staging), target.mountpoint);
     } catch (error) {
       if (aside) renameSync(aside.mountpoint, target.mountpoint);
       throw error;
@@ -188,7 +188,7 @@ async function exposeLaterWrites(cwd: string, signal: AbortSignal): Promise<void
 
 /** A snapshot that was removed and made again is empty, and would give a valid archive without files. */
 async function requireSnapshot(staging: EngineVolume): Promise<void> {
-  if (await readNote<Committed>(committedOf(staging))) return;
+  if (await readNote<Committed>(committedPath(staging))) return;
   throw new SwarmError("Aborted", `the staging copy ${staging.name} was removed`);
 }
 
@@ -207,21 +207,21 @@ async function whileFlushing<T>(staging: EngineVolume, writing: Promise<T>, sign
   return writing;
 }
 
-function treeOf(staging: EngineVolume): string {
+function treePath(staging: EngineVolume): string {
   return join(staging.mountpoint, "tree");
 }
 
-function committedOf(staging: EngineVolume): string {
+function committedPath(staging: EngineVolume): string {
   return join(staging.mountpoint, "committed");
 }
 
-function listingOf(notes: string, pass: string): string {
+function listingPath(notes: string, pass: string): string {
   return join(notes, `listing-${pass}`);
 }
 
 async function empty(staging: EngineVolume, signal: AbortSignal): Promise<void> {
-  await rm(committedOf(staging), { force: true });
-  await run(["rm", "-rf", "--one-file-system", "--", treeOf(staging)], { signal });
+  await rm(committedPath(staging), { force: true });
+  await run(["rm", "-rf", "--one-file-system", "--", treePath(staging)], { signal });
 }
 
 async function isEmpty(path: string): Promise<boolean> {
@@ -233,13 +233,13 @@ async function isEmpty(path: string): Promise<boolean> {
   }
 }
 
-async function freeAt(path: string): Promise<TreeSize> {
+async function freeBytesAt(path: string): Promise<TreeSize> {
   const { bavail, bsize, files, ffree } = await statfs(path);
   return { bytes: bavail * bsize, files: files > 0 ? Math.min(Math.max(1, ffree), Number.MAX_SAFE_INTEGER) : 0 };
 }
 
 async function refuseFull({ mountpoint }: EngineVolume): Promise<void> {
-  const { bytes, files } = await freeAt(mountpoint);
+  const { bytes, files } = await freeBytesAt(mountpoint);
   if (bytes < fullBytes || files === 1) throw new SwarmError("ResourceExhausted", "the disk of its volumes is full");
 }
 

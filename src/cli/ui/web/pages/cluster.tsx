@@ -4,7 +4,7 @@ import { plural } from "../../../../base/index.js";
 import type { Capacity } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { changingText, type Problem, problemsOf, serviceHealth } from "../../../board/health.js";
-import { byName, waitingOf } from "../../../board/select.js";
+import { byName, countWaiting } from "../../../board/select.js";
 import { replicas, serviceState } from "../format.js";
 import { Mark, PageHead, Section } from "../parts/basics.js";
 import { EventList } from "../parts/event-list.js";
@@ -12,7 +12,7 @@ import { useLimit } from "../parts/lists.js";
 import { NodeGrid } from "../parts/node-grid.js";
 import { ProblemCard } from "../parts/problem.js";
 import { ResourceTiles, Share } from "../parts/resources.js";
-import { Rollout, rolloutOf } from "../parts/rollout.js";
+import { activeRollout, Rollout } from "../parts/rollout.js";
 import { linkTo } from "../route.js";
 import { NoServices } from "./services.js";
 
@@ -28,7 +28,7 @@ export function ClusterPage({ board }: { board: Board }) {
           <div class="problems">
             {shown.map((problem) => {
               const service = board.services.get(problem.id);
-              if (service && rolloutOf(service) && problem.health === "busy")
+              if (service && activeRollout(service) && problem.health === "busy")
                 return <Rollout key={problem.id} service={service} />;
               return <ProblemCard key={problem.id} problem={problem} isShort />;
             })}
@@ -88,7 +88,7 @@ function Totals({ board }: { board: Board }) {
         part={running}
         whole={desired}
         state="running"
-        note={`${sum(services, waitingOf)} waiting`}
+        note={`${sum(services, countWaiting)} waiting`}
       />
       <ResourceTiles
         capacity={total(active.map((node) => node.Capacity))}

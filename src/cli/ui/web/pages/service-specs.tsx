@@ -3,11 +3,11 @@
 import type { ServiceOverview, ServiceSpec } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { familiarImage } from "../../../commands/image.js";
-import { timeOf } from "../../../words.js";
+import { parseTimeMs } from "../../../words.js";
 import type { ServiceDetails } from "../../messages.js";
 import { ago, bytes, cores } from "../format.js";
 import { Facts } from "../parts/basics.js";
-import { useAnswer } from "../server.js";
+import { useFetch } from "../server.js";
 
 export function ServiceSpecs({
   board,
@@ -18,7 +18,7 @@ export function ServiceSpecs({
   service: ServiceOverview;
   tab: "history" | "configuration";
 }) {
-  const { value, error } = useAnswer<ServiceDetails>(
+  const { value, error } = useFetch<ServiceDetails>(
     `services/${service.ID}/details`,
     `${service.Revision} ${board.stale}`,
   );
@@ -42,7 +42,7 @@ function Revision({ revision, nowMs }: { revision: ServiceDetails["revisions"][n
         <b>Revision {revision.Number}</b>
         {(Current || Previous) && <span class="tag">{Current ? "Current" : "Previous"}</span>}
         <time class="muted" title={CreatedAt}>
-          {ago(timeOf(CreatedAt), nowMs)}
+          {ago(parseTimeMs(CreatedAt), nowMs)}
         </time>
       </div>
       {Changes === undefined && <p class="muted long">The oldest kept revision, with {familiarImage(Image)}.</p>}

@@ -5,12 +5,12 @@ import { serviceHealth, serviceProblem } from "../../../board/health.js";
 import { familiarImage } from "../../../commands/image.js";
 import { portRanges } from "../../../commands/ports.js";
 import { dataLines } from "../../../commands/service/data-text.js";
-import { capital } from "../../../words.js";
+import { capitalize } from "../../../words.js";
 import { replicas, serviceState } from "../format.js";
 import { PageHead, Status } from "../parts/basics.js";
 import { ChangeButton } from "../parts/change.js";
 import { ProblemCard } from "../parts/problem.js";
-import { Rollout, rolloutOf } from "../parts/rollout.js";
+import { activeRollout, Rollout } from "../parts/rollout.js";
 import { TaskTable } from "../parts/task-table.js";
 import { UsageCharts } from "../parts/usage-charts.js";
 import { linkTo } from "../route.js";
@@ -58,7 +58,7 @@ export function ServicePage({
       <nav class="tabs" aria-label="Service">
         {tabs.map((each) => (
           <a href={`${linkTo("service", ID)}/${each}`} aria-current={each === tab}>
-            {capital(each || "overview")}
+            {capitalize(each || "overview")}
           </a>
         ))}
       </nav>
@@ -88,7 +88,7 @@ function Changes({ service }: { service: ServiceOverview }) {
 function Reasons({ service, nowMs }: { service: ServiceOverview; nowMs: number }) {
   const { Update: _, ...Explanation } = service.Explanation;
   const problem = serviceProblem({ ...service, Explanation }, nowMs);
-  if (problem.reasons.length === 0 || (rolloutOf(service) && problem.health === "busy")) return null;
+  if (problem.reasons.length === 0 || (activeRollout(service) && problem.health === "busy")) return null;
   return (
     <ProblemCard problem={problem}>
       {Explanation.Waits.map((wait) => (

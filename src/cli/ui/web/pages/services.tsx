@@ -3,7 +3,7 @@
 import type { ServiceOverview } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { serviceHealth } from "../../../board/health.js";
-import { byName, waitingOf } from "../../../board/select.js";
+import { byName, countWaiting } from "../../../board/select.js";
 import { familiarImage } from "../../../commands/image.js";
 import { portRanges } from "../../../commands/ports.js";
 import { replicas, serviceState } from "../format.js";
@@ -65,7 +65,7 @@ function ServiceRow({ board, service }: { board: Board; service: ServiceOverview
       </td>
       <td class="wide clip mono">{portRanges(service.Ports).join(", ")}</td>
       <td class="number">{replicas(service)}</td>
-      <td class="wide number">{waitingOf(service) || "–"}</td>
+      <td class="wide number">{countWaiting(service) || "–"}</td>
       <UsageCells usage={board.usage.Services[service.ID]} />
     </tr>
   );

@@ -4,7 +4,7 @@ import { plural } from "../../../../base/index.js";
 import type { NetworkOverview, ServiceOverview } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { serviceHealth } from "../../../board/health.js";
-import { byName, type Stack, stacksOf } from "../../../board/select.js";
+import { byName, groupByStack, type Stack } from "../../../board/select.js";
 import { portRanges } from "../../../commands/ports.js";
 import { replicas } from "../format.js";
 import { Empty, Mark, PageHead, Section } from "../parts/basics.js";
@@ -14,7 +14,7 @@ import { NoServices } from "./services.js";
 
 export function StacksPage({ board }: { board: Board }) {
   const { matches, input } = useFilter("Filter stacks");
-  const found = stacksOf(board).filter(({ name, services, networks }) =>
+  const found = groupByStack(board).filter(({ name, services, networks }) =>
     matches(name, ...[...services, ...networks].map(({ Name }) => Name)),
   );
   const [stacks, more] = useLimit(found, 20);
@@ -66,7 +66,7 @@ function Diagram({ stack, colours }: { stack: Stack; colours: Colours }) {
                 <th scope="row">
                   <ServiceBox service={service} />
                 </th>
-                <Crossings
+                <NetworkLines
                   colours={colours}
                   service={service}
                   networks={networks}
@@ -96,7 +96,7 @@ function ServiceBox({ service }: { service: ServiceOverview }) {
 }
 
 /** `rowsLeft`: for each network, the number of rows down to its last service. */
-function Crossings(props: {
+function NetworkLines(props: {
   service: ServiceOverview;
   networks: readonly NetworkOverview[];
   colours: Colours;

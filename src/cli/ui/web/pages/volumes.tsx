@@ -6,13 +6,13 @@ import type { SwarmVolumeCopy, SwarmVolumeList, VolumeOverview } from "../../../
 import type { Board, Health } from "../../../board/board.js";
 import { volumeProblem } from "../../../board/health.js";
 import { volumeHealth, volumeState } from "../../../board/volumes.js";
-import { capital, compareNatural, timeOf } from "../../../words.js";
+import { capitalize, compareNatural, parseTimeMs } from "../../../words.js";
 import { ago, bytes } from "../format.js";
 import { Empty, PageHead, Status } from "../parts/basics.js";
 import { useFilter, useLimit } from "../parts/lists.js";
 import { ProblemCard } from "../parts/problem.js";
 import { linkTo } from "../route.js";
-import { useAnswer } from "../server.js";
+import { useFetch } from "../server.js";
 
 interface Line {
   readonly name: string;
@@ -27,11 +27,11 @@ export function VolumesPage({ board }: { board: Board }) {
   const { matches, input } = useFilter("Filter volumes");
   const [asked, setAsked] = useState(0);
   const homes = [...board.volumes.values()];
-  const { value, error } = useAnswer<SwarmVolumeList>(
+  const { value, error } = useFetch<SwarmVolumeList>(
     "volumes",
     [asked, ...homes.map(({ Home }) => `${Home?.ID} ${Home?.State}`)].join(),
   );
-  const all = linesOf(homes, value);
+  const all = volumeRows(homes, value);
   const found = all.filter(({ name, node, state, services }) =>
     matches(name, node?.Hostname ?? "", state, ...services),
   );
@@ -60,7 +60,7 @@ export function VolumesPage({ board }: { board: Board }) {
         </section>
       )}
       {[...(error === undefined ? [] : [error]), ...(value?.Warnings.slice(0, 3) ?? [])].map((text) => (
-        <p class="note warning">{capital(text)}</p>
+        <p class="note warning">{capitalize(text)}</p>
       ))}
       {lines.length === 0 ? (
         <Empty>{all.length === 0 ? none : "Nothing matches the filter."}</Empty>
@@ -93,10 +93,10 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
             </td>
             <td class="clip">{node ? <a href={linkTo("node", node.ID)}>{node.Hostname}</a> : "–"}</td>
             <td>
-              <Status health={health}>{capital(state)}</Status>
+              <Status health={health}>{capitalize(state)}</Status>
             </td>
             <td class="wide number">{usage ? `${usage.Partial ? "> " : ""}${bytes(usage.Size)}` : "–"}</td>
-            <td class="wide">{usage?.LastWrite ? ago(timeOf(usage.LastWrite), nowMs) : "–"}</td>
+            <td class="wide">{usage?.LastWrite ? ago(parseTimeMs(usage.LastWrite), nowMs) : "–"}</td>
           </tr>
         ))}
       </tbody>
@@ -105,7 +105,7 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
 }
 
 /** A home comes before the other copies of its volume. */
-function linesOf(homes: readonly VolumeOverview[], list: SwarmVolumeList | undefined): readonly Line[] {
+function volumeRows(homes: readonly VolumeOverview[], list: SwarmVolumeList | undefined): readonly Line[] {
   const copies = list?.Volumes.flatMap(({ Services, Copies }) => Copies.map((copy) => ({ Services, copy }))) ?? [];
   const others = new Map(copies.map((each) => [`${each.copy.Name} ${each.copy.Node.ID}`, each]));
   const lines = homes.map((volume): Line => {

@@ -8,7 +8,7 @@ import { taskHealth } from "../../../board/health.js";
 import { taskNameOf } from "../../../board/select.js";
 import { linkTo } from "../route.js";
 
-const healthWords: Readonly<Record<Health, string>> = {
+const healthLabels: Readonly<Record<Health, string>> = {
   ok: "running",
   busy: "starting",
   warning: "waiting",
@@ -22,7 +22,7 @@ const [cellWidth, rowHeight] = [24, 21];
 const hexagon = "m0-11 9.5 5.5v11l-9.5 5.5-9.5-5.5v-11z";
 /** As large as `hexagon` with its outline. The outline is slow to draw, and small cells do not show its round corners. */
 const plainHexagon = "m0-12.2 10.6 6.1v12.2l-10.6 6.1-10.6-6.1v-12.2z";
-const signs: Partial<Record<Health, string>> = { warning: "m0-5v6m0 4v.1", failed: "m-3.5-3.5 7 7m0-7-7 7" };
+const healthIcons: Partial<Record<Health, string>> = { warning: "m0-5v6m0 4v.1", failed: "m-3.5-3.5 7 7m0-7-7 7" };
 
 /** With so few columns a cell has room for some letters. */
 const labelledColumns = 6;
@@ -43,7 +43,7 @@ export function Honeycomb({
   columns: number;
 }) {
   const [pointed, setPointed] = useState(-1);
-  const cells = shown(board, tasks).map((task, at) => {
+  const cells = visibleTasks(board, tasks).map((task, at) => {
     const row = Math.floor(at / columns);
     return { task, x: ((at % columns) + 0.5 + (row % 2) / 2) * cellWidth, y: row * rowHeight + 13 };
   });
@@ -65,7 +65,7 @@ export function Honeycomb({
         class="cells"
         viewBox={`0 0 ${width} ${(cells.at(-1)?.y ?? 13) + 13}`}
         role="img"
-        aria-label={groups.map(([health, { length }]) => `${length} ${healthWords[health]}`).join(", ")}
+        aria-label={groups.map(([health, { length }]) => `${length} ${healthLabels[health]}`).join(", ")}
         onPointerMove={(event) => setPointed(cellAt(event))}
         onPointerLeave={() => setPointed(-1)}
         onClick={open}
@@ -82,7 +82,7 @@ export function Honeycomb({
                 </text>
               ),
           )}
-        {cell && <path class="pointed" d={pathOf([cell], hexagon)} />}
+        {cell && <path class="pointed" d={cellPath([cell], hexagon)} />}
       </svg>
       <figcaption class="clip muted">
         {cell ? (
@@ -98,7 +98,7 @@ export function Honeycomb({
 }
 
 export function CellLegend() {
-  return Object.entries(healthWords).map(([health, word]) => (
+  return Object.entries(healthLabels).map(([health, word]) => (
     <span>
       <svg class="cells" viewBox="-13 -13 26 26" width="15" aria-hidden="true">
         <Cells health={health as Health} at={[{ x: 0, y: 0 }]} />
@@ -111,16 +111,16 @@ export function CellLegend() {
 type Points = readonly { readonly x: number; readonly y: number }[];
 
 function Cells({ health, at, isSmall }: { health: Health; at: Points; isSmall?: boolean }) {
-  if (isSmall && health === "ok") return <path class="ok plain" d={pathOf(at, plainHexagon)} />;
+  if (isSmall && health === "ok") return <path class="ok plain" d={cellPath(at, plainHexagon)} />;
   return (
     <>
-      <path class={health} d={pathOf(at, hexagon)} />
-      {signs[health] && <path class="sign" d={pathOf(at, signs[health])} />}
+      <path class={health} d={cellPath(at, hexagon)} />
+      {healthIcons[health] && <path class="sign" d={cellPath(at, healthIcons[health])} />}
     </>
   );
 }
 
-function pathOf(points: Points, shape: string): string {
+function cellPath(points: Points, shape: string): string {
   return points.map(({ x, y }) => `M${x} ${y}${shape}`).join("");
 }
 
@@ -131,7 +131,7 @@ function label({ services }: Board, task: TaskOverview): string {
   return name.length <= 5 ? name : `${name.slice(0, 4)}.`;
 }
 
-function shown(board: Board, tasks: readonly TaskOverview[]): readonly TaskOverview[] {
+function visibleTasks(board: Board, tasks: readonly TaskOverview[]): readonly TaskOverview[] {
   const rank = (task: TaskOverview): number => Number(taskHealth(board, task) === "ok");
   const kept = tasks.length > cellsMax ? tasks.toSorted((a, b) => rank(a) - rank(b)).slice(0, cellsMax) : tasks;
   return kept.toSorted((a, b) => {

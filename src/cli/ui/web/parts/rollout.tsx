@@ -1,19 +1,19 @@
 // The progress of an update or a rollback.
 
 import type { ServiceOverview, UpdateExplanation } from "../../../../docker/index.js";
-import { capital } from "../../../words.js";
+import { capitalize } from "../../../words.js";
 import { updateStates } from "../format.js";
 import { linkTo } from "../route.js";
 import { Mark, Sentence } from "./basics.js";
 import { Share } from "./resources.js";
 
 /** Undefined unless an update or a rollback is under way or paused. */
-export function rolloutOf({ Explanation: { Update } }: ServiceOverview): UpdateExplanation | undefined {
+export function activeRollout({ Explanation: { Update } }: ServiceOverview): UpdateExplanation | undefined {
   return Update && Update.State in updateStates ? Update : undefined;
 }
 
 export function Rollout({ service }: { service: ServiceOverview }) {
-  const rollout = rolloutOf(service);
+  const rollout = activeRollout(service);
   if (rollout === undefined) return null;
   const { State, Message, Total, Done, Failed, Next } = rollout;
   const health = State.endsWith("paused") ? "warning" : "busy";
@@ -32,7 +32,7 @@ export function Rollout({ service }: { service: ServiceOverview }) {
         <Share kind={health} part={Done} whole={Total} />
       </div>
       <p class="muted long">
-        <Sentence text={`${capital(Message)}. Next: ${Next}.`} />
+        <Sentence text={`${capitalize(Message)}. Next: ${Next}.`} />
       </p>
     </article>
   );

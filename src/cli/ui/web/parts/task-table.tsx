@@ -4,11 +4,11 @@ import { useMemo, useState } from "preact/hooks";
 import type { TaskOverview, Usage, UsageSample } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { taskHealth } from "../../../board/health.js";
-import { byName, hasEnded, isWanted, nodeNameOf, taskNameOf } from "../../../board/select.js";
-import { capital } from "../../../words.js";
+import { byName, hasEnded, isDesired, nodeNameOf, taskNameOf } from "../../../board/select.js";
+import { capitalize } from "../../../words.js";
 import { ago, bytes, cpuPercent, rate } from "../format.js";
 import { linkTo } from "../route.js";
-import { useAnswer } from "../server.js";
+import { useFetch } from "../server.js";
 import { Empty, Section, Status } from "./basics.js";
 import { useFilter, useLimit } from "./lists.js";
 
@@ -16,16 +16,16 @@ import { useFilter, useLimit } from "./lists.js";
 export function TaskTable({ board, owner }: { board: Board; owner: string }) {
   const { query, matches, input } = useFilter("Filter tasks");
   const [showsEnded, setShowsEnded] = useState(false);
-  const { value: usage } = useAnswer<Usage["Tasks"]>(`owners/${owner}/usage`, board.usage);
+  const { value: usage } = useFetch<Usage["Tasks"]>(`owners/${owner}/usage`, board.usage);
   const tasks = useMemo(() => {
     const named = [...board.tasks.values()]
       .filter(
         (task) =>
-          (task.ServiceID === owner || task.NodeID === owner) && (showsEnded || isWanted(task) || !hasEnded(task)),
+          (task.ServiceID === owner || task.NodeID === owner) && (showsEnded || isDesired(task) || !hasEnded(task)),
       )
       .map((task) => ({ ID: task.ID, Name: taskNameOf(board, task), task }));
     return byName(
-      named.filter(({ Name, task }) => matches(Name, stateOf(board, task), nodeNameOf(board, task.NodeID))),
+      named.filter(({ Name, task }) => matches(Name, taskStateText(board, task), nodeNameOf(board, task.NodeID))),
     );
   }, [board.tasks, board.nodes, owner, query, showsEnded]);
   const [rows, more] = useLimit(tasks, 30);
@@ -74,7 +74,7 @@ function TaskRow({ board, task, usage }: { board: Board; task: TaskOverview; usa
         </a>
       </td>
       <td>
-        <Status health={taskHealth(board, task)}>{stateOf(board, task)}</Status>
+        <Status health={taskHealth(board, task)}>{taskStateText(board, task)}</Status>
         {task.Error && <p class="muted long">{task.Error}</p>}
       </td>
       <td class="clip">
@@ -87,10 +87,10 @@ function TaskRow({ board, task, usage }: { board: Board; task: TaskOverview; usa
   );
 }
 
-function stateOf({ nodes }: Board, task: TaskOverview): string {
-  if (hasEnded(task)) return capital(task.State);
+function taskStateText({ nodes }: Board, task: TaskOverview): string {
+  if (hasEnded(task)) return capitalize(task.State);
   if (nodes.get(task.NodeID)?.State === "down") return "Node is down";
-  return isWanted(task) ? capital(task.State) : "Stopping";
+  return isDesired(task) ? capitalize(task.State) : "Stopping";
 }
 
 export function UsageHeads() {

@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { UsageHistory, UsageSample } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { bytes, clockTime, cpuPercent, rate } from "../format.js";
-import { useAnswer } from "../server.js";
+import { useFetch } from "../server.js";
 import type { Plot, PlotOptions } from "./plot.js";
 
 interface Measure extends Pick<PlotOptions, "show" | "steps"> {
@@ -30,7 +30,7 @@ const measures: readonly Measure[] = [
 
 /** Shows nothing until there is a sample. */
 export function UsageCharts({ board, path }: { board: Board; path: string }) {
-  const { value: history } = useAnswer<UsageHistory>(`${path}/usage`, board.usage);
+  const { value: history } = useFetch<UsageHistory>(`${path}/usage`, board.usage);
   if (!history?.MemoryBytes.some((value) => value !== null)) return null;
   return (
     <div class="charts">

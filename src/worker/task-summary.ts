@@ -3,7 +3,7 @@
 import type { ContainerSummary } from "../engine/index.js";
 import { taskLabel } from "./container/names.js";
 
-export interface WantedTask {
+export interface DesiredTask {
   readonly id: string;
   /** Such as `web.1`. */
   readonly name: string;
@@ -11,12 +11,12 @@ export interface WantedTask {
   readonly reason: string;
 }
 
-export interface Standing {
+export interface TaskSummary {
   readonly running: number;
-  readonly notRunning: readonly WantedTask[];
+  readonly notRunning: readonly DesiredTask[];
 }
 
-export function standingOf(wanted: readonly WantedTask[], containers: readonly ContainerSummary[]): Standing {
+export function summarizeTasks(wanted: readonly DesiredTask[], containers: readonly ContainerSummary[]): TaskSummary {
   const running = new Set(containers.filter(({ state }) => state === "running").map(({ labels }) => labels[taskLabel]));
   const notRunning = wanted.filter(({ id }) => !running.has(id));
   return { running: wanted.length - notRunning.length, notRunning };

@@ -13,7 +13,7 @@ import type { ContainerSummary, Engine, LogOptions } from "../../engine/index.js
 import type { LogBatch, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { taskLabel } from "../container/names.js";
 import { ContainerWatch } from "../container-watch.js";
-import { batchesOf, bytesOf, type Item } from "./batches.js";
+import { itemBytes, type LogItem, toBatches } from "./batches.js";
 
 /**
  * How long a line waits for older ones of other containers. That is short, because they share a clock and an engine.
@@ -32,7 +32,7 @@ export interface Readers {
   count: number;
 }
 
-export interface ReadingModules {
+export interface LogReaderModules {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly random: Random;
@@ -49,18 +49,21 @@ interface Container {
   last: string | undefined;
 }
 
-export class Reading {
+export class LogReader {
   readonly #subscription: LogSubscription;
-  readonly #modules: ReadingModules;
-  readonly #stream: MergedStream<Item>;
+  readonly #modules: LogReaderModules;
+  readonly #stream: MergedStream<LogItem>;
   readonly #containers = new Map<string, Container>();
-  #hasLooked = false;
+  #hasScanned = false;
   #failures = 0;
 
-  constructor(subscription: LogSubscription, modules: ReadingModules) {
+  constructor(subscription: LogSubscription, modules: LogReaderModules) {
     this.#subscription = subscription;
     this.#modules = modules;
-    this.#stream = new MergedStream<Item>({ windowMs, expectMs: 0, bytesMax: heldBytesMax, bytesOf }, modules.clock);
+    this.#stream = new MergedStream<LogItem>(
+      { windowMs, expectMs: 0, bytesMax: heldBytesMax, bytesOf: itemBytes },
+      modules.clock,
+    );
   }
 
   /**
@@ -68,10 +71,10 @@ export class Reading {
    * subscription follows.
    */
   async *batches(signal: AbortSignal): AsyncGenerator<LogBatch, void, void> {
-    void this.#find(signal).catch((error: unknown) => this.#failed("", error));
+    void this.#find(signal).catch((error: unknown) => this.#emitError("", error));
     const { id: subscriptionId } = this.#subscription;
-    const isPatient = this.#options.follow;
-    yield* batchesOf(this.#stream.read(signal), { subscriptionId, isPatient, clock: this.#modules.clock, signal });
+    const isFollowing = this.#options.follow;
+    yield* toBatches(this.#stream.read(signal), { subscriptionId, isFollowing, clock: this.#modules.clock, signal });
   }
 
   get #options(): LogReadOptions {
@@ -84,9 +87,9 @@ export class Reading {
     const labels = { ...this.#modules.labels, ...which };
     if (this.#options.follow) return this.#follow(labels, signal);
     try {
-      this.#look(await this.#modules.engine.list(labels, signal), signal);
+      this.#scanContainers(await this.#modules.engine.list(labels, signal), signal);
     } catch (error) {
-      this.#failed("", error);
+      this.#emitError("", error);
     }
     this.#stream.finish();
   }
@@ -97,9 +100,9 @@ export class Reading {
       onEvent: ({ action }) => {
         if (action === "start") watch.refresh();
       },
-      onList: (containers) => this.#look(containers, signal),
-      onSilence: () => undefined,
-      isSilent: () => false,
+      onList: (containers) => this.#scanContainers(containers, signal),
+      onUnresponsive: () => undefined,
+      isUnresponsive: () => false,
     });
     await watch.run(signal).catch((error: unknown) => {
       if (!signal.aborted) throw error;
@@ -107,13 +110,13 @@ export class Reading {
   }
 
   /** Starts reading every container that has lines or may get more. */
-  #look(containers: readonly ContainerSummary[], signal: AbortSignal): void {
-    const isFirst = !this.#hasLooked;
-    this.#hasLooked = true;
+  #scanContainers(containers: readonly ContainerSummary[], signal: AbortSignal): void {
+    const isFirst = !this.#hasScanned;
+    this.#hasScanned = true;
     for (const { id, labels, state } of containers) {
       const known = this.#containers.get(id);
       if (state === "created" || known?.isRead || (known && state !== "running")) continue;
-      if (this.#modules.readers.count >= containersMax) return this.#failed("", tooMany());
+      if (this.#modules.readers.count >= containersMax) return this.#emitError("", tooManyReadersError());
       const container = known ?? { isRead: true, last: undefined };
       container.isRead = true;
       this.#containers.set(id, container);
@@ -144,7 +147,7 @@ export class Reading {
     container: Container,
     options: LogOptions,
     signal: AbortSignal,
-  ): AsyncGenerator<readonly Item[], void, void> {
+  ): AsyncGenerator<readonly LogItem[], void, void> {
     const { stdout, stderr } = this.#options;
     const { engine } = this.#modules;
     try {
@@ -172,16 +175,16 @@ export class Reading {
   }
 
   /** Sends the error as one of the lines. */
-  #failed(taskId: string, error: unknown): void {
+  #emitError(taskId: string, error: unknown): void {
     this.#failures += 1;
     const failure = { taskId, message: messageOf(error) };
-    async function* once(): AsyncGenerator<readonly Item[], void, void> {
+    async function* once(): AsyncGenerator<readonly LogItem[], void, void> {
       yield [{ timestamp: "", failure }];
     }
     void this.#stream.attach(`failure ${this.#failures}`, once());
   }
 }
 
-function tooMany(): SwarmError {
+function tooManyReadersError(): SwarmError {
   return new SwarmError("ResourceExhausted", `the node is already reading the logs of ${containersMax} containers`);
 }

@@ -4,7 +4,7 @@ import { type Clock, childController, type Log, messageOf, ProblemLog, type Rand
 import type { Engine } from "../../engine/index.js";
 import type { LogBatch, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { ownLabels } from "../container/names.js";
-import { type Readers, Reading } from "./reading.js";
+import { LogReader, type Readers } from "./reader.js";
 
 /** The maximum number of subscriptions read at once. A leader asks for no more, either. */
 const readingsMax = 100;
@@ -14,37 +14,37 @@ const retryMs = 1_000;
 /** Sends batches to the leader. Resolves when the leader has them all, or wants no more. */
 export type Publish = (batches: AsyncIterable<LogBatch>, signal: AbortSignal) => Promise<void>;
 
-export interface LogReadingsOptions {
+export interface LogReadersOptions {
   readonly nodeId: string;
   readonly clusterId: string;
 }
 
-export interface LogReadingsModules {
+export interface LogReadersModules {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
 }
 
-interface Running {
-  readonly life: AbortController;
+interface ActiveReader {
+  readonly controller: AbortController;
   /** The subscription as the leader last sent it. It says where to continue. */
   subscription: LogSubscription;
 }
 
-export class LogReadings {
-  readonly #modules: LogReadingsModules;
+export class LogReaders {
+  readonly #modules: LogReadersModules;
   readonly #labels: Readonly<Record<string, string>>;
-  readonly #running = new Map<string, Running>();
+  readonly #running = new Map<string, ActiveReader>();
   readonly #readers: Readers = { count: 0 };
 
-  constructor(options: LogReadingsOptions, modules: LogReadingsModules) {
+  constructor(options: LogReadersOptions, modules: LogReadersModules) {
     this.#modules = modules;
     this.#labels = ownLabels(options);
   }
 
   /** Reads exactly these subscriptions from now on. */
-  want(subscriptions: readonly LogSubscription[], publish: Publish): void {
+  setSubscriptions(subscriptions: readonly LogSubscription[], publish: Publish): void {
     const wanted = new Map(subscriptions.slice(0, readingsMax).map((each) => [each.id, each]));
     for (const id of [...this.#running.keys()]) if (!wanted.has(id)) this.#end(id);
     for (const subscription of wanted.values()) {
@@ -60,20 +60,20 @@ export class LogReadings {
   }
 
   #begin(subscription: LogSubscription, publish: Publish): void {
-    const running = { life: new AbortController(), subscription };
+    const running = { controller: new AbortController(), subscription };
     this.#running.set(subscription.id, running);
     void this.#run(running, publish);
   }
 
   #end(id: string): void {
-    this.#running.get(id)?.life.abort(new Error("the log subscription has ended"));
+    this.#running.get(id)?.controller.abort(new Error("the log subscription has ended"));
     this.#running.delete(id);
   }
 
   /** Never rejects. A subscription that was read to its end is remembered, so that it does not begin again. */
-  async #run(running: Running, publish: Publish): Promise<void> {
+  async #run(running: ActiveReader, publish: Publish): Promise<void> {
     const { clock, log } = this.#modules;
-    const { signal } = running.life;
+    const { signal } = running.controller;
     const texts = {
       level: "info",
       failureMessage: "sending logs to the manager failed",
@@ -84,7 +84,7 @@ export class LogReadings {
       const attempt = childController(signal);
       try {
         const own = { labels: this.#labels, readers: this.#readers };
-        const reading = new Reading(running.subscription, { ...this.#modules, ...own });
+        const reading = new LogReader(running.subscription, { ...this.#modules, ...own });
         await publish(reading.batches(attempt.signal), attempt.signal);
         return trouble.recovered();
       } catch (error) {

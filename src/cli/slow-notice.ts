@@ -1,11 +1,11 @@
 // After a second of waiting, prints a line to stderr that says what the command waits for.
 import type { World } from "./world.js";
 
-const patienceMs = 1000;
+const slowNoticeMs = 1000;
 
-export async function patiently<T>(what: string, work: Promise<T>, world: World): Promise<T> {
+export async function withSlowNotice<T>(what: string, work: Promise<T>, world: World): Promise<T> {
   const done = new AbortController();
-  const grumble = world.sleep(patienceMs, done.signal).then(
+  const notice = world.sleep(slowNoticeMs, done.signal).then(
     () => world.stderr.write(`waiting for ${what} …\n`),
     () => undefined,
   );
@@ -13,6 +13,6 @@ export async function patiently<T>(what: string, work: Promise<T>, world: World)
     return await work;
   } finally {
     done.abort();
-    await grumble;
+    await notice;
   }
 }

@@ -2,8 +2,8 @@
 
 import { dataPolicies } from "../../model/index.js";
 import type { SeededRandom } from "../random.js";
-import type { Wanted } from "./model.js";
-import type { Mode, ServiceWish } from "./spec.js";
+import type { DesiredService } from "./model.js";
+import type { Mode, SimServiceOptions } from "./spec.js";
 
 const replicasMax = 9;
 const statefulShare = 0.35;
@@ -13,9 +13,17 @@ const modes: readonly Mode[] = [
   ...(["global", "global", "replicated-job", "global-job"] as const),
 ];
 /** The special behaviours of containers. All of them run if nothing disturbs them. */
-const quirks = ["hang=stop", "start=2s", "pull=1s", "health=good@2s", "health=good", "exit=1@20s", "health=bad@25s"];
+const containerBehaviours = [
+  "hang=stop",
+  "start=2s",
+  "pull=1s",
+  "health=good@2s",
+  "health=good",
+  "exit=1@20s",
+  "health=bad@25s",
+];
 /** The behaviours of jobs' containers. All of them end successfully sooner or later. */
-const jobEnds = ["exit=0@100ms", "exit=0@1s", "exit=0@5s", "exit=0@1s hang=stop"];
+const jobBehaviours = ["exit=0@100ms", "exit=0@1s", "exit=0@5s", "exit=0@1s hang=stop"];
 
 /** A label that some services need on a node, and its values. */
 export const zoneLabel = "zone";
@@ -25,27 +33,31 @@ export const zones = ["a", "b"] as const;
 export const longestGraceMs = 90_000;
 
 /** Whether the containers never rest for long. */
-export function isRestless({ sim = "" }: ServiceWish): boolean {
+export function isCrashLooping({ sim = "" }: SimServiceOptions): boolean {
   return /exit=1|health=bad/.test(sim);
 }
 
-export function wantedOf(wish: ServiceWish): Wanted {
-  return { wish, replicas: wish.replicas ?? 1, image: wish.image ?? "nginx:latest" };
+export function toDesiredService(serviceOptions: SimServiceOptions): DesiredService {
+  return {
+    options: serviceOptions,
+    replicas: serviceOptions.replicas ?? 1,
+    image: serviceOptions.image ?? "nginx:latest",
+  };
 }
 
 /** `networks`: the networks that the service may join. */
-export function drawWish(
+export function drawServiceOptions(
   name: string,
   { hosts, networks }: { readonly hosts: number; readonly networks: readonly string[] },
   random: SeededRandom,
-): ServiceWish {
+): SimServiceOptions {
   const mode = random.pick(modes) ?? "replicated";
   const kind = random.pick(["free", "free", "free", "published", "limited"] as const);
   const constraint = random.pick(["", "", "", "", "node.hostname!=m1", `node.labels.${zoneLabel}==a`]) ?? "";
   const max = kind === "free" ? replicasMax : hosts - Number(constraint !== "");
   const isJob = mode.endsWith("job");
-  const sim = isJob ? random.pick(jobEnds) : random.chance(0.3) ? random.pick(quirks) : undefined;
-  const wish: ServiceWish = {
+  const sim = isJob ? random.pick(jobBehaviours) : random.chance(0.3) ? random.pick(containerBehaviours) : undefined;
+  const serviceOptions: SimServiceOptions = {
     name,
     mode,
     replicas: random.int(Math.max(0, max) + 1),
@@ -67,22 +79,33 @@ export function drawWish(
     ...drawEndpoint(name, random),
     ...(random.chance(0.4) && { secret: name }),
   };
-  return withData(wish, random.fork("data"));
+  return withData(serviceOptions, random.fork("data"));
 }
 
 /** Gives some services a volume. Two names are shared, so that a volume gets a second user or outlives its service. */
-function withData(wish: ServiceWish, random: SeededRandom): ServiceWish {
-  if (!random.chance(statefulShare)) return wish;
+function withData(serviceOptions: SimServiceOptions, random: SeededRandom): SimServiceOptions {
+  if (!random.chance(statefulShare)) return serviceOptions;
   const dataPolicy = random.pick([undefined, ...dataPolicies]);
-  const shared = { ...wish, ...(dataPolicy && { dataPolicy }), volume: random.chance(0.7) ? "data-a" : "data-b" };
+  const shared = {
+    ...serviceOptions,
+    ...(dataPolicy && { dataPolicy }),
+    volume: random.chance(0.7) ? "data-a" : "data-b",
+  };
   const kind = random.pick(["only copy", "only copy", "only copy", "slots", "reader", "as drawn"] as const);
   if (kind === "only copy") return { ...shared, replicas: 1 };
   if (kind === "slots")
-    return { ...shared, volume: `${wish.name}-{{.Task.Slot}}`, replicas: Math.min(3, wish.replicas ?? 1) };
+    return {
+      ...shared,
+      volume: `${serviceOptions.name}-{{.Task.Slot}}`,
+      replicas: Math.min(3, serviceOptions.replicas ?? 1),
+    };
   return { ...shared, isVolumeReadOnly: kind === "reader" };
 }
 
-function drawEndpoint(name: string, random: SeededRandom): Pick<ServiceWish, "isDnsrr" | "ports" | "keepsClients"> {
+function drawEndpoint(
+  name: string,
+  random: SeededRandom,
+): Pick<SimServiceOptions, "isDnsrr" | "ports" | "keepsClients"> {
   const keepsClients = Number(name.slice(1)) % 2 === 0;
   return random.chance(0.25) ? { isDnsrr: true } : { ports: drawPorts(name, random), keepsClients };
 }

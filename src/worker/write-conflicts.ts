@@ -6,7 +6,7 @@ import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { MountType } from "../gen/skep/v1/specs.js";
 import { expandSource } from "../model/index.js";
 import type { NodeFacts } from "./container/facts.js";
-import { ownerOf, taskName } from "./container/names.js";
+import { taskFromLabels, taskName } from "./container/names.js";
 import { templateFacts } from "./container/templates.js";
 
 /** The container of a task, on this engine. */
@@ -28,24 +28,32 @@ export interface Writer {
  * `stopping`: its service goes on. `removed`: its service or its slot is gone. `foreign`: it belongs to another node or
  * swarm, so this node does not stop it.
  */
-export type Fate = "wanted" | "stopping" | "removed" | "foreign";
+export type WriterState = "wanted" | "stopping" | "removed" | "foreign";
 
 /** The data for which `task` must wait until `other` has ended. `own` describes the task itself. */
-export function contestedData(task: TaskAssignment, own: Writer, other: Writer, fate: Fate): string | undefined {
+export function conflictingData(
+  task: TaskAssignment,
+  own: Writer,
+  other: Writer,
+  writerState: WriterState,
+): string | undefined {
   const shared = own.data.filter((mine) => other.data.some((theirs) => overlap(mine, theirs)));
   if (shared.length === 0) return undefined;
-  const isNamed = own.succeeds.includes(other.taskId);
+  const isPredecessor = own.succeeds.includes(other.taskId);
   const isSameService = other.serviceId === own.serviceId;
   const isSameName = other.serviceName === own.serviceName;
   if (isSameService && task.data?.startsFirst) return undefined;
   if (other.succeeds.includes(own.taskId)) return shared[0];
   if (isSameName && other.slot === own.slot) {
     // An older leader does not tell the order. Under start-first it wants the old task until the new task runs.
-    return task.data === undefined && isSameService && fate === "wanted" ? undefined : shared[0];
+    return task.data === undefined && isSameService && writerState === "wanted" ? undefined : shared[0];
   }
   const isLeaving =
-    isNamed || (isSameName ? fate !== "wanted" || !isSameService : fate === "removed" || fate === "foreign");
-  return isLeaving ? shared.find((id) => task.data?.onlyCopies.some((only) => overlap(id, normal(only)))) : undefined;
+    isPredecessor ||
+    (isSameName ? writerState !== "wanted" || !isSameService : writerState === "removed" || writerState === "foreign");
+  return isLeaving
+    ? shared.find((id) => task.data?.onlyCopies.some((only) => overlap(id, normalizePath(only))))
+    : undefined;
 }
 
 /** Whether the task has a mount through which it could keep data. */
@@ -58,11 +66,19 @@ export function writerOfTask(task: TaskAssignment, node: NodeFacts): Writer {
   const sources = writableSources(task).flatMap((source) => expandSource(source, facts) ?? []);
   const succeeds = task.data?.stoppingTasks ?? [];
   const { id: taskId, serviceId, serviceName, slot } = task;
-  return { taskId, name: taskName(task, node.nodeId), serviceId, serviceName, slot, data: dataOf(sources), succeeds };
+  return {
+    taskId,
+    name: taskName(task, node.nodeId),
+    serviceId,
+    serviceName,
+    slot,
+    data: dataSources(sources),
+    succeeds,
+  };
 }
 
 export function writerOfContainer({ name, labels, writable }: ContainerSummary): Writer {
-  return { ...ownerOf(labels), name, data: dataOf(writable), succeeds: [] };
+  return { ...taskFromLabels(labels), name, data: dataSources(writable), succeeds: [] };
 }
 
 function writableSources(task: TaskAssignment): readonly string[] {
@@ -71,11 +87,11 @@ function writableSources(task: TaskAssignment): readonly string[] {
     .map(({ source }) => source);
 }
 
-function dataOf(sources: readonly string[]): readonly string[] {
-  return sources.map(normal).filter(isData);
+function dataSources(sources: readonly string[]): readonly string[] {
+  return sources.map(normalizePath).filter(isData);
 }
 
-function normal(source: string): string {
+function normalizePath(source: string): string {
   return source.replace(/\/+/g, "/").replace(/(.)\/$/, "$1");
 }
 

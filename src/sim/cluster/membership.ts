@@ -6,18 +6,18 @@ import type { JoinMembersResponse } from "../../gen/skep/v1/members.js";
 import type { Manager } from "../../manager/index.js";
 
 /** Time between two checks, and between two tries. */
-const lookMs = 250;
+const checkIntervalMs = 250;
 /** After an answer, the manager's own log has this long to show the change. */
-const answeredMs = 1_000;
+const joinSettleMs = 1_000;
 /** A member without a leader for this long may have been removed. */
-const silentMaxMs = 3_000;
+const leaderlessMaxMs = 3_000;
 
-export interface BelongingModules {
+export interface MembershipModules {
   readonly clock: Clock;
   readonly manager: Manager;
   readonly raftId: number;
   /** Whether another member said that this one was removed. */
-  readonly isToldRemoved: () => boolean;
+  readonly isReportedRemoved: () => boolean;
   /** Asks the leader. */
   readonly join: () => Promise<JoinMembersResponse>;
   /** The raft id was a member before and can never be one again. */
@@ -25,25 +25,25 @@ export interface BelongingModules {
 }
 
 /** Never rejects. When the process dies, it stops. */
-export async function belong({ clock, manager, raftId, ...modules }: BelongingModules): Promise<never> {
+export async function maintainMembership({ clock, manager, raftId, ...modules }: MembershipModules): Promise<never> {
   let leaderSeenMs = clock.monotonic();
   for (;;) {
     const { voters, learners } = manager.membership;
-    const isMember = (voters.includes(raftId) || learners.includes(raftId)) && !modules.isToldRemoved();
+    const isMember = (voters.includes(raftId) || learners.includes(raftId)) && !modules.isReportedRemoved();
     const hasLeader = manager.raftStatus.leader !== undefined;
     const nowMs = clock.monotonic();
     if (hasLeader) leaderSeenMs = nowMs;
-    if (isMember && (hasLeader || nowMs - leaderSeenMs < silentMaxMs)) {
-      await sleep(clock, lookMs);
+    if (isMember && (hasLeader || nowMs - leaderSeenMs < leaderlessMaxMs)) {
+      await sleep(clock, checkIntervalMs);
       continue;
     }
     try {
       const { peers } = await modules.join();
       manager.peersAre(peers);
-      await sleep(clock, answeredMs);
+      await sleep(clock, joinSettleMs);
     } catch (error) {
       if (error instanceof SwarmError && error.kind === "AlreadyExists") modules.replaced();
-      await sleep(clock, lookMs);
+      await sleep(clock, checkIntervalMs);
     }
   }
 }

@@ -3,11 +3,11 @@
 import type { Clock, Timer } from "../../base/index.js";
 import { OwnClock } from "../own-clock.js";
 
-export class Life implements Clock {
+export class SimProcess implements Clock {
   readonly #clock: Clock;
   readonly #own: OwnClock;
   #waiting: (() => void)[] | undefined;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -15,7 +15,7 @@ export class Life implements Clock {
   }
 
   get isOver(): boolean {
-    return this.#isOver;
+    return this.#isStopped;
   }
 
   get isPaused(): boolean {
@@ -36,7 +36,7 @@ export class Life implements Clock {
 
   /** Runs `fn` now, after the pause or, if the process has ended, never. */
   run(fn: () => void): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     if (this.#waiting) this.#waiting.push(fn);
     else fn();
   }
@@ -52,7 +52,7 @@ export class Life implements Clock {
   }
 
   end(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#waiting = undefined;
   }
 

@@ -141,7 +141,7 @@ describe("R-1022 the containers of this host's former node", () => {
   test("are stopped and removed once the leader says that the node was removed", async () => {
     const bench = await rejoined();
     expect(bench.asked).toContain("node1");
-    bench.tasks.others.learned({ ready: [], removed: ["node1"] });
+    bench.tasks.others.applyNodeStatuses({ ready: [], removed: ["node1"] });
     expect(await outcome(bench)).toBe("after");
     expect(bench.engine.containers.map(({ name }) => name)).toEqual(["db.1.new"]);
   });
@@ -151,7 +151,7 @@ describe("R-1022 the containers of this host's former node", () => {
     ["another swarm", "cluster2", undefined],
   ])("are named and hold the task back, if they belong to %s", async (_, clusterId, nodeId) => {
     const bench = await rejoined(clusterId);
-    bench.tasks.others.learned({ ready: [], removed: clusterId === "cluster1" ? [] : ["node1"] });
+    bench.tasks.others.applyNodeStatuses({ ready: [], removed: clusterId === "cluster1" ? [] : ["node1"] });
     expect(await outcome(bench)).toBe("never");
     expect(bench.tasks.others.leftovers).toEqual([{ name: "db.1.old", nodeId }]);
     expect(bench.statuses.get("new")?.err).toBe(
@@ -167,7 +167,7 @@ describe("R-1022 the containers of this host's former node", () => {
     [0, "beside"],
   ])("stay untouched and unnamed if a ready node shares the engine (slot %i)", async (slot, expected) => {
     const bench = await rejoined("cluster1", slot);
-    bench.tasks.others.learned({ ready: ["node1"], removed: [] });
+    bench.tasks.others.applyNodeStatuses({ ready: ["node1"], removed: [] });
     expect([await outcome(bench), bench.tasks.others.leftovers]).toEqual([expected, []]);
   });
 });
