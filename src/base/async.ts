@@ -11,12 +11,12 @@ export interface Deferred<T> {
 
 /** `Promise.withResolvers`, which Node 20 lacks. A rejection that nobody awaits is no error. */
 export function deferred<T = void>(): Deferred<T> {
-  let settlers!: Omit<Deferred<T>, "promise">;
+  let resolvers!: Omit<Deferred<T>, "promise">;
   const promise = new Promise<T>((resolve, reject) => {
-    settlers = { resolve, reject };
+    resolvers = { resolve, reject };
   });
   promise.catch(() => undefined);
-  return { promise, ...settlers };
+  return { promise, ...resolvers };
 }
 
 /** Calls `fn` when the signal aborts, or now if it has aborted. Returns a function that stops the listening. */
@@ -39,10 +39,15 @@ export function untilAborted(signal: AbortSignal): Promise<never> {
   return new Promise((_, reject) => void onAbort(signal, reject));
 }
 
-/** Rejects with the error of `late` after `limitMs`, even if `promise` continues. */
-export function orTimeout<T>(clock: Clock, limitMs: number, promise: Promise<T>, late: () => Error): Promise<T> {
+/** Rejects with the error of `timeoutError` after `limitMs`, even if `promise` continues. */
+export function orTimeout<T>(
+  clock: Clock,
+  limitMs: number,
+  promise: Promise<T>,
+  timeoutError: () => Error,
+): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = clock.after(limitMs, () => reject(late()));
+    const timer = clock.after(limitMs, () => reject(timeoutError()));
     promise.then(resolve, reject).finally(() => timer.cancel());
   });
 }

@@ -1,16 +1,16 @@
 // Reads streams of bytes: as a whole, or as the frames of Docker's streams.
 
-/** All bytes of a stream. Throws the error of `tooLong` as soon as there are more than `bytesMax`. */
+/** All bytes of a stream. Throws the error of `tooLongError` as soon as there are more than `bytesMax`. */
 export async function readAll(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   bytesMax: number,
-  tooLong: () => Error,
+  tooLongError: () => Error,
 ): Promise<Buffer> {
   const read: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of chunks) {
     length += chunk.length;
-    if (length > bytesMax) throw tooLong();
+    if (length > bytesMax) throw tooLongError();
     read.push(chunk);
   }
   return Buffer.concat(read);
@@ -36,15 +36,15 @@ export async function* readFrames(
   chunks: AsyncIterable<Uint8Array>,
   check: (kind: number, length: number) => void,
 ): AsyncGenerator<{ readonly kind: number; readonly payload: Uint8Array }, void, undefined> {
-  let held: Buffer = Buffer.alloc(0);
+  let buffered: Buffer = Buffer.alloc(0);
   for await (const chunk of chunks) {
-    held = held.length === 0 ? asBuffer(chunk) : Buffer.concat([held, chunk]);
-    while (held.length >= headerBytes) {
-      const [kind, length] = [held.readUInt8(0), held.readUInt32BE(4)];
+    buffered = buffered.length === 0 ? asBuffer(chunk) : Buffer.concat([buffered, chunk]);
+    while (buffered.length >= headerBytes) {
+      const [kind, length] = [buffered.readUInt8(0), buffered.readUInt32BE(4)];
       check(kind, length);
-      if (held.length < headerBytes + length) break;
-      yield { kind, payload: new Uint8Array(held.buffer, held.byteOffset + headerBytes, length) };
-      held = held.subarray(headerBytes + length);
+      if (buffered.length < headerBytes + length) break;
+      yield { kind, payload: new Uint8Array(buffered.buffer, buffered.byteOffset + headerBytes, length) };
+      buffered = buffered.subarray(headerBytes + length);
     }
   }
 }

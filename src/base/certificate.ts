@@ -7,10 +7,10 @@ export interface Issuer {
   readonly publicKey: Uint8Array;
 }
 
-interface Element {
+interface DerElement {
   readonly tag: number;
   /** The bytes with tag and length. */
-  readonly whole: Uint8Array;
+  readonly encoded: Uint8Array;
   readonly content: Uint8Array;
 }
 
@@ -22,27 +22,27 @@ const versionTag = 0xa0;
 export function readIssuer(pem: string): Issuer | undefined {
   const [, base64] = /-----BEGIN CERTIFICATE-----([\s\S]+?)-----END CERTIFICATE-----/.exec(pem) ?? [];
   if (base64 === undefined) return undefined;
-  const certificate = elementAt(Buffer.from(base64, "base64"), 0);
-  const body = certificate && elementAt(certificate.content, 0);
+  const certificate = readElementAt(Buffer.from(base64, "base64"), 0);
+  const body = certificate && readElementAt(certificate.content, 0);
   if (body?.tag !== sequenceTag) return undefined;
-  const fields = elementsOf(body.content).filter(({ tag }) => tag !== versionTag);
+  const fields = readElements(body.content).filter(({ tag }) => tag !== versionTag);
   // The order is: serial number, signature algorithm, issuer, validity, subject, public key.
   const [, , , , subject, publicKey] = fields;
-  return subject && publicKey && { subject: subject.whole, publicKey: publicKey.whole };
+  return subject && publicKey && { subject: subject.encoded, publicKey: publicKey.encoded };
 }
 
-function elementsOf(content: Uint8Array): readonly Element[] {
-  const elements: Element[] = [];
+function readElements(content: Uint8Array): readonly DerElement[] {
+  const elements: DerElement[] = [];
   for (let at = 0; at < content.length; ) {
-    const element = elementAt(content, at);
+    const element = readElementAt(content, at);
     if (element === undefined) break;
     elements.push(element);
-    at += element.whole.length;
+    at += element.encoded.length;
   }
   return elements;
 }
 
-function elementAt(bytes: Uint8Array, at: number): Element | undefined {
+function readElementAt(bytes: Uint8Array, at: number): DerElement | undefined {
   const tag = bytes[at];
   const first = bytes[at + 1];
   if (tag === undefined || first === undefined) return undefined;
@@ -51,5 +51,5 @@ function elementAt(bytes: Uint8Array, at: number): Element | undefined {
   for (let index = 0; index < lengthBytes; index++) length = length * 256 + (bytes[at + 2 + index] ?? 0);
   const start = at + 2 + lengthBytes;
   if (start + length > bytes.length) return undefined;
-  return { tag, whole: bytes.subarray(at, start + length), content: bytes.subarray(start, start + length) };
+  return { tag, encoded: bytes.subarray(at, start + length), content: bytes.subarray(start, start + length) };
 }

@@ -28,8 +28,8 @@ export class Scope {
     this.#running.set(
       name,
       run(this.signal).then(
-        () => this.#ended(name, new Error("ended by itself")),
-        (error: unknown) => this.#ended(name, asError(error)),
+        () => this.#onComponentExit(name, new Error("ended by itself")),
+        (error: unknown) => this.#onComponentExit(name, asError(error)),
       ),
     );
   }
@@ -40,7 +40,7 @@ export class Scope {
     await Promise.all(this.#running.values());
   }
 
-  #ended(name: string, error: Error): void {
+  #onComponentExit(name: string, error: Error): void {
     if (this.signal.aborted) return;
     this.#log.error("component failed", { component: name, error: messageOf(error) });
     this.#abort.abort(new Error(`component ${name} failed`, { cause: error }));

@@ -15,15 +15,15 @@ const newlines: Readonly<Record<Encoding, readonly number[]>> = {
 
 /** @throws TextError when the bytes are neither UTF-8 nor UTF-16, or no text at all */
 export function decodeText(bytes: Uint8Array): string {
-  const encoding = encodingOf(bytes);
-  return checked(decoded(bytes, encoding) ?? refuse(bytes, encoding));
+  const encoding = detectEncoding(bytes);
+  return validateText(tryDecode(bytes, encoding) ?? throwInvalidLine(bytes, encoding));
 }
 
 /**
  * Only the text between the BEGIN and END lines of a PEM file counts. So a comment in an old code page is not an error.
  */
 export function decodePem(bytes: Uint8Array): string {
-  return checked(new TextDecoder(encodingOf(bytes)).decode(bytes));
+  return validateText(new TextDecoder(detectEncoding(bytes)).decode(bytes));
 }
 
 export type PemKind = "certificate" | "private key";
@@ -33,12 +33,12 @@ export type PemKind = "certificate" | "private key";
 export function decodePemWith(kind: PemKind, bytes: Uint8Array): string {
   const text = decodePem(bytes);
   if (!text.includes(` ${kind.toUpperCase()}-----`)) throw new TextError(`it has no PEM ${kind}`);
-  if (isCutOff(text)) throw new TextError("it is cut off: a PEM block has no END line");
+  if (hasTruncatedPemBlock(text)) throw new TextError("it is cut off: a PEM block has no END line");
   return text;
 }
 
 /** Node ignores an incomplete block, and would then trust fewer authorities than the file names, or none. */
-function isCutOff(text: string): boolean {
+function hasTruncatedPemBlock(text: string): boolean {
   const rest = text.replace(/-----BEGIN ([A-Z0-9 ]+)-----(?:[^-]|-(?!----))*-----END \1-----/g, "");
   return /-----(BEGIN|END)|\n-{1,5}(B|BE|BEG|BEGI)?$/.test(rest);
 }
@@ -46,14 +46,14 @@ function isCutOff(text: string): boolean {
 /**
  * Uses the byte-order mark. Without one, it assumes that the first two characters are ASCII, as RFC 4627 does for JSON.
  */
-function encodingOf([a, b, c, d]: Uint8Array): Encoding {
+function detectEncoding([a, b, c, d]: Uint8Array): Encoding {
   if (a === 0xff && b === 0xfe) return "utf-16le";
   if (a === 0xfe && b === 0xff) return "utf-16be";
   if (a && b === 0 && c && d === 0) return "utf-16le";
   return a === 0 && b && c === 0 && d ? "utf-16be" : "utf-8";
 }
 
-function decoded(bytes: Uint8Array, encoding: Encoding): string | undefined {
+function tryDecode(bytes: Uint8Array, encoding: Encoding): string | undefined {
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
@@ -61,12 +61,13 @@ function decoded(bytes: Uint8Array, encoding: Encoding): string | undefined {
   }
 }
 
-function refuse(bytes: Uint8Array, encoding: Encoding): never {
-  const line = linesOf(bytes, newlines[encoding]).findIndex((each) => decoded(each, encoding) === undefined) + 1;
+function throwInvalidLine(bytes: Uint8Array, encoding: Encoding): never {
+  const line =
+    splitByteLines(bytes, newlines[encoding]).findIndex((each) => tryDecode(each, encoding) === undefined) + 1;
   throw new TextError(`line ${line} is not valid ${encoding.toUpperCase()}: save the file as UTF-8`);
 }
 
-function linesOf(bytes: Uint8Array, newline: readonly number[]): readonly Uint8Array[] {
+function splitByteLines(bytes: Uint8Array, newline: readonly number[]): readonly Uint8Array[] {
   const lines: Uint8Array[] = [];
   let from = 0;
   for (let at = 0; at < bytes.length; at += newline.length) {
@@ -78,7 +79,7 @@ function linesOf(bytes: Uint8Array, newline: readonly number[]): readonly Uint8A
 }
 
 /** A carriage return alone ends a line only if the file has no other line ends. */
-function checked(text: string): string {
+function validateText(text: string): string {
   const at = text.indexOf("\0");
   if (at < 0) return text.includes("\n") ? text : text.replaceAll("\r", "\n");
   const line = text.slice(0, at).split("\n").length;

@@ -67,10 +67,10 @@ export function startsIn(inner: Cidr | undefined, outer: Cidr): boolean {
 }
 
 /** `10.0.0.1` and 2377 of `10.0.0.1:2377`, `fd00::1` of `[fd00::1]:2377`. Undefined: it is no `host[:port]`. */
-export function splitHostPort(text: string, otherwise: number): { host: string; port: number } | undefined {
-  if (isIpv6(text)) return { host: text, port: otherwise };
+export function splitHostPort(text: string, defaultPort: number): { host: string; port: number } | undefined {
+  if (isIpv6(text)) return { host: text, port: defaultPort };
   const [, bracketed, plain, digits] = /^(?:\[([^\]]+)\]|([^:/\s]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
-  const [host, port] = [bracketed ?? plain, Number(digits ?? otherwise)];
+  const [host, port] = [bracketed ?? plain, Number(digits ?? defaultPort)];
   return host !== undefined && port <= 65_535 ? { host, port } : undefined;
 }
 

@@ -2,7 +2,7 @@
 // only while few of its lines wait. So a slow reader slows down every source.
 
 import type { Clock } from "./clock.js";
-import { type Stamped, TimeMerge, type TimeMergeOptions } from "./time-merge.js";
+import { TimeMerge, type TimeMergeOptions, type Timestamped } from "./time-merge.js";
 import { Wake } from "./wake.js";
 
 /** The maximum number of lines returned at once; afterwards other work can run. */
@@ -16,14 +16,14 @@ export interface MergedStreamOptions<Line> extends TimeMergeOptions<Line> {
   readonly bytesMax: number;
 }
 
-export class MergedStream<Line extends Stamped> {
+export class MergedStream<Line extends Timestamped> {
   readonly #options: MergedStreamOptions<Line>;
   readonly #clock: Clock;
   readonly #merge: TimeMerge<Line>;
   readonly #wake = new Wake();
   /** Sources that wait until they may be read further. */
   readonly #waiting = new Map<string, () => void>();
-  readonly #readings = new Map<string, { isOver: boolean }>();
+  readonly #readers = new Map<string, { isDone: boolean }>();
   #isFinished = false;
 
   constructor(options: MergedStreamOptions<Line>, clock: Clock) {
@@ -39,31 +39,31 @@ export class MergedStream<Line extends Stamped> {
 
   /** Reads a source, which replaces an earlier one of the same name. Resolves at its end, rejects with its error. */
   async attach(name: string, batches: AsyncIterable<readonly Line[]>): Promise<void> {
-    const before = this.#readings.get(name);
-    if (before) before.isOver = true;
+    const before = this.#readers.get(name);
+    if (before) before.isDone = true;
     this.#release(name);
-    const reading = { isOver: false };
-    this.#readings.set(name, reading);
+    const reader = { isDone: false };
+    this.#readers.set(name, reader);
     this.#merge.open(name, this.#clock.monotonic());
     this.#wake.notify();
     try {
       for await (const lines of batches) {
-        if (reading.isOver) return;
+        if (reader.isDone) return;
         this.#merge.push(name, lines, this.#clock.monotonic());
         this.#wake.notify();
-        await this.#untilWanted(name);
-        if (reading.isOver) return;
+        await this.#waitForBufferSpace(name);
+        if (reader.isDone) return;
       }
     } finally {
-      if (!reading.isOver) this.end(name);
+      if (!reader.isDone) this.end(name);
     }
   }
 
   /** No more lines will come from this source. */
   end(name: string): void {
-    const reading = this.#readings.get(name);
-    if (reading) reading.isOver = true;
-    this.#readings.delete(name);
+    const reader = this.#readers.get(name);
+    if (reader) reader.isDone = true;
+    this.#readers.delete(name);
     this.#release(name);
     this.#merge.end(name);
     this.#wake.notify();
@@ -81,23 +81,23 @@ export class MergedStream<Line extends Stamped> {
       for (;;) {
         const { lines, waitMs } = this.#merge.take(this.#clock.monotonic(), linesMax);
         if (lines.length > 0) {
-          for (const name of [...this.#waiting.keys()]) if (this.#isWanted(name)) this.#release(name);
+          for (const name of [...this.#waiting.keys()]) if (this.#hasBufferSpace(name)) this.#release(name);
           yield lines;
         } else if (waitMs !== undefined) await this.#wake.waitAtMost(this.#clock, waitMs, signal);
-        else if (this.#isFinished && this.#merge.isOver) return;
+        else if (this.#isFinished && this.#merge.isDone) return;
         else await this.#wake.wait(signal);
       }
     } finally {
-      for (const name of [...this.#readings.keys()]) this.end(name);
+      for (const name of [...this.#readers.keys()]) this.end(name);
     }
   }
 
-  #isWanted(name: string): boolean {
-    return this.#merge.heldOf(name) < this.#options.bytesMax / this.#merge.size;
+  #hasBufferSpace(name: string): boolean {
+    return this.#merge.bufferedBytesFor(name) < this.#options.bytesMax / this.#merge.size;
   }
 
-  #untilWanted(name: string): Promise<void> {
-    if (this.#isWanted(name)) return Promise.resolve();
+  #waitForBufferSpace(name: string): Promise<void> {
+    if (this.#hasBufferSpace(name)) return Promise.resolve();
     return new Promise((resolve) => this.#waiting.set(name, resolve));
   }
 

@@ -28,12 +28,12 @@ export interface Metrics {
   collected(name: string, help: string, collect: Collect): void;
 }
 
-const nothing = { add() {}, set() {}, observe() {} };
+const noopInstrument = { add() {}, set() {}, observe() {} };
 
 /** Counts nothing. */
 export const silentMetrics: Metrics = {
-  counter: () => nothing,
-  gauge: () => nothing,
-  histogram: () => nothing,
+  counter: () => noopInstrument,
+  gauge: () => noopInstrument,
+  histogram: () => noopInstrument,
   collected() {},
 };

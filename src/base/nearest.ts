@@ -6,18 +6,18 @@ const similarityMin = 0.4;
 
 /** The names with the fewest differences; empty if none is similar. */
 export function nearest(word: string, known: readonly string[]): readonly string[] {
-  const rated = known
-    .map((name) => ({ name, edits: editsBetween(word, name), length: Math.max(word.length, name.length) }))
+  const scored = known
+    .map((name) => ({ name, edits: editDistance(word, name), length: Math.max(word.length, name.length) }))
     .filter(({ edits, length }) => edits <= editsMax && 1 - edits / length > similarityMin);
-  const fewest = Math.min(...rated.map(({ edits }) => edits));
-  return rated.filter(({ edits }) => edits === fewest).map(({ name }) => name);
+  const fewest = Math.min(...scored.map(({ edits }) => edits));
+  return scored.filter(({ edits }) => edits === fewest).map(({ name }) => name);
 }
 
 /**
  * Counts letters that were added, left out, replaced, or swapped with the next one: the optimal string alignment
  * distance.
  */
-function editsBetween(a: string, b: string): number {
+function editDistance(a: string, b: string): number {
   let before: readonly number[] = [];
   let row: readonly number[] = Array.from({ length: b.length + 1 }, (_, at) => at);
   for (let i = 1; i <= a.length; i++) {

@@ -1,7 +1,7 @@
 // Reads durations, sizes and fractions of a CPU, in the forms of Go and Docker.
 import { goQuote } from "./go-quote.js";
 
-const nanosecondsOf: Readonly<Record<string, number>> = {
+const nanosecondsByUnit: Readonly<Record<string, number>> = {
   ns: 1,
   us: 1e3,
   µs: 1e3,
@@ -24,7 +24,7 @@ export function parseDuration(value: string): number {
     const [whole = "", number = "", unit = ""] = /^(\d+\.?\d*|\.\d+)([^\d.]*)/.exec(rest) ?? [];
     if (number === "") throw new Error(invalid);
     if (unit === "") throw new Error(`time: missing unit in duration ${goQuote(value)}`);
-    const factor = nanosecondsOf[unit];
+    const factor = nanosecondsByUnit[unit];
     if (typeof factor !== "number")
       throw new Error(`time: unknown unit ${goQuote(unit)} in duration ${goQuote(value)}`);
     total += Math.trunc(Number(number) * factor);
@@ -39,14 +39,14 @@ const sizeSuffixes = "kmgtp";
 /** Like go-units' RAMInBytes: `64m` is 64 MiB. */
 export function parseBytes(value: string): number {
   const [, digits, unit] = /^(\d+(?:\.\d*)?|\.\d+) ?([kmgtp]?)(?:i?b)?$/i.exec(value.trim()) ?? [];
-  if (digits === undefined) throw new Error(badSize(value));
+  if (digits === undefined) throw new Error(invalidSizeMessage(value));
   const power = unit === undefined || unit === "" ? 0 : sizeSuffixes.indexOf(unit.toLowerCase()) + 1;
   return Math.trunc(Number(digits) * 1024 ** power);
 }
 
 /** `0.5` or `1/2` of a CPU, in billionths. */
 export function parseNanoCpus(value: string): number {
-  const ratio = ratioOf(value);
+  const ratio = parseRatio(value);
   if (ratio === undefined) throw new Error(`failed to parse ${value} as a rational number`);
   const nanos = ratio[0] * 1_000_000_000n;
   if (nanos % ratio[1] !== 0n) throw new Error("value is too precise");
@@ -56,11 +56,11 @@ export function parseNanoCpus(value: string): number {
 /** The highest exponent: no real number needs a larger one. */
 const exponentMax = 100;
 
-function ratioOf(value: string): readonly [bigint, bigint] | undefined {
+function parseRatio(value: string): readonly [bigint, bigint] | undefined {
   const fraction = /^([+-]?\d+)\/(\d+)$/.exec(value);
   if (fraction !== null) {
-    const below = BigInt(fraction[2] ?? "0");
-    return below === 0n ? undefined : [signed(fraction[1] ?? "0"), below];
+    const denominator = BigInt(fraction[2] ?? "0");
+    return denominator === 0n ? undefined : [parseSignedInteger(fraction[1] ?? "0"), denominator];
   }
   const [matched, sign = "", whole = "", part = "", power = "0"] =
     /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/.exec(value) ?? [];
@@ -70,11 +70,11 @@ function ratioOf(value: string): readonly [bigint, bigint] | undefined {
   return exponent >= 0n ? [digits * 10n ** exponent, 1n] : [digits, 10n ** -exponent];
 }
 
-function signed(text: string): bigint {
+function parseSignedInteger(text: string): bigint {
   return text.startsWith("-") ? -BigInt(text.slice(1)) : BigInt(text.replace("+", ""));
 }
 
-function badSize(value: string): string {
+function invalidSizeMessage(value: string): string {
   const [, suffix] = /^\d+(?:\.\d+)? ?([a-z]+)$/i.exec(value) ?? [];
   return suffix === undefined ? `invalid size: '${value}'` : `invalid suffix: '${suffix.toLowerCase()}'`;
 }
@@ -82,7 +82,7 @@ function badSize(value: string): string {
 /** `200ms`, `1.5m`, `1m30s` → milliseconds; undefined for other text, and for a sign or a smaller unit. */
 export function plainDurationMs(text: string): number | undefined {
   const parts = /^(\d{1,12}(\.\d{1,9})?(ms|s|m|h))+$/.test(text) ? [...text.matchAll(/([\d.]+)(\D+)/g)] : undefined;
-  return parts?.reduce((sum, [, count, unit = ""]) => sum + Number(count) * ((nanosecondsOf[unit] ?? 0) / 1e6), 0);
+  return parts?.reduce((sum, [, count, unit = ""]) => sum + Number(count) * ((nanosecondsByUnit[unit] ?? 0) / 1e6), 0);
 }
 
 const binaryUnits = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];

@@ -5,7 +5,7 @@ export class Queue<T> implements AsyncIterable<T> {
   readonly #name: string;
   readonly #max: number;
   readonly #items: T[] = [];
-  #waiting: { resolve(result: IteratorResult<T>): void; reject(error: Error): void } | undefined;
+  #pendingRead: { resolve(result: IteratorResult<T>): void; reject(error: Error): void } | undefined;
   #ended: { readonly error: Error | undefined } | undefined;
 
   /** `name` identifies the queue in errors; at most `max` items wait. */
@@ -24,9 +24,9 @@ export class Queue<T> implements AsyncIterable<T> {
    */
   push(item: T): void {
     if (this.#ended) return;
-    if (this.#waiting) {
-      const waiting = this.#waiting;
-      this.#waiting = undefined;
+    if (this.#pendingRead) {
+      const waiting = this.#pendingRead;
+      this.#pendingRead = undefined;
       waiting.resolve({ value: item, done: false });
       return;
     }
@@ -40,8 +40,8 @@ export class Queue<T> implements AsyncIterable<T> {
   end(error?: Error): void {
     if (this.#ended) return;
     this.#ended = { error };
-    const waiting = this.#waiting;
-    this.#waiting = undefined;
+    const waiting = this.#pendingRead;
+    this.#pendingRead = undefined;
     if (!waiting) return;
     if (error) waiting.reject(error);
     else waiting.resolve({ value: undefined, done: true });
@@ -54,7 +54,7 @@ export class Queue<T> implements AsyncIterable<T> {
           const item = this.#items.shift();
           if (item !== undefined) return resolve({ value: item, done: false });
           if (!this.#ended) {
-            this.#waiting = { resolve, reject };
+            this.#pendingRead = { resolve, reject };
             return;
           }
           if (this.#ended.error) reject(this.#ended.error);

@@ -4,7 +4,7 @@
 
 import TinyQueue from "tinyqueue";
 
-export interface Stamped {
+export interface Timestamped {
   /** It has a fixed width, so sorting it as text sorts by time. */
   readonly timestamp: string;
 }
@@ -24,18 +24,18 @@ interface Source<Line> {
   readonly batches: { readonly lines: readonly Line[]; readonly arrivedMs: number }[];
   /** The position in the first batch. */
   next: number;
-  heldBytes: number;
+  bufferedBytes: number;
   /** The time at which the source ran out of lines, if it has none. */
-  silentSinceMs: number;
+  idleSinceMs: number;
 }
 
-export interface Taken<Line> {
+export interface TakeResult<Line> {
   readonly lines: readonly Line[];
   /** When to call `take` again if nothing happens before; undefined: only after something happens. */
   readonly waitMs: number | undefined;
 }
 
-export class TimeMerge<Line extends Stamped> {
+export class TimeMerge<Line extends Timestamped> {
   readonly #options: TimeMergeOptions<Line>;
   readonly #sources = new Map<string, Source<Line>>();
   /** Sources with waiting lines, as a heap sorted by the time of their next line. */
@@ -53,7 +53,7 @@ export class TimeMerge<Line extends Stamped> {
   }
 
   /** Whether no line waits, and none can come. */
-  get isOver(): boolean {
+  get isDone(): boolean {
     return this.#sources.size === 0 && this.#heap.length === 0;
   }
 
@@ -67,8 +67,8 @@ export class TimeMerge<Line extends Stamped> {
   /** A source that is being read. An expected one counts as such until its first line. */
   open(name: string, nowMs: number): void {
     if (this.#sources.has(name)) return;
-    const silent = { batches: [], next: 0, heldBytes: 0, silentSinceMs: nowMs };
-    this.#sources.set(name, { expectedUntilMs: undefined, ...silent });
+    const idle = { batches: [], next: 0, bufferedBytes: 0, idleSinceMs: nowMs };
+    this.#sources.set(name, { expectedUntilMs: undefined, ...idle });
   }
 
   push(name: string, lines: readonly Line[], nowMs: number): void {
@@ -76,7 +76,7 @@ export class TimeMerge<Line extends Stamped> {
     if (!source || lines.length === 0) return;
     source.expectedUntilMs = undefined;
     source.batches.push({ lines, arrivedMs: nowMs });
-    for (const line of lines) source.heldBytes += this.#options.bytesOf(line);
+    for (const line of lines) source.bufferedBytes += this.#options.bytesOf(line);
     if (source.batches.length === 1) this.#heap.push(source);
   }
 
@@ -86,12 +86,12 @@ export class TimeMerge<Line extends Stamped> {
   }
 
   /** Bytes of the lines of an open source that came and have not gone out. */
-  heldOf(name: string): number {
-    return this.#sources.get(name)?.heldBytes ?? 0;
+  bufferedBytesFor(name: string): number {
+    return this.#sources.get(name)?.bufferedBytes ?? 0;
   }
 
   /** The lines that may go out now, in order; at most `max`. */
-  take(nowMs: number, max: number): Taken<Line> {
+  take(nowMs: number, max: number): TakeResult<Line> {
     const lines: Line[] = [];
     let dueMs = this.#dueMs(nowMs);
     while (lines.length < max && dueMs !== undefined && dueMs <= nowMs) {
@@ -101,16 +101,16 @@ export class TimeMerge<Line extends Stamped> {
       if (!source || !batch || !line) break;
       lines.push(line);
       source.next += 1;
-      source.heldBytes -= this.#options.bytesOf(line);
-      const isBatchOver = source.next === batch.lines.length;
-      if (isBatchOver) {
+      source.bufferedBytes -= this.#options.bytesOf(line);
+      const isBatchDone = source.next === batch.lines.length;
+      if (isBatchDone) {
         source.batches.shift();
         source.next = 0;
-        source.silentSinceMs = nowMs;
+        source.idleSinceMs = nowMs;
       }
       if (source.batches.length > 0) this.#heap.push(source);
       // The next batch has another age, and one more source may be silent. So the due time is computed again.
-      if (isBatchOver) dueMs = this.#dueMs(nowMs);
+      if (isBatchDone) dueMs = this.#dueMs(nowMs);
     }
     return { lines, waitMs: dueMs === undefined ? undefined : Math.max(0, dueMs - nowMs) };
   }
@@ -122,7 +122,7 @@ export class TimeMerge<Line extends Stamped> {
     let dueMs = nowMs;
     for (const source of this.#sources.values()) {
       if (source.batches.length > 0) continue;
-      dueMs = Math.max(dueMs, this.#oldestMs + windowMs, source.silentSinceMs + windowMs, source.expectedUntilMs ?? 0);
+      dueMs = Math.max(dueMs, this.#oldestMs + windowMs, source.idleSinceMs + windowMs, source.expectedUntilMs ?? 0);
     }
     return dueMs;
   }
@@ -135,7 +135,7 @@ export class TimeMerge<Line extends Stamped> {
   }
 }
 
-function nextTimestamp({ batches, next }: Source<Stamped>): string {
+function nextTimestamp({ batches, next }: Source<Timestamped>): string {
   return batches[0]?.lines[next]?.timestamp ?? "";
 }
 

@@ -3,11 +3,11 @@ import type { Clock } from "./clock.js";
 /** A notification for one listener. If `notify` is called while the listener is busy, the next wait ends at once. */
 export class Wake {
   #isNotified = false;
-  #listen: (() => void) | undefined;
+  #resolveWait: (() => void) | undefined;
 
   notify(): void {
     this.#isNotified = true;
-    this.#listen?.();
+    this.#resolveWait?.();
   }
 
   /**
@@ -32,7 +32,7 @@ export class Wake {
     return new Promise((resolve, reject) => {
       const done = (): void => {
         this.#isNotified = false;
-        this.#listen = undefined;
+        this.#resolveWait = undefined;
         timer?.cancel();
         signal?.removeEventListener("abort", done);
         if (signal?.aborted) reject(signal.reason as Error);
@@ -41,7 +41,7 @@ export class Wake {
       const isDue = signal?.aborted || this.#isNotified;
       const timer = isDue ? undefined : clock?.after(delayMs, done);
       if (isDue) return done();
-      this.#listen = done;
+      this.#resolveWait = done;
       signal?.addEventListener("abort", done, { once: true });
     });
   }

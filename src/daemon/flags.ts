@@ -83,9 +83,9 @@ interface RawFlags {
 export function parseDaemonFlags(argv: readonly string[], inherited: readonly number[] = []): DaemonOptions {
   const raw = parseRaw(argv);
   const tls = tlsFiles(raw);
-  const asked = raw.host ?? [inherited.length > 0 ? handedOver : defaults.host];
-  const hosts = asked.flatMap((each) =>
-    each === handedOver ? inheritedHosts(inherited, tls) : [parseHost(each, tls)],
+  const requested = raw.host ?? [inherited.length > 0 ? inheritedSocketHost : defaults.host];
+  const hosts = requested.flatMap((each) =>
+    each === inheritedSocketHost ? inheritedHosts(inherited, tls) : [parseHost(each, tls)],
   );
   if (raw.name.trim() === "" || raw.name.length > 253) {
     throw new SwarmError("InvalidArgument", `--name "${raw.name}": must be 1 to 253 characters`);
@@ -103,7 +103,9 @@ export function parseDaemonFlags(argv: readonly string[], inherited: readonly nu
     pidfile: raw.pidfile,
     advertiseAddr: raw.advertiseAddr === undefined ? undefined : parseAdvertised(raw.advertiseAddr),
     defaultAdvertiseAddr:
-      raw.swarmDefaultAdvertiseAddr === undefined ? undefined : checkedDefault(raw.swarmDefaultAdvertiseAddr),
+      raw.swarmDefaultAdvertiseAddr === undefined
+        ? undefined
+        : parseDefaultAdvertiseAddr(raw.swarmDefaultAdvertiseAddr),
   };
 }
 
@@ -193,13 +195,13 @@ function tlsFiles(raw: RawFlags): TlsFiles | undefined {
 }
 
 /** dockerd's name for such sockets. */
-const handedOver = "fd://";
+const inheritedSocketHost = "fd://";
 
 function inheritedHosts(inherited: readonly number[], tls: TlsFiles | undefined): readonly ListenAddress[] {
   if (inherited.length > 0) return inherited.map((fd) => ({ kind: "fd", fd, tls }));
   throw new SwarmError(
     "InvalidArgument",
-    `--host "${handedOver}": no socket was handed to this process; use a systemd socket unit such as packaging/skep.socket`,
+    `--host "${inheritedSocketHost}": no socket was handed to this process; use a systemd socket unit such as packaging/skep.socket`,
   );
 }
 
@@ -246,7 +248,7 @@ function parseAdvertised(text: string): { readonly host: string; readonly port: 
 }
 
 /** Checks only the form, because the interface may come up later. */
-function checkedDefault(text: string): string {
+function parseDefaultAdvertiseAddr(text: string): string {
   if (/^[\w.:%@-]{1,253}$/.test(text) && !isUnspecified(text)) return text;
   throw new SwarmError(
     "InvalidArgument",

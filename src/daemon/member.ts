@@ -35,19 +35,19 @@ import {
 import { hostOf } from "./connection/address.js";
 import type { Connector } from "./connection/connector.js";
 import { type Issuers, type NodeIdentity, RootFollower } from "./identity/index.js";
-import { RoleWish } from "./identity/role-renewal.js";
-import type { ManagerPart } from "./managing/index.js";
+import { RoleRenewal } from "./identity/role-renewal.js";
+import type { ManagerSupervisor } from "./managing/index.js";
 import type { MembershipRecord } from "./storage/membership-record.js";
 import type { SwarmMembership } from "./storage/state.js";
 
 /** How long a goodbye waits for the leader. */
-const goodbyeMs = 2_000;
+const shutdownNoticeTimeoutMs = 2_000;
 /** How long a manager waits for another one to take over. */
 const handOverMs = 1_000;
 /** How long the containers of a node that leaves may take to stop. */
-const removeMs = 60_000;
+const removeTimeoutMs = 60_000;
 /** How long a manager that leaves asks the others to remove it. */
-const leaveMs = 5_000;
+const leaveTimeoutMs = 5_000;
 
 export interface MemberOptions {
   readonly bootId: string;
@@ -60,7 +60,7 @@ export interface MemberModules {
   readonly identity: NodeIdentity;
   readonly connector: Connector;
   /** Already started if the node is a manager. */
-  readonly part: ManagerPart;
+  readonly supervisor: ManagerSupervisor;
   readonly engine: Engine;
   readonly network?: HostNetwork;
   readonly payloadFolder?: PayloadFolder | undefined;
@@ -77,7 +77,7 @@ export interface MemberModules {
 export class Member {
   readonly #modules: MemberModules;
   readonly #worker: Worker;
-  readonly #roleWish: RoleWish;
+  readonly #roleRenewal: RoleRenewal;
   readonly #roots: RootFollower;
   readonly #scope: Scope;
   readonly #endListeners: ((error: Error) => void)[] = [];
@@ -88,38 +88,40 @@ export class Member {
 
   constructor(options: MemberOptions, modules: MemberModules) {
     this.#modules = modules;
-    const { log, identity, part } = modules;
-    this.#scope = new Scope(log, (component, error) => this.#ended(new Error(`${component}: ${messageOf(error)}`)));
+    const { log, identity, supervisor } = modules;
+    this.#scope = new Scope(log, (component, error) =>
+      this.#notifyEnded(new Error(`${component}: ${messageOf(error)}`)),
+    );
     this.#worker = this.#newWorker(options);
-    this.#roleWish = this.#newRoleWish();
+    this.#roleRenewal = this.#newRoleRenewal();
     this.#roots = new RootFollower(modules);
-    part.onFailure(() => this.#worker.factsChanged());
+    supervisor.onFailure(() => this.#worker.factsChanged());
     identity.onChange(() => {
       this.#worker.factsChanged();
-      this.#roleWish.look();
-      if (!this.#isLeaving) part.become(isManager(identity.role));
+      this.#roleRenewal.reconcile();
+      if (!this.#isLeaving) supervisor.setRole(isManager(identity.role));
     });
   }
 
   /** Lets the worker look for the leader. */
   start(): void {
-    const { identity, part } = this.#modules;
+    const { identity, supervisor } = this.#modules;
     this.#scope.start("worker", (signal) => this.#worker.run(signal));
     this.#scope.start("certificate renewal", (signal) => identity.run(this.#issuers, signal));
     this.#scope.start("root certificates", (signal) => this.#roots.run(signal));
-    this.#scope.start("manager part", (signal) => part.run(signal));
+    this.#scope.start("manager part", (signal) => supervisor.run(signal));
   }
 
   get membership(): SwarmMembership {
     return this.#modules.record.current;
   }
 
-  get part(): ManagerPart {
-    return this.#modules.part;
+  get supervisor(): ManagerSupervisor {
+    return this.#modules.supervisor;
   }
 
   get manager(): Manager | undefined {
-    return this.#modules.part.managing?.manager;
+    return this.#modules.supervisor.runtime?.manager;
   }
 
   /** Whether this node has a session that a leader accepted. */
@@ -141,7 +143,7 @@ export class Member {
   }
 
   /** The managers, and the one with which this node has a session, as far as a worker knows. */
-  get place(): { readonly managers: readonly string[]; readonly leader: string | undefined } {
+  get knownManagers(): { readonly managers: readonly string[]; readonly leader: string | undefined } {
     const { managers, last } = this.#modules.connector;
     return { managers, leader: this.isConnected ? last : undefined };
   }
@@ -176,7 +178,7 @@ export class Member {
     const nodeAddr = hostOf(advertiseAddr) || (this.#state?.node?.status?.addr ?? "");
     const addrs = this.#modules.connector.managers;
     const managers = known.length > 0 ? known : addrs.map((addr) => ({ nodeId: "", addr }));
-    const { state: manager, failure } = this.part;
+    const { state: manager, failure } = this.supervisor;
     const error = failure === undefined ? {} : { error: `the manager on this node is broken: ${failure}` };
     return { local: "active", nodeId, nodeAddr, manager, managers, ...error };
   }
@@ -186,7 +188,7 @@ export class Member {
    * `stop`.
    */
   async retire(how: "restarting" | "leaving"): Promise<void> {
-    await this.#goodbye(how);
+    await this.#sendShutdownNotice(how);
     const { manager } = this;
     if (manager) await settledWithin(this.#modules.clock, handOverMs, manager.handOver());
   }
@@ -201,10 +203,10 @@ export class Member {
   }
 
   async #stop(): Promise<void> {
-    this.#roleWish.end();
+    this.#roleRenewal.end();
     await this.#scope.stop("the daemon is stopping");
     await this.#worker.flushed();
-    await this.part.stop();
+    await this.supervisor.stop();
     await this.#modules.identity.written();
     await this.#modules.record.close();
     await this.#modules.workerState.close();
@@ -223,22 +225,22 @@ export class Member {
       if (!force) throw error;
       this.#modules.log.warn("could not notify the managers that this manager is leaving", { error: messageOf(error) });
     }
-    await this.#goodbye("leaving");
-    await this.#worker.removeAll(AbortSignal.timeout(removeMs)).catch((error: unknown) => {
+    await this.#sendShutdownNotice("leaving");
+    await this.#worker.removeAll(AbortSignal.timeout(removeTimeoutMs)).catch((error: unknown) => {
       this.#modules.log.warn("some containers could not be removed", { error: messageOf(error) });
     });
     await this.stop();
   }
 
   async #leaveConsensus(): Promise<void> {
-    const { managing } = this.part;
-    if (managing === undefined || managing.isAlone) return;
-    await managing.leave(AbortSignal.timeout(leaveMs));
+    const { runtime } = this.supervisor;
+    if (runtime === undefined || runtime.isAlone) return;
+    await runtime.leave(AbortSignal.timeout(leaveTimeoutMs));
   }
 
-  async #goodbye(how: "restarting" | "leaving"): Promise<void> {
-    const said = how === "restarting" ? this.#worker.restarting() : this.#worker.leaving();
-    await settledWithin(this.#modules.clock, goodbyeMs, said);
+  async #sendShutdownNotice(how: "restarting" | "leaving"): Promise<void> {
+    const sent = how === "restarting" ? this.#worker.restarting() : this.#worker.leaving();
+    await settledWithin(this.#modules.clock, shutdownNoticeTimeoutMs, sent);
   }
 
   #newWorker({ bootId, name, version }: MemberOptions): Worker {
@@ -265,23 +267,23 @@ export class Member {
           skepVersion: version,
           level: newestLevel,
           tlsInfo: identity.tlsInfo,
-          managerError: this.part.failure,
+          managerError: this.supervisor.failure,
         }),
         stateChanged: (next) => this.#stateChanged(next),
         leaderIs: (addr) => connector.leaderIs(addr),
-        removed: (message) => this.#ended(new SwarmError("PermissionDenied", message)),
+        removed: (message) => this.#notifyEnded(new SwarmError("PermissionDenied", message)),
       },
     );
   }
 
   /** Handles a new role: gets a certificate for it, and then starts or ends the manager part. */
-  #newRoleWish(): RoleWish {
+  #newRoleRenewal(): RoleRenewal {
     const { identity, clock, log } = this.#modules;
-    return new RoleWish({
+    return new RoleRenewal({
       clock,
-      held: () => identity.role,
-      wanted: () => (this.#isLeaving ? undefined : this.#state?.node?.role),
-      ask: (role) => {
+      currentRole: () => identity.role,
+      desiredRole: () => (this.#isLeaving ? undefined : this.#state?.node?.role),
+      requestRenewal: (role) => {
         log.info("node role changed", { role: isManager(role) ? "manager" : "worker" });
         identity.renewSoon();
       },
@@ -290,10 +292,10 @@ export class Member {
 
   #stateChanged(state: SessionState): void {
     this.#state = state;
-    this.#modules.connector.managersAre(state.managers);
+    this.#modules.connector.setManagers(state.managers);
     this.#roots.follow(state);
     this.#connected.resolve();
-    this.#roleWish.look();
+    this.#roleRenewal.reconcile();
   }
 
   /**
@@ -315,7 +317,7 @@ export class Member {
     };
   }
 
-  #ended(error: Error): void {
+  #notifyEnded(error: Error): void {
     for (const listener of this.#endListeners) listener(error);
   }
 }

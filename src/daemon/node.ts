@@ -17,7 +17,7 @@ import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { Execs, NetworkAttacher, NodeVolumes, Quorum, VolumeArchives, VolumeMoves } from "../model/index.js";
 import { hostOf } from "./connection/address.js";
-import { LeaderPath } from "./connection/leader-path.js";
+import { LeaderRoute } from "./connection/leader-route.js";
 import { NodeLockedError } from "./keys/index.js";
 import type { Member } from "./member.js";
 import type { MemberStarter } from "./start.js";
@@ -62,12 +62,12 @@ export interface LocalNodeModules {
 
 export class LocalNode implements SwarmNode {
   readonly #modules: LocalNodeModules;
-  readonly #leaderPath = new LeaderPath();
+  readonly #leaderRoute = new LeaderRoute();
   #phase: Phase = { kind: "inactive" };
   /** Ends the current attempt to start, if the node leaves meanwhile. */
   #attempt = new AbortController();
   /** Settles once no attempt to start writes to the data folder. */
-  #coming: Promise<unknown> = Promise.resolve();
+  #startSettled: Promise<unknown> = Promise.resolve();
 
   constructor(modules: LocalNodeModules) {
     this.#modules = modules;
@@ -97,7 +97,7 @@ export class LocalNode implements SwarmNode {
   }
 
   onLeaderChange(fn: () => void): () => void {
-    return this.#modules.starter.leaderNews.listen(fn);
+    return this.#modules.starter.leaderChanges.listen(fn);
   }
 
   control(): Control | undefined {
@@ -133,7 +133,7 @@ export class LocalNode implements SwarmNode {
   }
 
   leader(): LeaderProxy | undefined {
-    return this.#leaderPath.to(this.member?.part.managing);
+    return this.#leaderRoute.to(this.member?.supervisor.runtime);
   }
 
   quorum(): Quorum | undefined {
@@ -156,21 +156,27 @@ export class LocalNode implements SwarmNode {
     const { state, starter } = this.#modules;
     const known = options.forceNewCluster ? await state.membership() : undefined;
     if (known) return this.#forceNewCluster(known, options);
-    return this.#found(options.advertiseAddr, "swarm created", (signal) => starter.init(options, signal));
+    return this.#createSwarm(options.advertiseAddr, "swarm created", (signal) => starter.init(options, signal));
   }
 
   /** inactive → active, as the only manager of the swarm in a backup. After a failure nothing is left behind. */
   async restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<string> {
     const { starter } = this.#modules;
-    return this.#found(options.advertiseAddr, "swarm restored", (signal) => starter.restore(options, backup, signal));
+    return this.#createSwarm(options.advertiseAddr, "swarm restored", (signal) =>
+      starter.restore(options, backup, signal),
+    );
   }
 
-  async #found(nodeAddr: string, done: string, start: (signal: AbortSignal) => Promise<Member>): Promise<string> {
+  async #createSwarm(
+    nodeAddr: string,
+    successMessage: string,
+    start: (signal: AbortSignal) => Promise<Member>,
+  ): Promise<string> {
     const { state, log } = this.#modules;
     this.#becomePending(nodeAddr);
     const { signal } = this.#attempt;
     try {
-      const member = await this.#comeUp(async (signal) => {
+      const member = await this.#runStartAttempt(async (signal) => {
         const started = await start(signal);
         try {
           await state.setMembership(started.membership);
@@ -182,7 +188,7 @@ export class LocalNode implements SwarmNode {
       });
       this.#becomeActive(member);
       const { nodeId, clusterId } = member.membership;
-      log.info(done, { nodeId, clusterId });
+      log.info(successMessage, { nodeId, clusterId });
       return nodeId;
     } catch (error) {
       // If another caller ended the attempt, that caller cleans up.
@@ -197,8 +203,8 @@ export class LocalNode implements SwarmNode {
     const manager = member?.manager;
     if (member === undefined || manager === undefined) throw new SwarmError("Unavailable", managerStarting);
     const { clock, log, version } = this.#modules;
-    const { backupOf } = await import("./on-demand/manager.js");
-    return backupOf({ nodeId: member.membership.nodeId, skepVersion: version, key }, { manager, clock, log });
+    const { createBackup } = await import("./on-demand/manager.js");
+    return createBackup({ nodeId: member.membership.nodeId, skepVersion: version, key }, { manager, clock, log });
   }
 
   /**
@@ -209,10 +215,10 @@ export class LocalNode implements SwarmNode {
     if (known.raftId === undefined) throw new SwarmError("FailedPrecondition", texts.notManager);
     const before = this.member;
     this.#restartAttempt("a new cluster is forced");
-    this.#become({ kind: "pending", nodeAddr: options.advertiseAddr });
+    this.#setPhase({ kind: "pending", nodeAddr: options.advertiseAddr });
     await before?.stop();
     try {
-      const member = await this.#comeUp((signal) => starter.forceNewCluster(known, options, signal));
+      const member = await this.#runStartAttempt((signal) => starter.forceNewCluster(known, options, signal));
       this.#becomeActive(member);
       log.info("new cluster forced with this manager as its only member", {
         nodeId: known.nodeId,
@@ -234,16 +240,16 @@ export class LocalNode implements SwarmNode {
     this.#becomePending(options.advertiseAddr);
     const { clock, log } = this.#modules;
     const { signal } = this.#attempt;
-    let isLate = false;
-    const joined = this.#join(options, () => isLate);
-    const late = sleep(clock, joinWaitMs, signal).then(() => {
-      isLate = true;
+    let hasTimedOut = false;
+    const joined = this.#join(options, () => hasTimedOut);
+    const timeout = sleep(clock, joinWaitMs, signal).then(() => {
+      hasTimedOut = true;
       throw new SwarmError("Unavailable", joinTimeout);
     });
     joined.catch((error: unknown) => {
-      if (isLate && !signal.aborted) log.error("joining the swarm failed", { error: messageOf(error) });
+      if (hasTimedOut && !signal.aborted) log.error("joining the swarm failed", { error: messageOf(error) });
     });
-    await Promise.race([joined, late]);
+    await Promise.race([joined, timeout]);
   }
 
   async #join(options: JoinOptions, isInBackground: () => boolean): Promise<void> {
@@ -251,14 +257,14 @@ export class LocalNode implements SwarmNode {
     const { signal } = this.#attempt;
     let member: Member;
     try {
-      member = await this.#comeUp((signal) => starter.join(options, signal, isInBackground));
+      member = await this.#runStartAttempt((signal) => starter.join(options, signal, isInBackground));
     } catch (error) {
       if (!signal.aborted) await this.#becomeInactive();
       throw error;
     }
     this.#becomeActive(member);
     log.info("swarm joined", { nodeId: member.membership.nodeId, clusterId: member.membership.clusterId });
-    await Promise.all([member.untilConnected(), member.part.untilReady(signal)]);
+    await Promise.all([member.untilConnected(), member.supervisor.untilReady(signal)]);
   }
 
   /**
@@ -272,7 +278,7 @@ export class LocalNode implements SwarmNode {
     if (phase.kind === "active") await phase.member.leave(force);
     // The parts of the broken membership may still be ending.
     if (phase.kind === "error") await phase.stopped;
-    await this.#coming;
+    await this.#startSettled;
     await this.#becomeInactive();
     this.#modules.log.info("swarm left");
   }
@@ -294,32 +300,32 @@ export class LocalNode implements SwarmNode {
 
   /**
    * Starts the node as the member that it was when it stopped. Tries again in the background for as long as needed.
-   * `tried` is called after the first failure.
+   * `onFirstFailure` is called after the first failure.
    */
-  async resume(tried: () => void = () => {}): Promise<void> {
+  async resume(onFirstFailure: () => void = () => {}): Promise<void> {
     const { state, starter, clock, log } = this.#modules;
     const membership = await state.membership();
     if (membership === undefined) return;
     const { signal } = this.#attempt;
     const { nodeId, advertiseAddr: nodeAddr } = membership;
-    this.#become({ kind: "pending", nodeAddr });
+    this.#setPhase({ kind: "pending", nodeAddr });
     const texts = {
       level: "error",
       failureMessage: "starting as a swarm member failed",
       recoveryMessage: "swarm member started",
     } as const;
-    const trouble = new ProblemLog(texts, log);
+    const problemLog = new ProblemLog(texts, log);
     for (let failures = 1; !signal.aborted; failures++) {
       const waitMs = exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failures);
       try {
-        this.#becomeActive(await this.#comeUp(() => starter.resume(membership, signal)));
-        return trouble.recovered();
+        this.#becomeActive(await this.#runStartAttempt(() => starter.resume(membership, signal)));
+        return problemLog.recovered();
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof NodeLockedError) return this.#becomeLocked(nodeAddr);
-        trouble.failed({ error: messageOf(error), retryMs: waitMs });
-        this.#become({ kind: "error", nodeId, nodeAddr, error: messageOf(error) });
-        tried();
+        problemLog.failed({ error: messageOf(error), retryMs: waitMs });
+        this.#setPhase({ kind: "error", nodeId, nodeAddr, error: messageOf(error) });
+        onFirstFailure();
         await sleep(clock, waitMs, signal).catch(() => undefined);
       }
     }
@@ -337,15 +343,15 @@ export class LocalNode implements SwarmNode {
   }
 
   /** If the attempt is ended meanwhile, nothing of it keeps running. */
-  async #comeUp(start: (signal: AbortSignal) => Promise<Member>): Promise<Member> {
+  async #runStartAttempt(start: (signal: AbortSignal) => Promise<Member>): Promise<Member> {
     const { signal } = this.#attempt;
-    const coming = start(signal).then(async (member) => {
+    const starting = start(signal).then(async (member) => {
       if (signal.aborted) await member.stop();
       signal.throwIfAborted();
       return member;
     });
-    this.#coming = coming.catch(() => undefined);
-    return coming;
+    this.#startSettled = starting.catch(() => undefined);
+    return starting;
   }
 
   /** Ends the current attempt to start, and begins a new one. */
@@ -354,18 +360,18 @@ export class LocalNode implements SwarmNode {
     this.#attempt = new AbortController();
   }
 
-  #become(phase: Phase): void {
+  #setPhase(phase: Phase): void {
     this.#phase = phase;
-    this.#modules.starter.leaderNews.tell();
+    this.#modules.starter.leaderChanges.notify();
   }
 
   #becomePending(nodeAddr: string): void {
     if (this.#phase.kind !== "inactive") throw new SwarmError("Unavailable", texts.alreadyMember);
-    this.#become({ kind: "pending", nodeAddr });
+    this.#setPhase({ kind: "pending", nodeAddr });
   }
 
   #becomeActive(member: Member): void {
-    this.#become({ kind: "active", member });
+    this.#setPhase({ kind: "active", member });
     member.onEnd((error) => this.#becomeError(member, error));
   }
 
@@ -376,12 +382,12 @@ export class LocalNode implements SwarmNode {
     const stopped = member.stop().catch((failure: unknown) => {
       this.#modules.log.error("graceful shutdown failed", { error: messageOf(failure) });
     });
-    this.#become({ kind: "error", nodeId, nodeAddr: advertiseAddr, error: error.message, stopped });
+    this.#setPhase({ kind: "error", nodeId, nodeAddr: advertiseAddr, error: error.message, stopped });
   }
 
   /** pending → locked: the node waits for its key. Its containers keep running. */
   #becomeLocked(nodeAddr: string): void {
-    this.#become({ kind: "locked", nodeAddr });
+    this.#setPhase({ kind: "locked", nodeAddr });
     this.#modules.log.warn("swarm is locked: waiting for 'docker swarm unlock'");
   }
 
@@ -394,10 +400,10 @@ export class LocalNode implements SwarmNode {
       await this.#modules.state.clear();
     } catch (error) {
       const text = `the swarm's data on this node cannot be removed: ${messageOf(error)}; try 'swarm leave --force' again`;
-      this.#become({ kind: "error", nodeId: "", nodeAddr: "", error: text });
+      this.#setPhase({ kind: "error", nodeId: "", nodeAddr: "", error: text });
       throw new SwarmError("Unknown", text, { cause: error });
     }
     this.#modules.starter.forget();
-    this.#become({ kind: "inactive" });
+    this.#setPhase({ kind: "inactive" });
   }
 }

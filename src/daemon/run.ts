@@ -12,7 +12,7 @@ import { HostVolumeFiles, openHostNetwork, RealFiles, remoteFiles } from "../wor
 import { memoryVolumeFiles } from "../worker/index.js";
 import { type Api, serveApi } from "./api/serve.js";
 import { findApiSocket } from "./api/socket-path.js";
-import { untilPlaced } from "./api/startup-wait.js";
+import { waitForSwarmState } from "./api/startup-wait.js";
 import { type DaemonOptions, parseDaemonFlags, UsageExit } from "./flags.js";
 import { LocalNode } from "./node.js";
 import { type HealthResult, serveHealth } from "./process/health.js";
@@ -21,7 +21,7 @@ import { writePidfile } from "./process/pidfile.js";
 import { inheritedSockets } from "./process/socket-activation.js";
 import { machineIsStopping, notifySystemd } from "./process/systemd.js";
 import { MemberStarter } from "./start.js";
-import { onceThereIsRoom } from "./storage/free-space.js";
+import { retryWhileDiskFull } from "./storage/free-space.js";
 import { openPayloadFolder } from "./storage/payload-folder.js";
 import { makePrivate } from "./storage/permissions.js";
 import { openState, type State } from "./storage/state.js";
@@ -29,16 +29,16 @@ import { openState, type State } from "./storage/state.js";
 declare const SKEP_VERSION: string;
 
 /** While the disk is full, systemd is told after each check to wait this much longer for the start. */
-const roomMs = 30_000;
+const diskFullExtensionMs = 30_000;
 
 /** If the daemon has not stopped after this time, its process is ended. */
-const stopMs = 15_000;
+const stopTimeoutMs = 15_000;
 
 /**
  * "Power failure": the whole host shuts down, so this node's tasks should be replaced at once. For hosts without
  * systemd.
  */
-const hostGoesDown = "SIGPWR";
+const hostShutdownSignal = "SIGPWR";
 
 const exitCodes = { stopped: 0, refused: 1, fatal: 70 } as const;
 
@@ -50,12 +50,12 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
   try {
     options = parseDaemonFlags(argv, inheritedSockets(process.env, process.pid));
   } catch (error) {
-    return refuse(error);
+    return printUsageError(error);
   }
   const log = openLog({ level: options.logLevel, format: options.logFormat });
   // Every session and stream listens to the signal that ends the daemon.
   setMaxListeners(0);
-  process.on("uncaughtException", (error) => endWithBug(log, error));
+  process.on("uncaughtException", (error) => exitOnBug(log, error));
   // Listens from the beginning, so that a signal during the start is not lost. It then ends the start properly.
   const signalled = untilSignal();
   const stopping = new AbortController();
@@ -83,13 +83,13 @@ async function engineAt(address: EngineAddress): Promise<DockerEngine | Embedded
  * A bug ends the process, with one line in the log that says where it is. Then the supervisor starts the daemon again;
  * containers keep running.
  */
-function endWithBug(log: Log, error: Error): never {
+function exitOnBug(log: Log, error: Error): never {
   const at = error.stack?.split("\n")[1]?.trim() ?? "";
   log.error("internal error, daemon exiting", { error: error.message, at });
   process.exit(exitCodes.fatal);
 }
 
-function refuse(error: unknown): number {
+function printUsageError(error: unknown): number {
   if (error instanceof UsageExit) {
     (error.exitCode === 0 ? process.stdout : process.stderr).write(`${error.message}\n`);
     return error.exitCode;
@@ -127,8 +127,12 @@ class Daemon {
     const metrics = openMetrics();
     const fatal = newFatal();
     const address = parseEngineAddress(options.engine);
-    const world = { clock, log, waits: () => void notifySystemd(`EXTEND_TIMEOUT_USEC=${roomMs * 1_000}`) };
-    const state = await onceThereIsRoom(() => openState(options.dataDir, process.pid), world, stopping);
+    const waitModules = {
+      clock,
+      log,
+      onWait: () => void notifySystemd(`EXTEND_TIMEOUT_USEC=${diskFullExtensionMs * 1_000}`),
+    };
+    const state = await retryWhileDiskFull(() => openState(options.dataDir, process.pid), waitModules, stopping);
     /**
      * Everything that is open, the last first. If the start fails, all of it is closed, so that the process can end.
      */
@@ -170,15 +174,15 @@ class Daemon {
       );
       const node = new LocalNode({ state, starter, version, clock, log });
       let open = (): void => {};
-      const placed = new Promise<void>((resolve) => {
+      const ready = new Promise<void>((resolve) => {
         open = resolve;
       });
-      const api: Api = await serveApi(options, { address, engine, node, version, clock, log, metrics, placed });
+      const api: Api = await serveApi(options, { address, engine, node, version, clock, log, metrics, ready });
       opened.unshift(() => api.close());
       // Only the metrics address shows the lag, and measuring it wakes the process.
       const lag = options.metricsAddr && watchLoopLag(clock, metrics);
       opened.unshift(() => lag?.stop());
-      const health = lag && (await serveHealth(options.metricsAddr, { metrics, ...checks(node, lag, fatal) }));
+      const health = lag && (await serveHealth(options.metricsAddr, { metrics, ...healthChecks(node, lag, fatal) }));
       if (health) opened.unshift(() => void health.close());
       const removePidfile =
         options.pidfile === undefined ? undefined : await writePidfile(options.pidfile, process.pid);
@@ -200,13 +204,13 @@ class Daemon {
     await ready;
     if (ended instanceof Error) this.#log.error("fatal error, daemon exiting", { error: ended.message });
     else this.#log.info("daemon stopping", { signal: ended });
-    const late = setTimeout(() => {
-      this.#log.error("daemon shutdown timed out", { boundMs: stopMs });
+    const stopTimer = setTimeout(() => {
+      this.#log.error("daemon shutdown timed out", { boundMs: stopTimeoutMs });
       process.exit(exitCodes.fatal);
-    }, stopMs);
-    await this.#end(ended === hostGoesDown || (await machineIsStopping()));
+    }, stopTimeoutMs);
+    await this.#shutDown(ended === hostShutdownSignal || (await machineIsStopping()));
     await resumed;
-    clearTimeout(late);
+    clearTimeout(stopTimer);
     this.#log.info("daemon stopped");
     return ended instanceof Error ? exitCodes.fatal : exitCodes.stopped;
   }
@@ -214,18 +218,18 @@ class Daemon {
   async #becomeReady(signal: AbortSignal): Promise<void> {
     const { node, state, open } = this.#parts;
     const isMember = (await state.membership()) !== undefined;
-    const world = {
+    const waitModules = {
       clock: systemClock,
       state: () => node.state(),
       isConnected: () => node.member?.isConnected === true,
     };
-    if (isMember) await untilPlaced(world, signal).catch(() => undefined);
+    if (isMember) await waitForSwarmState(waitModules, signal).catch(() => undefined);
     if (signal.aborted) return;
     open();
     await notifySystemd("READY=1");
   }
 
-  async #end(isMachineStopping: boolean): Promise<void> {
+  async #shutDown(isMachineStopping: boolean): Promise<void> {
     const { node, api, health, engine, state, lag, removePidfile } = this.#parts;
     await notifySystemd("STOPPING=1");
     await node.retire(isMachineStopping);
@@ -240,11 +244,11 @@ class Daemon {
   }
 }
 
-function checks(node: LocalNode, lag: LoopLag, fatal: { readonly error: Error | undefined }) {
+function healthChecks(node: LocalNode, lag: LoopLag, fatal: { readonly error: Error | undefined }) {
   return {
     healthy: (): HealthResult => {
       if (fatal.error) return { ok: false, reason: fatal.error.message };
-      const failure = node.member?.part.failure;
+      const failure = node.member?.supervisor.failure;
       if (failure !== undefined) return { ok: false, reason: `the manager is broken: ${failure}` };
       const lagMs = Math.round(lag.lastMs());
       return lagMs < lagMaxMs ? { ok: true } : { ok: false, reason: `the event loop is ${lagMs} ms late` };
@@ -252,10 +256,12 @@ function checks(node: LocalNode, lag: LoopLag, fatal: { readonly error: Error | 
     ready: (): HealthResult => {
       const member = node.member;
       if (member === undefined) return { ok: false, reason: `this node is ${node.state().local}` };
-      const { part } = member;
-      if (part.failure !== undefined) return { ok: false, reason: `the manager is broken: ${part.failure}` };
-      if (part.state === "starting") return { ok: false, reason: "the manager is not part of the consensus" };
-      if (part.managing?.hasLeader === false) return { ok: false, reason: "the manager has no leader: no quorum?" };
+      const { supervisor } = member;
+      if (supervisor.failure !== undefined)
+        return { ok: false, reason: `the manager is broken: ${supervisor.failure}` };
+      if (supervisor.state === "starting") return { ok: false, reason: "the manager is not part of the consensus" };
+      if (supervisor.runtime?.hasLeader === false)
+        return { ok: false, reason: "the manager has no leader: no quorum?" };
       return member.isConnected ? { ok: true } : { ok: false, reason: "the worker has no session with a manager" };
     },
   };
@@ -281,7 +287,7 @@ function newFatal() {
 function untilSignal(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     let isFirst = true;
-    for (const signal of ["SIGTERM", "SIGINT", hostGoesDown] as const) {
+    for (const signal of ["SIGTERM", "SIGINT", hostShutdownSignal] as const) {
       process.on(signal, () => {
         if (!isFirst) process.exit(exitCodes.fatal);
         isFirst = false;

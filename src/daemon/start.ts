@@ -10,17 +10,17 @@ import { LevelState } from "../worker/host/index.js";
 import type { ApiSocket, HostFiles, HostNetwork, PayloadFolder } from "../worker/index.js";
 import { hostOf } from "./connection/address.js";
 import { Connector } from "./connection/connector.js";
-import { LeaderNews } from "./connection/leader-news.js";
+import { LeaderChangeNotifier } from "./connection/leader-changes.js";
 import { adopt, type IdentityModules, joinSwarm, loadIdentity, type NodeIdentity } from "./identity/index.js";
 import { KeyRing, sealerFor } from "./keys/index.js";
-import { type Beginning, ManagerPart, newRaftId } from "./managing/index.js";
+import { type Bootstrap, ManagerSupervisor, newRaftId } from "./managing/index.js";
 import { isManager, Member } from "./member.js";
 import { sha256 } from "./storage/digest.js";
-import { MembershipRecord, moved } from "./storage/membership-record.js";
+import { MembershipRecord, withAdvertiseAddr } from "./storage/membership-record.js";
 import { folders, type State, type SwarmMembership } from "./storage/state.js";
 
 /** A new swarm must have a leader and a ready first node within this time. */
-const initMs = 20_000;
+const initTimeoutMs = 20_000;
 /** A silent engine delays the creation of a swarm by this time at most. */
 const initReadyMs = 5_000;
 
@@ -51,7 +51,7 @@ export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest">
 
 export class MemberStarter {
   /** Possible changes of the leader, from every member that this class starts. */
-  readonly leaderNews = new LeaderNews();
+  readonly leaderChanges = new LeaderChangeNotifier();
   readonly #options: MemberStarterOptions;
   readonly #modules: MemberStarterModules;
   /** Once opened, the keys stay open for the life of the daemon. */
@@ -81,7 +81,7 @@ export class MemberStarter {
     await keyRing.create(cluster.unlockKey);
     const identity = await adopt(cluster, { ...this.#modules, keyAtRest: keyRing });
     const { listenAddr, advertiseAddr, dataPathAddr } = options;
-    const record = this.#recordOf({
+    const record = this.#newRecord({
       format: 1,
       clusterId: cluster.clusterId,
       nodeId: cluster.nodeId,
@@ -91,7 +91,7 @@ export class MemberStarter {
       managers: [advertiseAddr],
     });
     const newSwarm = { ...options, cluster, hostname: this.#options.name };
-    return this.#lead({ record, identity, keyRing }, { kind: "new swarm", newSwarm }, signal);
+    return this.#startAsLeader({ record, identity, keyRing }, { kind: "new swarm", newSwarm }, signal);
   }
 
   /** Continues with a manager's state as the only manager. Resolves when it leads. */
@@ -102,11 +102,11 @@ export class MemberStarter {
     const dataPathAddr = options.dataPathAddr || membership.dataPathAddr;
     const addresses = { listenAddr, advertiseAddr, dataPathAddr };
     const others = { managers: [advertiseAddr], peers: [], isForcing: true };
-    const record = this.#recordOf({ ...membership, ...addresses, ...others });
-    const stored = await this.#stored();
+    const record = this.#newRecord({ ...membership, ...addresses, ...others });
+    const stored = await this.#loadStoredIdentity();
     // After a crash from here on, the next start continues this. Otherwise the other managers would be accepted again.
     await record.write();
-    return this.#lead({ record, ...stored }, undefined, signal);
+    return this.#startAsLeader({ record, ...stored }, undefined, signal);
   }
 
   /**
@@ -130,7 +130,7 @@ export class MemberStarter {
     const manager = { raftId, addr: advertiseAddr, certificate: cluster.nodeCertificate };
     const seed = { disk, log, sealer: keyRing.managerKeys.newSealer() };
     await seedMember({ id: raftId, folder: folders.raft }, seed, await restoredSnapshot(read, manager));
-    const record = this.#recordOf({
+    const record = this.#newRecord({
       format: 1,
       clusterId,
       nodeId,
@@ -140,16 +140,16 @@ export class MemberStarter {
       dataPathAddr,
       managers: [advertiseAddr],
     });
-    return this.#lead({ record, identity, keyRing }, undefined, signal);
+    return this.#startAsLeader({ record, identity, keyRing }, undefined, signal);
   }
 
   /** Gets a certificate with the token. Resolves when the node is a member, before its first session. */
   async join(options: JoinOptions, signal: AbortSignal, isInBackground: () => boolean): Promise<Member> {
     const { remoteAddrs, joinToken: token, availability, listenAddr, advertiseAddr, dataPathAddr } = options;
-    const asked = { remoteAddrs, token, availability, hostname: this.#options.name, signal, isInBackground };
+    const joinOptions = { remoteAddrs, token, availability, hostname: this.#options.name, signal, isInBackground };
     const keyRing = this.#newKeyRing();
-    const { identity, managerAddr } = await joinSwarm(asked, { ...this.#modules, keyAtRest: keyRing });
-    const record = this.#recordOf({
+    const { identity, managerAddr } = await joinSwarm(joinOptions, { ...this.#modules, keyAtRest: keyRing });
+    const record = this.#newRecord({
       format: 1,
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,
@@ -160,8 +160,8 @@ export class MemberStarter {
     });
     // From here on the node is a member, whatever happens: after a crash the next start continues.
     await record.write();
-    const parts = this.#partsOf({ record, identity, keyRing });
-    if (isManager(identity.role)) await parts.part.begin(undefined, signal);
+    const parts = this.#createParts({ record, identity, keyRing });
+    if (isManager(identity.role)) await parts.supervisor.begin(undefined, signal);
     return this.#startMember(parts);
   }
 
@@ -172,30 +172,30 @@ export class MemberStarter {
   async resume(membership: SwarmMembership, signal: AbortSignal): Promise<Member> {
     // Removes the remains of a manager after a crash: a worker has no keys that could be locked.
     if (membership.raftId === undefined) await this.#modules.state.removeManager();
-    const { identity, keyRing } = await this.#stored();
+    const { identity, keyRing } = await this.#loadStoredIdentity();
     signal.throwIfAborted();
-    const record = this.#recordOf(membership);
+    const record = this.#newRecord(membership);
     const { advertiseAddr } = this.#options;
-    if (advertiseAddr) await record.change((known) => moved(known, advertiseAddr));
-    const parts = this.#partsOf({ record, identity, keyRing });
-    const { part, connector } = parts;
+    if (advertiseAddr) await record.change((known) => withAdvertiseAddr(known, advertiseAddr));
+    const parts = this.#createParts({ record, identity, keyRing });
+    const { supervisor, connector } = parts;
     if (isManager(identity.role)) {
       try {
-        await part.begin(undefined, signal);
+        await supervisor.begin(undefined, signal);
       } catch (error) {
         const others = connector.managers.filter((addr) => addr !== record.current.advertiseAddr);
         if (signal.aborted || others.length === 0) throw error;
-        part.broke(error);
+        supervisor.reportFailure(error);
       }
     }
     return this.#startMember(parts);
   }
 
   /** For the first manager, or the only one. After a rejection nothing runs. */
-  async #lead(belongings: Belongings, beginning: Beginning, signal: AbortSignal): Promise<Member> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(initMs)]);
-    const parts = this.#partsOf(belongings);
-    const { manager } = await parts.part.begin(beginning, bounded);
+  async #startAsLeader(storedState: StoredMemberState, bootstrap: Bootstrap, signal: AbortSignal): Promise<Member> {
+    const bounded = AbortSignal.any([signal, AbortSignal.timeout(initTimeoutMs)]);
+    const parts = this.#createParts(storedState);
+    const { manager } = await parts.supervisor.begin(bootstrap, bounded);
     const member = await this.#startMember(parts);
     try {
       await manager.untilLeading(bounded);
@@ -221,7 +221,7 @@ export class MemberStarter {
   }
 
   /** Loads keys and identity from the data folder. Rejects with NodeLockedError when it needs an unlock key first. */
-  async #stored(): Promise<{ readonly keyRing: KeyRing; readonly identity: NodeIdentity }> {
+  async #loadStoredIdentity(): Promise<{ readonly keyRing: KeyRing; readonly identity: NodeIdentity }> {
     this.#keyRing ??= await KeyRing.open(undefined, this.#modules);
     const keyRing = this.#keyRing;
     const identity = await loadIdentity({ ...this.#modules, keyAtRest: keyRing });
@@ -234,14 +234,14 @@ export class MemberStarter {
     return this.#keyRing;
   }
 
-  #recordOf(membership: SwarmMembership): MembershipRecord {
+  #newRecord(membership: SwarmMembership): MembershipRecord {
     return new MembershipRecord(this.#modules.state, membership);
   }
 
   /** Makes the parts of a membership, and connects them with each other. */
-  #partsOf({ record, identity, keyRing }: Belongings): Parts {
+  #createParts({ record, identity, keyRing }: StoredMemberState): Parts {
     const { clock, random, log } = this.#modules;
-    const manager = () => part.managing?.manager;
+    const manager = () => supervisor.runtime?.manager;
     const connector = new Connector(record.current.managers, {
       clock,
       random,
@@ -253,7 +253,7 @@ export class MemberStarter {
         return { dispatcher, logs, execs, transfers, address: hostOf(record.current.advertiseAddr) };
       },
       own: () => ({
-        addr: part.state === "no" ? "" : record.current.advertiseAddr,
+        addr: supervisor.state === "no" ? "" : record.current.advertiseAddr,
         leaderAddr: manager()?.leaderAddr() ?? "",
       }),
       changed: (managers) => {
@@ -264,16 +264,16 @@ export class MemberStarter {
           });
       },
     });
-    const part: ManagerPart = new ManagerPart({
+    const supervisor: ManagerSupervisor = new ManagerSupervisor({
       ...this.#modules,
       record,
       identity,
       keyRing,
       onFatal: this.#options.onFatal,
-      leaderNews: this.leaderNews,
+      leaderChanges: this.leaderChanges,
       managers: () => connector.managers,
     });
-    return { record, identity, connector, part };
+    return { record, identity, connector, supervisor };
   }
 
   async #startMember(parts: Parts): Promise<Member> {
@@ -284,14 +284,14 @@ export class MemberStarter {
       member.start();
       return member;
     } catch (error) {
-      await parts.part.stop();
+      await parts.supervisor.stop();
       throw error;
     }
   }
 }
 
 /** The parts of a membership that are stored on disk. */
-interface Belongings {
+interface StoredMemberState {
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
   readonly keyRing: KeyRing;
@@ -301,5 +301,5 @@ interface Parts {
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
   readonly connector: Connector;
-  readonly part: ManagerPart;
+  readonly supervisor: ManagerSupervisor;
 }

@@ -23,7 +23,7 @@ export function parseEngineAddress(text: string): EngineAddress {
   if (text.startsWith("embedded:?")) {
     return { kind: "embedded", options: parseEmbeddedOptions(text.slice("embedded:?".length)) };
   }
-  throw bad(text, "want unix:///path, tcp://127.0.0.1:port or embedded:");
+  throw invalidAddressError(text, "want unix:///path, tcp://127.0.0.1:port or embedded:");
 }
 
 /** The address as a user wrote it, for messages. */
@@ -34,20 +34,22 @@ export function engineAddressText(address: SocketAddress): string {
 
 function unixAddress(text: string): EngineAddress {
   const path = text.slice("unix://".length);
-  if (!path.startsWith("/") || path.endsWith("/")) throw bad(text, "a unix socket needs an absolute path");
+  if (!path.startsWith("/") || path.endsWith("/"))
+    throw invalidAddressError(text, "a unix socket needs an absolute path");
   return { kind: "unix", path };
 }
 
 function tcpAddress(text: string): EngineAddress {
   const match = /^tcp:\/\/(\[[0-9a-fA-F:]+\]|[^:/?#[\]]+)(?::(\d{1,5}))?\/?$/.exec(text);
   const host = match?.[1];
-  if (host === undefined) throw bad(text, "want tcp://127.0.0.1:port");
+  if (host === undefined) throw invalidAddressError(text, "want tcp://127.0.0.1:port");
   const port = match?.[2] === undefined ? defaultPort : Number(match[2]);
-  if (port < 1 || port > 65535) throw bad(text, "the port is not between 1 and 65535");
-  if (!loopback.test(host)) throw bad(text, "TCP is allowed on loopback only; use the engine's unix socket");
+  if (port < 1 || port > 65535) throw invalidAddressError(text, "the port is not between 1 and 65535");
+  if (!loopback.test(host))
+    throw invalidAddressError(text, "TCP is allowed on loopback only; use the engine's unix socket");
   return { kind: "tcp", host: host.replace(/^\[|\]$/g, ""), port };
 }
 
-function bad(text: string, why: string): SwarmError {
+function invalidAddressError(text: string, why: string): SwarmError {
   return new SwarmError("InvalidArgument", `invalid engine address ${JSON.stringify(text)}: ${why}`);
 }

@@ -20,15 +20,15 @@
  *   Appends alone are sent before the leader's own sync, because the leader counts itself only after that.
  * - RC1 Two majorities in use at the same time share a member: see core/conf.ts.
  */
-export type { ConfRefusal } from "./core/conf.js";
+export type { ConfChangeRejection } from "./core/conf.js";
 export { LogLostError } from "./core/errors.js";
-export { graceTimeouts } from "./core/silence.js";
+export { graceTimeouts } from "./core/peer-activity.js";
 export type { ProbeOutcome, ProgressStatus } from "./core/types.js";
 export { LogDamagedError, NewerFormatError, WrongKeyError } from "./log/errors.js";
 export { RaftMember } from "./node.js";
-export type { RaftOptions, SnapshotWish } from "./options.js";
+export type { RaftOptions, SnapshotPolicy } from "./options.js";
 export type { RaftModules } from "./parts.js";
-export { openSealer, type Sealer } from "./sealer.js";
+export { noopSealer, type Sealer } from "./sealer.js";
 export { seedMember } from "./seed.js";
 export type { Transport } from "./transport.js";
 export {

@@ -10,9 +10,9 @@ import {
   type Membership,
   type SnapshotMeta,
 } from "../gen/skep/raft/v1/raft.js";
-import { nobody } from "./core/conf.js";
+import { emptyMembership } from "./core/conf.js";
 import type { CoreState } from "./core/types.js";
-import { forcedBatch } from "./forced.js";
+import { forcedBatch } from "./force-new-cluster.js";
 import { LogDamagedError } from "./log/errors.js";
 import type { LoadedLog, RaftLog } from "./log/log.js";
 import type { Snapshots } from "./snapshot/snapshots.js";
@@ -46,9 +46,11 @@ export async function load(options: LoadOptions, storage: Storage, stateMachine:
   const position = meta?.position ?? { index: 0, term: 0 };
   const found = await storage.raftLog.open(position);
   if (found.isNew && meta) throw new LogDamagedError(storage.folder, 0, "there is a snapshot and no log");
-  const membership = meta?.membership ?? nobody;
-  const begun = found.isNew ? await begin(options, storage) : found;
-  const log = options.forceNewCluster ? await force(options.id, storage, begun, membership, position.index) : begun;
+  const membership = meta?.membership ?? emptyMembership;
+  const initialLog = found.isNew ? await bootstrapLog(options, storage) : found;
+  const log = options.forceNewCluster
+    ? await forceSingleMember(options.id, storage, initialLog, membership, position.index)
+    : initialLog;
   const state = {
     hardState: log.hardState,
     base: log.base,
@@ -81,33 +83,33 @@ export async function restoreSnapshot(
   return snapshot.meta;
 }
 
-type Beginning = Pick<LoadedLog, "hardState" | "base" | "entries">;
+type InitialLog = Pick<LoadedLog, "hardState" | "base" | "entries">;
 
 /** Removes all other members, on disk, before anything else happens. */
-async function force(
+async function forceSingleMember(
   id: number,
   storage: Storage,
-  begun: Beginning,
+  initialLog: InitialLog,
   membership: Membership,
   applied: number,
-): Promise<Beginning> {
-  const batch = forcedBatch(id, begun, membership, applied);
-  if (!batch) return begun;
+): Promise<InitialLog> {
+  const batch = forcedBatch(id, initialLog, membership, applied);
+  if (!batch) return initialLog;
   await storage.raftLog.append(batch);
   storage.log.warn("raft cluster reset to this member only", { id, removed: batch.entries.length });
-  return { base: begun.base, hardState: batch.hardState, entries: [...begun.entries, ...batch.entries] };
+  return { base: initialLog.base, hardState: batch.hardState, entries: [...initialLog.entries, ...batch.entries] };
 }
 
 /**
  * The first entry of a new log makes this member the only voter, and counts as committed. A member that joins begins
  * with an empty log.
  */
-async function begin(options: LoadOptions, storage: Storage): Promise<Beginning> {
+async function bootstrapLog(options: LoadOptions, storage: Storage): Promise<InitialLog> {
   if (options.join) {
-    const nothing = { hardState: { term: 0, vote: 0, commit: 0 }, entries: [] };
-    await storage.raftLog.append(nothing);
+    const emptyBatch = { hardState: { term: 0, vote: 0, commit: 0 }, entries: [] };
+    await storage.raftLog.append(emptyBatch);
     storage.log.info("empty raft log created, waiting for the leader", { id: options.id });
-    return { ...nothing, base: { index: 0, term: 0 } };
+    return { ...emptyBatch, base: { index: 0, term: 0 } };
   }
   if (!options.bootstrap) throw new SwarmError("FailedPrecondition", `there is no log in ${storage.folder}`);
   const change = ConfChange.encode({ kind: ConfChangeKind.ADD_VOTER, member: options.id }).finish();

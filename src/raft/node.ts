@@ -13,14 +13,14 @@ import {
   type Membership,
   type SnapshotMeta,
 } from "../gen/skep/raft/v1/raft.js";
-import { type ConfRefusal, nobody } from "./core/conf.js";
+import { type ConfChangeRejection, emptyMembership } from "./core/conf.js";
 import { RaftCore } from "./core/core.js";
 import type { Persist, ProgressStatus, Ready } from "./core/types.js";
 import { type Loaded, load } from "./load.js";
-import { completed, type RaftOptions, saneTicks } from "./options.js";
+import { normalizeTicks, type RaftOptions, withDefaults } from "./options.js";
 import { Outgoing } from "./outgoing.js";
-import { type Parts, partsOf, type RaftModules } from "./parts.js";
-import { statusOf } from "./status.js";
+import { createParts, type Parts, type RaftModules } from "./parts.js";
+import { buildStatus } from "./status.js";
 import { type Leadership, NotLeaderError, type RaftNode, type RaftStatus } from "./types.js";
 
 /** `stopping`: what is under way is finished, and nothing new is accepted. */
@@ -37,24 +37,24 @@ export class RaftMember implements RaftNode {
   #loading: Promise<Loaded> | undefined;
   /** A write of the log, or the installation of a snapshot. */
   #persisting: Promise<void> | undefined;
-  #isTurnAsked = false;
+  #isTurnScheduled = false;
 
   constructor(options: RaftOptions, modules: RaftModules) {
-    this.#options = completed(options);
+    this.#options = withDefaults(options);
     this.#modules = modules;
-    this.#parts = partsOf(this.#options, modules, (error) => this.#fail(error));
-    const { transport, exchange, tenure, doubt } = this.#parts;
-    tenure.onChange(({ leading }) => {
+    this.#parts = createParts(this.#options, modules, (error) => this.#fail(error));
+    const { transport, exchange, leadershipTracker, leadershipCheck } = this.#parts;
+    leadershipTracker.onChange(({ leading }) => {
       // A doubt stays when leading begins, because the votes may be older than a stall.
-      if (!leading) doubt.end();
+      if (!leading) leadershipCheck.end();
     });
-    this.#outgoing = new Outgoing({ id: options.id, transport, exchange, enter: (report) => this.#enter(report) });
+    this.#outgoing = new Outgoing({ id: options.id, transport, exchange, enter: (report) => this.#withCore(report) });
   }
 
   get status(): RaftStatus {
     const { snapshotIndex } = this.#parts.snapshotter;
     const { tickMs } = this.#options;
-    return statusOf({ core: this.#core, snapshotIndex, tickMs, isRunning: this.#phase === "running" });
+    return buildStatus({ core: this.#core, snapshotIndex, tickMs, isRunning: this.#phase === "running" });
   }
 
   /** The leader, as in `status`; undefined when none is known, or this member does not run. */
@@ -69,7 +69,7 @@ export class RaftMember implements RaftNode {
 
   /** The members, as of the last entry applied here. */
   get membership(): Membership {
-    return this.#core?.membership ?? nobody;
+    return this.#core?.membership ?? emptyMembership;
   }
 
   /** What this member knows of the others while it leads. */
@@ -83,12 +83,12 @@ export class RaftMember implements RaftNode {
   }
 
   onLeadership(listener: (change: Leadership) => void): void {
-    this.#parts.tenure.onChange(listener);
+    this.#parts.leadershipTracker.onChange(listener);
   }
 
   /** Calls `listener` when `leader` or `term` changes. */
   onLeader(listener: () => void): void {
-    this.#parts.tenure.onLeader(listener);
+    this.#parts.leadershipTracker.onLeader(listener);
   }
 
   onFatal(listener: (error: Error) => void): void {
@@ -105,12 +105,12 @@ export class RaftMember implements RaftNode {
     this.#parts.snapshotter.begin(core, loaded.snapshotIndex);
     await this.#applyLoaded(core);
     if (this.#phase !== "new") return;
-    this.#takeTicks(core);
+    this.#loadTickOptions(core);
     this.#phase = "running";
     this.#parts.ticker.start(() => this.#tick(core));
     // A single voter has nobody to wait for.
     if (core.status.membership.voters.length === 1) core.campaign();
-    this.#askTurn();
+    this.#scheduleTurn();
   }
 
   async stop(): Promise<void> {
@@ -121,7 +121,7 @@ export class RaftMember implements RaftNode {
     // Proposals under way still get their answer; queued ones are never written.
     while (this.#persisting) await this.#persisting;
     await this.#parts.snapshotter.stop();
-    if (this.#phase === "stopping") this.#end(undefined);
+    if (this.#phase === "stopping") this.#shutDown(undefined);
     if (this.#phase !== "failed") this.#phase = "stopped";
     await this.#parts.storage.raftLog.close();
   }
@@ -132,26 +132,26 @@ export class RaftMember implements RaftNode {
    * successor. Then the result is undefined until a majority confirms that it has none.
    */
   leadingTerm(): number | undefined {
-    this.#lookAtClock();
-    return this.#parts.doubt.isOpen ? undefined : this.#writingTerm;
+    this.#checkForStall();
+    return this.#parts.leadershipCheck.isOpen ? undefined : this.#writingTerm;
   }
 
   /** Writes need no such confirmation, because a majority must accept them in this term anyway. */
   get #writingTerm(): number | undefined {
-    return this.#phase === "running" ? this.#parts.tenure.term : undefined;
+    return this.#phase === "running" ? this.#parts.leadershipTracker.term : undefined;
   }
 
   propose(data: Uint8Array, term: number): Promise<void> {
-    this.#lookAtClock();
+    this.#checkForStall();
     if (this.#writingTerm !== term) return Promise.reject(new NotLeaderError());
     const outcome = this.#parts.proposals.add(data, term);
-    this.#askTurnNow();
+    this.#scheduleTurnNow();
     return outcome;
   }
 
   /** A message from another member. */
   step(message: Message): void {
-    this.#enter((core) => core.step(message));
+    this.#withCore((core) => core.step(message));
   }
 
   /**
@@ -169,13 +169,13 @@ export class RaftMember implements RaftNode {
    * Changes the membership by one member. Resolves once the change is applied here, or with the reason why it cannot be
    * made now. Rejects as `propose` does.
    */
-  async proposeConfChange(change: ConfChange, term: number): Promise<ConfRefusal | undefined> {
-    this.#lookAtClock();
+  async proposeConfChange(change: ConfChange, term: number): Promise<ConfChangeRejection | undefined> {
+    this.#checkForStall();
     if (!this.#core || this.#writingTerm !== term) throw new NotLeaderError();
     const index = this.#core.proposeConfChange(change);
     if (typeof index !== "number") return index;
     const applied = this.#parts.proposals.track(index, term);
-    this.#askTurn();
+    this.#scheduleTurn();
     await applied;
     // Otherwise all could restart with the old membership, when the removed member is already gone.
     while (this.#phase === "running" && !this.#core.isMembershipDurable) {
@@ -189,7 +189,7 @@ export class RaftMember implements RaftNode {
     const core = this.#core;
     if (this.#phase !== "running" || !core) return Promise.reject(new NotLeaderError());
     const read = this.#parts.reads.add((context) => core.readIndex(context));
-    this.#askTurn();
+    this.#scheduleTurn();
     return read;
   }
 
@@ -202,29 +202,29 @@ export class RaftMember implements RaftNode {
     if (this.#phase !== "running" || core?.role !== "leader") return Promise.resolve(true);
     const target = to ?? core.successor;
     if (target === undefined || !core.transferLeader(target)) return Promise.resolve(false);
-    this.#askTurn();
-    return this.#parts.tenure.handovers.wait();
+    this.#scheduleTurn();
+    return this.#parts.leadershipTracker.transferWaiters.wait();
   }
 
   /** A message to this member was lost. */
   unreachable(member: number): void {
-    this.#enter((core) => core.reportUnreachable(member));
+    this.#withCore((core) => core.reportUnreachable(member));
   }
 
   /** The connection to this member broke, in either direction. If it leads, its process may be gone. */
   connectionBroken(member: number): void {
-    this.#enter((core) => {
+    this.#withCore((core) => {
       core.reportUnreachable(member);
       core.suspect(member);
     });
   }
 
-  #enter(run: (core: RaftCore) => void): void {
+  #withCore(run: (core: RaftCore) => void): void {
     const core = this.#core;
-    this.#lookAtClock();
+    this.#checkForStall();
     if (!core || this.#phase !== "running") return;
-    this.#guarded(() => run(core));
-    this.#askTurnNow();
+    this.#failOnError(() => run(core));
+    this.#scheduleTurnNow();
   }
 
   async #applyLoaded(core: RaftCore): Promise<void> {
@@ -234,40 +234,40 @@ export class RaftMember implements RaftNode {
     }
   }
 
-  #takeTicks(core: RaftCore): void {
-    const asked = this.#options.ticks();
-    if (!asked) return;
-    const ticks = saneTicks(asked);
+  #loadTickOptions(core: RaftCore): void {
+    const configured = this.#options.ticks();
+    if (!configured) return;
+    const ticks = normalizeTicks(configured);
     this.#options = { ...this.#options, ...ticks };
-    this.#parts.doubt.timeoutIs(ticks.electionTicks * this.#options.tickMs);
+    this.#parts.leadershipCheck.setElectionTimeout(ticks.electionTicks * this.#options.tickMs);
     core.setTicks(ticks);
   }
 
-  #askTurn(): void {
-    if (this.#isTurnAsked) return;
-    this.#isTurnAsked = true;
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled) return;
+    this.#isTurnScheduled = true;
     this.#modules.nextTurn(() => this.#turn());
   }
 
   /** While the member is idle, there is nothing to gather. It handles an input as soon as the caller is done. */
-  #askTurnNow(): void {
+  #scheduleTurnNow(): void {
     const { atOnce } = this.#modules;
-    if (this.#isTurnAsked || this.#persisting || atOnce === undefined) return this.#askTurn();
-    this.#isTurnAsked = true;
+    if (this.#isTurnScheduled || this.#persisting || atOnce === undefined) return this.#scheduleTurn();
+    this.#isTurnScheduled = true;
     atOnce(() => this.#turn());
   }
 
   #turn(): void {
-    this.#isTurnAsked = false;
+    this.#isTurnScheduled = false;
     const core = this.#core;
     if (!core || this.#phase !== "running") return;
     // With a single voter, proposals wait while a batch is being written. So one that was not handed to the core has
     // certainly not happened.
     if (!this.#persisting || !core.isAlone) this.#parts.proposals.dispatch(core.term, (data) => core.propose(data));
-    this.#guarded(() => this.#carryOut(core, core.ready()));
+    this.#failOnError(() => this.#handleReady(core, core.ready()));
   }
 
-  #carryOut(core: RaftCore, ready: Ready | undefined): void {
+  #handleReady(core: RaftCore, ready: Ready | undefined): void {
     if (ready) this.#outgoing.send(ready.send);
     if (ready?.persist) this.#persisting = this.#persist(core, ready.persist, ready.sendAfterPersist);
     else if (ready) this.#outgoing.send(ready.sendAfterPersist);
@@ -276,10 +276,10 @@ export class RaftMember implements RaftNode {
     if (ready?.probe !== undefined) this.#outgoing.probe(ready.probe);
     this.#parts.reads.answered(ready?.reads ?? []);
     this.#parts.reads.release(core.applied);
-    this.#parts.tenure.observe(core);
+    this.#parts.leadershipTracker.observe(core);
     if (core.role !== "leader") this.#parts.exchange.stopSending();
-    this.#parts.snapshotter.consider();
-    if (ready) this.#askTurn();
+    this.#parts.snapshotter.maybeSnapshot();
+    if (ready) this.#scheduleTurn();
   }
 
   /** Never rejects: a failure ends the member. */
@@ -295,12 +295,12 @@ export class RaftMember implements RaftNode {
     this.#parts.persistSeconds.observe((clock.monotonic() - startedMs) / 1000);
     this.#persisting = undefined;
     if (this.#phase === "failed") return;
-    this.#guarded(() => {
+    this.#failOnError(() => {
       this.#outgoing.send(after);
       core.advance({ kind: "persisted" });
       // Applies these entries before anything new is accepted. So callers that waited for them can join the next batch.
-      this.#carryOut(core, core.ready());
-      this.#askTurn();
+      this.#handleReady(core, core.ready());
+      this.#scheduleTurn();
     });
   }
 
@@ -315,12 +315,12 @@ export class RaftMember implements RaftNode {
     }
     this.#persisting = undefined;
     if (this.#phase === "failed") return;
-    this.#guarded(() => {
+    this.#failOnError(() => {
       core.advance({ kind: "installed" });
       this.#parts.snapshotter.begin(core, meta.position?.index ?? 0);
       if (this.#phase !== "running") return;
-      this.#carryOut(core, core.ready());
-      this.#askTurn();
+      this.#handleReady(core, core.ready());
+      this.#scheduleTurn();
     });
   }
 
@@ -335,39 +335,39 @@ export class RaftMember implements RaftNode {
   }
 
   #tick(core: RaftCore): void {
-    this.#lookAtClock();
+    this.#checkForStall();
     if (this.#phase !== "running") return;
-    this.#guarded(() => core.tick());
-    const { reads, doubt } = this.#parts;
+    this.#failOnError(() => core.tick());
+    const { reads, leadershipCheck } = this.#parts;
     reads.tick();
     for (const member of core.newlySilent) void this.#outgoing.probeSilent(member);
-    const mustAsk = doubt.isOpen ? doubt.isUnanswered : core.isUnconfirmed;
-    if (mustAsk && core.role === "leader") this.#askWhetherItLeads();
+    const needsConfirmation = leadershipCheck.isOpen ? leadershipCheck.needsRetry : core.isUnconfirmed;
+    if (needsConfirmation && core.role === "leader") this.#confirmLeadership();
     // Heartbeats must not queue behind other work: a busy process may run only one queued function in each long turn.
     const { atOnce } = this.#modules;
     if (atOnce) atOnce(() => this.#turn());
-    else this.#askTurn();
+    else this.#scheduleTurn();
   }
 
   /** Called before anything comes in or is sent, because new inputs may be as old as a stall. */
-  #lookAtClock(): void {
-    const { ticker, doubt } = this.#parts;
+  #checkForStall(): void {
+    const { ticker, leadershipCheck } = this.#parts;
     const { lateMs } = ticker;
     const core = this.#core;
-    if (!doubt.isLongStall(lateMs) || core?.role !== "leader" || this.#phase !== "running") return;
+    if (!leadershipCheck.isLongStall(lateMs) || core?.role !== "leader" || this.#phase !== "running") return;
     // A single voter continues.
     if (core.isAlone) return;
-    ticker.noticed();
+    ticker.resetDelay();
     this.#modules.log.warn("raft leader stalled", { ms: Math.round(lateMs) });
-    this.#askWhetherItLeads();
+    this.#confirmLeadership();
   }
 
-  #askWhetherItLeads(): void {
-    this.#parts.doubt.open(this.readIndex(), () => this.#parts.tenure.tellLeader());
-    this.#parts.tenure.tellLeader();
+  #confirmLeadership(): void {
+    this.#parts.leadershipCheck.open(this.readIndex(), () => this.#parts.leadershipTracker.notifyLeaderListeners());
+    this.#parts.leadershipTracker.notifyLeaderListeners();
   }
 
-  #guarded(run: () => void): void {
+  #failOnError(run: () => void): void {
     try {
       run();
     } catch (error) {
@@ -382,17 +382,17 @@ export class RaftMember implements RaftNode {
   #fail(error: unknown): void {
     if (this.#phase === "failed") return;
     this.#phase = "failed";
-    if (this.#core) this.#outgoing.lastWord(this.#core);
+    if (this.#core) this.#outgoing.sendTimeoutNow(this.#core);
     // The listeners log the error. On a disk that stays full, the member fails again and again.
     this.#modules.log.debug("raft member failed", { error: messageOf(error) });
-    this.#end(error);
+    this.#shutDown(error);
     const reason = asError(error);
     for (const listener of this.#fatalListeners) listener(reason);
   }
 
-  #end(cause: unknown): void {
+  #shutDown(cause: unknown): void {
     this.#parts.ticker.stop();
     this.#parts.reads.rejectAll();
-    this.#parts.tenure.end(cause);
+    this.#parts.leadershipTracker.end(cause);
   }
 }

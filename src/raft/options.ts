@@ -36,7 +36,7 @@ export interface RaftOptions {
   /** The maximum entry data kept before a snapshot, for any reason. */
   readonly keptBytesMax?: number;
   /** Called at each snapshot: the state's own numbers. */
-  readonly snapshots?: () => SnapshotWish | undefined;
+  readonly snapshots?: () => SnapshotPolicy | undefined;
   readonly segmentBytes?: number;
   /** The maximum entry data in one batch, besides its first entry. */
   readonly persistBytesMax?: number;
@@ -53,7 +53,7 @@ export interface RaftOptions {
 }
 
 /** For each value, 0 means the default. */
-export interface SnapshotWish {
+export interface SnapshotPolicy {
   /** Docker's SnapshotInterval, instead of `snapshotEntries`. */
   readonly entries: number;
   /** Docker's KeepOldSnapshots: the number of older snapshots that stay on disk. */
@@ -88,13 +88,13 @@ export const raftDefaults = {
   proposalBytesMax: 64 * mib,
 } as const;
 
-export function completed(options: RaftOptions): Required<RaftOptions> {
+export function withDefaults(options: RaftOptions): Required<RaftOptions> {
   const all = { ...raftDefaults, ...options };
-  return { ...all, ...saneTicks(all) };
+  return { ...all, ...normalizeTicks(all) };
 }
 
 /** Missing or impossible values become the defaults. */
-export function saneTicks({ electionTicks, heartbeatTicks }: Ticks): Ticks {
+export function normalizeTicks({ electionTicks, heartbeatTicks }: Ticks): Ticks {
   const heartbeat = heartbeatTicks > 0 ? heartbeatTicks : raftDefaults.heartbeatTicks;
   const election = electionTicks > 0 ? electionTicks : raftDefaults.electionTicks;
   return { electionTicks: Math.max(election, 2 * heartbeat), heartbeatTicks: heartbeat };

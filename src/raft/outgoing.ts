@@ -40,7 +40,7 @@ export class Outgoing {
   }
 
   /** The leader ends, in whatever state its core is. After this message its successor need not wait for a timeout. */
-  lastWord(core: RaftCore): void {
+  sendTimeoutNow(core: RaftCore): void {
     const { id, transport } = this.#modules;
     const { successor, term } = core;
     if (successor === undefined) return;

@@ -1,17 +1,17 @@
 // Puts a member's parts together: everything around the core except the loop itself.
 
 import type { Clock, Disk, Gauge, Histogram, Log, Metrics, Random } from "../base/index.js";
-import { Doubt } from "./doubt.js";
+import { LeadershipCheck } from "./leadership-check.js";
+import { LeadershipTracker } from "./leadership-tracker.js";
 import type { Storage } from "./load.js";
 import { RaftLog } from "./log/log.js";
-import { OpenReads } from "./open-reads.js";
 import type { RaftOptions } from "./options.js";
+import { PendingReads } from "./pending-reads.js";
 import { Proposals } from "./proposals.js";
 import type { Sealer } from "./sealer.js";
 import { SnapshotExchange } from "./snapshot/exchange.js";
 import { Snapshots } from "./snapshot/snapshots.js";
 import { Snapshotter } from "./snapshot/snapshotter.js";
-import { Tenure } from "./tenure.js";
 import { Ticker } from "./ticker.js";
 import { noTransport, type Transport } from "./transport.js";
 import type { StateMachine } from "./types.js";
@@ -44,32 +44,36 @@ export interface Parts {
   readonly proposals: Proposals;
   readonly snapshotter: Snapshotter;
   readonly exchange: SnapshotExchange;
-  readonly reads: OpenReads;
-  readonly tenure: Tenure;
+  readonly reads: PendingReads;
+  readonly leadershipTracker: LeadershipTracker;
   readonly ticker: Ticker;
-  readonly doubt: Doubt;
+  readonly leadershipCheck: LeadershipCheck;
   readonly persistSeconds: Histogram;
   readonly appliedIndex: Gauge;
 }
 
 /** `onBug` gets bugs that cannot be reported to any caller. */
-export function partsOf(options: Required<RaftOptions>, modules: RaftModules, onBug: (error: Error) => void): Parts {
+export function createParts(
+  options: Required<RaftOptions>,
+  modules: RaftModules,
+  onBug: (error: Error) => void,
+): Parts {
   const { folder, segmentBytes, tickMs, electionTicks } = options;
   const { disk, sealer, log, metrics, stateMachine, transport = noTransport } = modules;
   const raftLog = new RaftLog({ folder: `${folder}/log`, segmentBytes }, { disk, sealer, log });
   const snapshots = new Snapshots(folder, { disk, sealer });
   const proposals = new Proposals(options);
-  const around = { snapshots, raftLog, log, stateMachine, transport };
+  const shared = { snapshots, raftLog, log, stateMachine, transport };
   return {
     storage: { disk, log, folder, raftLog, snapshots },
     transport,
     proposals,
-    snapshotter: new Snapshotter(options, { ...around, onBug }),
-    exchange: new SnapshotExchange(around),
-    reads: new OpenReads(2 * electionTicks, Math.floor(modules.random.next() * 2 ** 52)),
-    tenure: new Tenure({ proposals, log }),
+    snapshotter: new Snapshotter(options, { ...shared, onBug }),
+    exchange: new SnapshotExchange(shared),
+    reads: new PendingReads(2 * electionTicks, Math.floor(modules.random.next() * 2 ** 52)),
+    leadershipTracker: new LeadershipTracker({ proposals, log }),
     ticker: new Ticker(tickMs, modules.clock),
-    doubt: new Doubt(options),
+    leadershipCheck: new LeadershipCheck(options),
     persistSeconds: metrics.histogram("skep_raft_persist_seconds", "Time to make one batch of entries durable."),
     appliedIndex: metrics.gauge("skep_raft_applied_index", "Index of the last log entry applied here."),
   };

@@ -3,7 +3,7 @@
 import { invariant, SwarmError } from "../base/index.js";
 import { NotLeaderError, UnknownOutcomeError } from "./types.js";
 
-export interface ProposalBounds {
+export interface ProposalLimits {
   /** The maximum number of open proposals. */
   readonly proposalsMax: number;
   /** The maximum number of bytes of their data. */
@@ -18,14 +18,14 @@ interface Proposal {
 }
 
 export class Proposals {
-  readonly #bounds: ProposalBounds;
+  readonly #limits: ProposalLimits;
   #queued: Proposal[] = [];
   /** The proposals by the index of their entry. */
   readonly #inFlight = new Map<number, Proposal>();
   #openBytes = 0;
 
-  constructor(bounds: ProposalBounds) {
-    this.#bounds = bounds;
+  constructor(limits: ProposalLimits) {
+    this.#limits = limits;
   }
 
   get open(): number {
@@ -34,9 +34,9 @@ export class Proposals {
 
   add(data: Uint8Array, term: number): Promise<void> {
     invariant(data.length > 0, "an entry is not empty", { term });
-    const { proposalsMax, proposalBytesMax } = this.#bounds;
-    const isOne = this.open === 0;
-    if (!isOne && (this.open >= proposalsMax || this.#openBytes + data.length > proposalBytesMax)) {
+    const { proposalsMax, proposalBytesMax } = this.#limits;
+    const isFirst = this.open === 0;
+    if (!isFirst && (this.open >= proposalsMax || this.#openBytes + data.length > proposalBytesMax)) {
       return Promise.reject(
         new SwarmError("ResourceExhausted", `more than ${this.open} writes are waiting for the log`),
       );

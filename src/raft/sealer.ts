@@ -6,4 +6,4 @@ export interface Sealer {
 }
 
 /** Encrypts nothing, for tests. */
-export const openSealer: Sealer = { seal: (bytes) => bytes, open: (bytes) => bytes };
+export const noopSealer: Sealer = { seal: (bytes) => bytes, open: (bytes) => bytes };

@@ -1,6 +1,6 @@
 // The status that a member reports of itself.
 
-import { nobody } from "./core/conf.js";
+import { emptyMembership } from "./core/conf.js";
 import type { RaftCore } from "./core/core.js";
 import type { RoleName } from "./core/types.js";
 import type { RaftStatus } from "./types.js";
@@ -13,7 +13,7 @@ const roles = {
   leader: "leader",
 } as const satisfies Record<RoleName, RaftStatus["role"]>;
 
-export interface StatusFacts {
+export interface StatusInputs {
   readonly core: RaftCore | undefined;
   readonly snapshotIndex: number;
   readonly tickMs: number;
@@ -21,8 +21,8 @@ export interface StatusFacts {
   readonly isRunning: boolean;
 }
 
-export function statusOf({ core, snapshotIndex, tickMs, isRunning }: StatusFacts): RaftStatus {
-  if (!core) return { ...unknown, snapshotIndex };
+export function buildStatus({ core, snapshotIndex, tickMs, isRunning }: StatusInputs): RaftStatus {
+  if (!core) return { ...initialStatus, snapshotIndex };
   const { role, term, leader, noLeaderTicks, commit, applied, lastIndex, membership } = core.status;
   return {
     role: isRunning ? roles[role] : "follower",
@@ -37,7 +37,7 @@ export function statusOf({ core, snapshotIndex, tickMs, isRunning }: StatusFacts
   };
 }
 
-const unknown: Omit<RaftStatus, "snapshotIndex"> = {
+const initialStatus: Omit<RaftStatus, "snapshotIndex"> = {
   role: "follower",
   term: 0,
   leader: undefined,
@@ -45,5 +45,5 @@ const unknown: Omit<RaftStatus, "snapshotIndex"> = {
   commit: 0,
   applied: 0,
   lastIndex: 0,
-  membership: nobody,
+  membership: emptyMembership,
 };

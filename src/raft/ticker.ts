@@ -20,7 +20,7 @@ export class Ticker {
   }
 
   /** The delay was handled: it is measured from now on. */
-  noticed(): void {
+  resetDelay(): void {
     this.#dueMs = this.#clock.monotonic();
   }
 

@@ -32,7 +32,7 @@ export type { ForwardAnswer, ForwardBody, ForwardRequest, NotLeadingAnswer } fro
 export { type RaftCalls, raftBinding } from "./raft/binding.js";
 export { RaftLinks, type RaftLinksModules, type RaftLinksOptions } from "./raft/links.js";
 export type { LinkProbe } from "./raft/probe.js";
-export { type Access, managersOnly, members, type Peer, type PeerNode, refusalFor } from "./server/access.js";
+export { type Access, authorizationError, managersOnly, members, type Peer, type PeerNode } from "./server/access.js";
 export { type Binding, defineBinding } from "./server/binding.js";
 export { RpcServer, type RpcServerModules, type RpcServerOptions } from "./server/server.js";
 export { caBinding } from "./services/ca-binding.js";

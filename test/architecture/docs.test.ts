@@ -63,7 +63,7 @@ describe("docs/troubleshooting.md", () => {
   test("explains every warning and error of the log, and no other", () => {
     const logged = foundIn(
       daemonSource(),
-      /(?:(?:\.(?:warn|error)|#crowded|flooded|#tellGone|"warn" : "debug"\])\(|(?<!level: "info",\s*)failureMessage:)\s*"([^"]+)"/g,
+      /(?:(?:\.(?:warn|error)|#overloadLog|rateLimitLog|#warnOnce|"warn" : "debug"\])\(|(?<!level: "info",\s*)failureMessage:)\s*"([^"]+)"/g,
     );
     expect(logged.length).toBeGreaterThan(20);
     const [, lines = ""] = page.split("## What a line of the log means");

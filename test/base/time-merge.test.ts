@@ -57,7 +57,7 @@ describe("lines of several sources", () => {
     merge.push("a", lines(1), 0);
     merge.end("a");
     expect(timesOf(merge.take(0, 10).lines)).toEqual([1]);
-    expect(merge.isOver).toBe(true);
+    expect(merge.isDone).toBe(true);
   });
 
   test("are all emitted in each source's order, and sorted if they all arrived at once", () => {

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { SwarmError, silentLog } from "../../src/base/index.js";
-import { announce, mustJoin, type Standing } from "../../src/daemon/managing/announce.js";
+import { announce, type MembershipStatus, needsJoin } from "../../src/daemon/managing/announce.js";
 import { VirtualClock } from "../../src/sim/index.js";
 
-const member: Standing = {
+const member: MembershipStatus = {
   isMember: true,
   hasLeader: true,
-  silentForMs: 0,
+  leaderlessMs: 0,
   knownAddr: "10.0.0.1:2377",
   ownAddr: "10.0.0.1:2377",
 };
@@ -22,23 +22,23 @@ describe("a manager registers with the leader", () => {
       { ownAddr: "10.0.0.9:2377", hasLeader: false },
       true,
     ],
-    ["has no leader during an election", { hasLeader: false, silentForMs: 2_900 }, false],
-    ["has heard of no leader for long: it may have been removed", { hasLeader: false, silentForMs: 3_000 }, true],
+    ["has no leader during an election", { hasLeader: false, leaderlessMs: 2_900 }, false],
+    ["has heard of no leader for long: it may have been removed", { hasLeader: false, leaderlessMs: 3_000 }, true],
   ] as const)("when it %s: %o → %s", (_title, change, expected) => {
-    expect(mustJoin({ ...member, ...change })).toBe(expected);
+    expect(needsJoin({ ...member, ...change })).toBe(expected);
   });
 
   function aManager(answers: (() => Error | undefined)[]) {
     const clock = new VirtualClock();
     const asked: number[] = [];
     const events: string[] = [];
-    let standing: Standing = { ...member, isMember: false };
+    let membershipStatus: MembershipStatus = { ...member, isMember: false };
     const life = new AbortController();
     const run = announce(
       {
         clock,
         log: silentLog,
-        standing: () => standing,
+        membershipStatus: () => membershipStatus,
         join: async () => {
           asked.push(clock.monotonic());
           const error = answers[asked.length - 1]?.();
@@ -47,7 +47,7 @@ describe("a manager registers with the leader", () => {
         },
         joined: async () => {
           events.push("joined");
-          standing = member;
+          membershipStatus = member;
         },
         replaced: () => events.push("replaced"),
       },

@@ -48,7 +48,7 @@ async function offFor100Days(all: readonly TestNode[]): Promise<void> {
   };
   const issuers = { local: () => ({ issueLocal }), managers: () => [] };
   await Promise.all(all.map(async (node) => identityOf(node)?.renew(issuers, AbortSignal.timeout(10_000))));
-  expect(all.map((node) => identityOf(node)?.isInForce)).toEqual(all.map(() => false));
+  expect(all.map((node) => identityOf(node)?.isValidNow)).toEqual(all.map(() => false));
   await Promise.all(all.map((node) => node.stop()));
   nodes.certificatesAgeMs = 0;
 }
@@ -67,10 +67,10 @@ test("three managers and a worker recover by themselves, and the leader knows th
   await joined("manager");
   await offFor100Days([...managers, worker]);
   const again = await Promise.all([...managers, worker].map(startAgain));
-  expect(again.map((node) => identityOf(node)?.isInForce)).toEqual([false, false, false, false]);
+  expect(again.map((node) => identityOf(node)?.isValidNow)).toEqual([false, false, false, false]);
   await expect.poll(() => leads() !== undefined).toBe(true);
   await expect.poll(() => again.every(isConnected)).toBe(true);
-  expect(again.every((node) => identityOf(node)?.isInForce)).toBe(true);
+  expect(again.every((node) => identityOf(node)?.isValidNow)).toBe(true);
   const recorded = (node: TestNode): boolean => {
     const identity = identityOf(node);
     const row = leads()
@@ -89,7 +89,7 @@ test("one of three managers continues alone when it is forced to", async () => {
   const again = await startAgain(third);
   await again.init({ forceNewCluster: true });
   expect(again.node.control()).toBeDefined();
-  await expect.poll(() => identityOf(again)?.isInForce).toBe(true);
+  await expect.poll(() => identityOf(again)?.isValidNow).toBe(true);
 });
 
 test("a manager that was removed while it was off gets no access, even with a certificate that it signs itself", async () => {
@@ -108,7 +108,7 @@ test("a manager that was removed while it was off gets no access, even with a ce
   // By now its last certificate has run out, and the list of removed nodes no longer has it.
   const again = await startAgain(third);
   await new Promise((resolve) => setTimeout(resolve, 8_000));
-  expect(identityOf(again)).toMatchObject({ isInForce: false });
+  expect(identityOf(again)).toMatchObject({ isValidNow: false });
   expect(again.node.member?.isConnected).toBe(false);
 
   const own = again.node.member?.manager?.store;

@@ -25,8 +25,8 @@ test("a worker that reports the tasks of all nodes gets only its own secret", as
     const task = { container, placement: { constraints: [`node.role==${name}`] } };
     await control.services.create(`service-${name}`, aServiceSpec({ name, spec: { task } }));
   }
-  const placed = () => [...control.view.table("task").all()].filter(({ nodeId }) => nodeId);
-  await expect.poll(placed).toHaveLength(2);
+  const ready = () => [...control.view.table("task").all()].filter(({ nodeId }) => nodeId);
+  await expect.poll(ready).toHaveLength(2);
   // The worker keeps its task while its daemon restarts.
   await worker.node.retire(false);
   await worker.stop();
@@ -35,7 +35,7 @@ test("a worker that reports the tasks of all nodes gets only its own secret", as
     { addr: manager.addr, credentials: identity.current },
     { clock: systemClock, signal },
   );
-  const tasks: readonly HeldAssignment[] = placed().map(({ id }) => ({ id, version: withoutPayloads }));
+  const tasks: readonly HeldAssignment[] = ready().map(({ id }) => ({ id, version: withoutPayloads }));
   const description = control.view.table("node").get(identity.nodeId)?.description;
   await session.send(
     AgentMessage.fromPartial({ message: { $case: "open", value: { format: 1, description, tasks } } }),

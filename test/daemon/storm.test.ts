@@ -17,7 +17,7 @@ const credentials = { root: "", certificate: "", key: "", nodeId: "n", clusterId
 /** The time limit for an agent's attempt (rpc/services/dispatcher-client.ts). */
 const openMs = 10_000;
 
-interface Comer {
+interface PendingClient {
   readonly address: string;
   readonly served: () => void;
   readonly refused: () => void;
@@ -44,44 +44,44 @@ class Processor {
 }
 
 /** Lets agents in one after the other, as a manager does. */
-class Door {
+class ManagerPort {
   readonly processor: Processor;
-  readonly #row: Handshakes<Comer>;
+  readonly #handshakes: Handshakes<PendingClient>;
 
   constructor(clock: VirtualClock, perSecond: number) {
     this.processor = new Processor(clock, perSecond);
-    this.#row = new Handshakes<Comer>(
-      { helloMs: 5_000 },
+    this.#handshakes = new Handshakes<PendingClient>(
+      { helloTimeoutMs: 5_000 },
       {
         clock,
-        begin: (comer) =>
+        begin: (client) =>
           this.processor.work(() => {
-            this.#row.over(comer);
-            comer.served();
+            this.#handshakes.unregister(client);
+            client.served();
           }),
-        refuse: (comer) => {
-          this.#row.over(comer);
-          comer.refused();
+        refuse: (client) => {
+          this.#handshakes.unregister(client);
+          client.refused();
         },
       },
     );
   }
 
   get waiting(): number {
-    return this.#row.size;
+    return this.#handshakes.size;
   }
 
   /** Resolves when the handshake is complete. Rejects when it was refused or is no longer wanted. */
   come(address: string, signal: AbortSignal, isManager = false): Promise<void> {
     return new Promise((resolve, reject) => {
-      const comer = { address, served: resolve, refused: () => reject(new Error("closed the connection")) };
+      const client = { address, served: resolve, refused: () => reject(new Error("closed the connection")) };
       const leave = (): void => {
-        this.#row.over(comer);
+        this.#handshakes.unregister(client);
         reject(signal.reason as Error);
       };
       signal.addEventListener("abort", leave, { once: true });
-      this.#row.arrive(comer);
-      this.#row.ready(comer, isManager);
+      this.#handshakes.register(client);
+      this.#handshakes.ready(client, isManager);
     });
   }
 }
@@ -90,7 +90,7 @@ class Door {
 function aStorm(perSecond: number, addressOf: (agent: number) => string) {
   const clock = new VirtualClock();
   const random = new SeededRandom(7);
-  const doors = { b: new Door(clock, perSecond), c: new Door(clock, perSecond) };
+  const doors = { b: new ManagerPort(clock, perSecond), c: new ManagerPort(clock, perSecond) };
   const backAtMs: number[] = [];
   const open = async (addr: string, agent: number, until: AbortSignal): Promise<SessionStream> => {
     if (addr !== "b" && addr !== "c") throw new Error("connection refused");

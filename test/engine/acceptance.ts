@@ -32,7 +32,7 @@ export interface Subject {
 }
 
 /** How many milliseconds an engine may take until a change is visible. */
-const seenMaxMs = 15_000;
+const waitTimeoutMs = 15_000;
 const pollMs = 50;
 const second = 1e9;
 
@@ -53,7 +53,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       run += 1;
     });
 
-    const story = (title: string, body: () => Promise<void>): void => test(title, () => subject.run(body));
+    const acceptanceTest = (title: string, body: () => Promise<void>): void => test(title, () => subject.run(body));
     const nameOf = (what: string): string => `skep-${what}-${run}`;
     const aContainer = (command: readonly string[], more: Partial<CreateContainer> = {}): CreateContainer => ({
       Image: subject.image,
@@ -75,7 +75,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       return container;
     };
     const seen = async (id: string, holds: (container: Container) => boolean): Promise<Container> => {
-      const endMs = subject.clock.monotonic() + seenMaxMs;
+      const endMs = subject.clock.monotonic() + waitTimeoutMs;
       for (;;) {
         const container = await inspected(id);
         if (holds(container)) return container;
@@ -98,7 +98,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       return subject.clock.monotonic() - startMs;
     };
 
-    story("says who it is", async () => {
+    acceptanceTest("says who it is", async () => {
       const info = await engine.info(signal);
       expect(info).toMatchObject({ os: "linux", inSwarm: false });
       expect(Number(info.apiVersion.split(".")[1])).toBeGreaterThanOrEqual(41);
@@ -108,7 +108,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect([info.id, info.hostname, info.version, info.architecture]).not.toContain("");
     });
 
-    story("finds an image under each way to write it, and not one that is absent", async () => {
+    acceptanceTest("finds an image under each way to write it, and not one that is absent", async () => {
       const has = (image: string): Promise<boolean> => engine.hasImage(image, signal);
       expect(await has(subject.image)).toBe(true);
       expect(await has(`docker.io/library/${subject.image}`)).toBe(true);
@@ -116,26 +116,29 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect(await has(`${subject.image}@sha256:${"a".repeat(64)}`)).toBe(false);
     });
 
-    story("a failed pull gives the registry's words, and its kind is not that of a silent engine", async () => {
-      const pull = engine.pull(subject.absentImage, "", () => {}, signal);
-      await expect(pull).rejects.toThrow(/connection refused|manifest unknown/);
-      await expect(pull).rejects.not.toMatchObject({ kind: "Unavailable" });
-    });
+    acceptanceTest(
+      "a failed pull gives the registry's words, and its kind is not that of a silent engine",
+      async () => {
+        const pull = engine.pull(subject.absentImage, "", () => {}, signal);
+        await expect(pull).rejects.toThrow(/connection refused|manifest unknown/);
+        await expect(pull).rejects.not.toMatchObject({ kind: "Unavailable" });
+      },
+    );
 
-    story("a pull of no reference is refused", async () => {
+    acceptanceTest("a pull of no reference is refused", async () => {
       await expect(engine.pull("Not/A Reference", "", () => {}, signal)).rejects.toMatchObject({
         kind: "InvalidArgument",
       });
     });
 
-    story("creating from an absent image names it", async () => {
+    acceptanceTest("creating from an absent image names it", async () => {
       const config = aContainer(["true"], { Image: "skep/not-here:1" });
       await expect(create("absent", config)).rejects.toEqual(
         new SwarmError("NotFound", "No such image: skep/not-here:1"),
       );
     });
 
-    story("a container is created, and shows what it was created with", async () => {
+    acceptanceTest("a container is created, and shows what it was created with", async () => {
       const id = await create("made", aContainer(["sleep", "60"]));
       expect(await inspected(id)).toEqual({
         id,
@@ -149,7 +152,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect(await engine.inspect(nameOf("made"), signal)).toMatchObject({ id });
     });
 
-    story("a name is given once", async () => {
+    acceptanceTest("a name is given once", async () => {
       const id = await create("twin", aContainer(["true"]));
       const again = create("twin", aContainer(["true"]));
       await expect(again).rejects.toMatchObject({ kind: "AlreadyExists" });
@@ -158,14 +161,14 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       );
     });
 
-    story("what is not there: inspection gives nothing, a start fails, a removal is done", async () => {
+    acceptanceTest("what is not there: inspection gives nothing, a start fails, a removal is done", async () => {
       expect(await engine.inspect("skep-nowhere", signal)).toBeUndefined();
       await expect(engine.start("skep-nowhere", signal)).rejects.toMatchObject({ kind: "NotFound" });
       await expect(engine.stop("skep-nowhere", 1, signal)).rejects.toMatchObject({ kind: "NotFound" });
       await engine.remove("skep-nowhere", signal);
     });
 
-    story("the first digits of an id are no name", async () => {
+    acceptanceTest("the first digits of an id are no name", async () => {
       const id = await create("digits", aContainer(["true"]));
       expect(await engine.inspect(id.slice(0, 12), signal)).toBeUndefined();
     });
@@ -177,13 +180,13 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       [["sleep", "1"], 0],
       [["sh", "-c", "sleep 1; exit 255"], 255],
     ] as const) {
-      story(`exit code of ${command.join(" ")} is ${exitCode}`, async () => {
+      acceptanceTest(`exit code of ${command.join(" ")} is ${exitCode}`, async () => {
         const id = await started("exit", aContainer(command));
         expect(await ended(id)).toEqual({ exitCode, oomKilled: false, error: "" });
       });
     }
 
-    story("a running container shows its process; starting it again is nothing", async () => {
+    acceptanceTest("a running container shows its process; starting it again is nothing", async () => {
       const id = await started("runs", aContainer(["sleep", "600"]));
       await engine.start(id, signal);
       const { state } = await inspected(id);
@@ -194,14 +197,14 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       }
     });
 
-    story("an exited container can be started again", async () => {
+    acceptanceTest("an exited container can be started again", async () => {
       const id = await started("again", aContainer(["sleep", "1"]));
       await ended(id);
       await engine.start(id, signal);
       expect((await inspected(id)).state.kind).toBe("running");
     });
 
-    story("a stop asks first: a process that listens ends in its own way, at once", async () => {
+    acceptanceTest("a stop asks first: a process that listens ends in its own way, at once", async () => {
       const script = "trap 'exit 5' TERM; echo ready; sleep 600 & wait";
       const id = await started("polite", aContainer(["sh", "-c", script]));
       await firstLine(id);
@@ -209,21 +212,24 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect((await ended(id)).exitCode).toBe(5);
     });
 
-    story("a stop kills after the grace a process that does not listen; the second stop is nothing", async () => {
-      const id = await started("deaf", aContainer(["sleep", "600"]));
-      const ms = await took(() => engine.stop(id, 1, signal));
-      expect(ms).toBeGreaterThanOrEqual(900);
-      expect(ms).toBeLessThan(10_000);
-      expect((await ended(id)).exitCode).toBe(137);
-      await engine.stop(id, 1, signal);
-    });
+    acceptanceTest(
+      "a stop kills after the grace a process that does not listen; the second stop is nothing",
+      async () => {
+        const id = await started("deaf", aContainer(["sleep", "600"]));
+        const ms = await took(() => engine.stop(id, 1, signal));
+        expect(ms).toBeGreaterThanOrEqual(900);
+        expect(ms).toBeLessThan(10_000);
+        expect((await ended(id)).exitCode).toBe(137);
+        await engine.stop(id, 1, signal);
+      },
+    );
 
-    story("without a grace of the call the container's own counts", async () => {
+    acceptanceTest("without a grace of the call the container's own counts", async () => {
       const id = await started("own", aContainer(["sleep", "600"], { StopTimeout: 1 }));
       expect(await took(() => engine.stop(id, undefined, signal))).toBeLessThan(9_000);
     });
 
-    story("the stop signal is the container's", async () => {
+    acceptanceTest("the stop signal is the container's", async () => {
       const script = "trap 'exit 9' USR1; echo ready; sleep 600 & wait";
       const id = await started("signal", aContainer(["sh", "-c", script], { StopSignal: "SIGUSR1" }));
       await firstLine(id);
@@ -231,13 +237,13 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect((await ended(id)).exitCode).toBe(9);
     });
 
-    story("behind an init a signal ends what has no handler", async () => {
+    acceptanceTest("behind an init a signal ends what has no handler", async () => {
       const id = await started("init", aContainer(["sleep", "600"], { HostConfig: { Init: true } }));
       await engine.stop(id, 30, signal);
       expect((await ended(id)).exitCode).toBe(143);
     });
 
-    story("a kill is at once; what does not run cannot be killed", async () => {
+    acceptanceTest("a kill is at once; what does not run cannot be killed", async () => {
       const id = await started("kill", aContainer(["sleep", "600"]));
       await engine.kill(id, "SIGKILL", signal);
       expect((await ended(id)).exitCode).toBe(137);
@@ -245,7 +251,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await expect(engine.kill(id, "SIGKILL", signal)).rejects.toThrow("is not running");
     });
 
-    story("a removal ends what runs, and is done when it is done", async () => {
+    acceptanceTest("a removal ends what runs, and is done when it is done", async () => {
       const id = await started("remove", aContainer(["sleep", "600"]));
       await engine.remove(id, signal);
       expect(await engine.inspect(id, signal)).toBeUndefined();
@@ -254,30 +260,30 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await engine.remove(await create("remove", aContainer(["true"])), signal);
     });
 
-    story("health: starting, then healthy", async () => {
+    acceptanceTest("health: starting, then healthy", async () => {
       const id = await started("healthy", aContainer(["sleep", "600"], { Healthcheck: everySecond("true") }));
       expect(await health(id)).toBe("starting");
       await seen(id, ({ state }) => state.kind === "running" && state.health === "healthy");
     });
 
-    story("health: a container that fails its probes is unhealthy and runs on", async () => {
+    acceptanceTest("health: a container that fails its probes is unhealthy and runs on", async () => {
       const id = await started("unhealthy", aContainer(["sleep", "600"], { Healthcheck: everySecond("exit 1") }));
       await seen(id, ({ state }) => state.kind === "running" && state.health === "unhealthy");
     });
 
-    story("health: failures within the start period do not count", async () => {
+    acceptanceTest("health: failures within the start period do not count", async () => {
       const check = { ...everySecond("exit 1"), StartPeriod: 600 * second, StartInterval: 1 * second };
       const id = await started("slow", aContainer(["sleep", "600"], { Healthcheck: check }));
       await sleep(subject.clock, 5_000);
       expect(await health(id)).toBe("starting");
     });
 
-    story("health: NONE is no healthcheck", async () => {
+    acceptanceTest("health: NONE is no healthcheck", async () => {
       const id = await started("none", aContainer(["sleep", "600"], { Healthcheck: { Test: ["NONE"] } }));
       expect(await health(id)).toBe("none");
     });
 
-    story("published ports are shown as they are, free ones filled in", async () => {
+    acceptanceTest("published ports are shown as they are, free ones filled in", async () => {
       const bindings = {
         "80/tcp": [{ HostPort: "18080" }],
         "81/tcp": [{ HostPort: "" }],
@@ -294,7 +300,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect((await inspected(id)).ports).toEqual([]);
     });
 
-    story("a taken port is refused at the start, and free again once its holder has ended", async () => {
+    acceptanceTest("a taken port is refused at the start, and free again once its holder has ended", async () => {
       const bindings = { "80/tcp": [{ HostPort: "18081" }] };
       const holder = await started("holder", publishing(bindings));
       const waiting = await create("waiting", publishing(bindings));
@@ -324,7 +330,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       MacAddress: mac,
     });
 
-    story("a container joins networks of this host, each with the address it was told", async () => {
+    acceptanceTest("a container joins networks of this host, each with the address it was told", async () => {
       const labels = { "skep.test.network": String(run) };
       const stop = new AbortController();
       const removed = engine.removedNetworks(stop.signal)[Symbol.asyncIterator]();
@@ -360,7 +366,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await expect(collect({ [Symbol.asyncIterator]: () => removed })).rejects.toThrow("enough");
     });
 
-    story("a list shows every state, and only what carries all labels", async () => {
+    acceptanceTest("a list shows every state, and only what carries all labels", async () => {
       const one = { "skep.list": "1", [`run-${run}`]: "x" };
       const a = await create("list-a", aContainer(["true"], { Labels: one }));
       const b = await started("list-b", aContainer(["sleep", "600"], { Labels: one }));
@@ -381,7 +387,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       });
     });
 
-    story("a list names the volumes and folders that a container can write", async () => {
+    acceptanceTest("a list names the volumes and folders that a container can write", async () => {
       const Labels = { "skep.writable": String(run) };
       const Mounts = [
         { Type: "volume", Source: nameOf("written"), Target: "/a" },
@@ -394,7 +400,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect(summary?.writable.toSorted()).toEqual(["/tmp", nameOf("written")].sort());
     });
 
-    story("events tell a container's life, from the call on, by labels", async () => {
+    acceptanceTest("events tell a container's life, from the call on, by labels", async () => {
       const labels = { "skep.events": String(run) };
       const stop = new AbortController();
       const stream = engine.events(labels, stop.signal);
@@ -413,7 +419,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       stop.abort();
     });
 
-    story("an event tells that the health changed", async () => {
+    acceptanceTest("an event tells that the health changed", async () => {
       const labels = { "skep.events": String(run) };
       const stream = engine.events(labels, signal);
       await started("health-event", aContainer(["sleep", "600"], { Labels: labels, Healthcheck: everySecond("true") }));
@@ -425,7 +431,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect(actions).toEqual(["create", "start", "health"]);
     });
 
-    story("the caller's abort ends a stream of events, with its reason", async () => {
+    acceptanceTest("the caller's abort ends a stream of events, with its reason", async () => {
       const stop = new AbortController();
       const reading = collect(engine.events(label, stop.signal));
       await sleep(subject.clock, 100);
@@ -433,7 +439,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await expect(reading).rejects.toThrow("enough");
     });
 
-    story("logs: both streams, with time, whole lines", async () => {
+    acceptanceTest("logs: both streams, with time, whole lines", async () => {
       const id = await started("logs", aContainer(["sh", "-c", "echo one; sleep 1; echo two >&2; echo three"]));
       await ended(id);
       const lines = await log(id, { follow: false });
@@ -444,12 +450,12 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect((await log(id, { follow: false, tail: 1 })).length).toBe(1);
     });
 
-    story("logs: following ends with the container", async () => {
+    acceptanceTest("logs: following ends with the container", async () => {
       const id = await started("follow", aContainer(["sh", "-c", "echo one; sleep 2; echo two"]));
       expect((await log(id, { follow: true })).map(textOf)).toEqual(["one", "two"]);
     });
 
-    story("logs: with a terminal everything is standard output, without its line ends", async () => {
+    acceptanceTest("logs: with a terminal everything is standard output, without its line ends", async () => {
       const id = await started("tty", aContainer(["sh", "-c", "echo one; echo two"], { Tty: true }));
       await ended(id);
       expect((await log(id, { follow: false })).map((each) => [each.stream, textOf(each)])).toEqual([
@@ -458,11 +464,11 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       ]);
     });
 
-    story("logs: of nothing fail", async () => {
+    acceptanceTest("logs: of nothing fail", async () => {
       await expect(log("skep-nowhere", { follow: false })).rejects.toMatchObject({ kind: "NotFound" });
     });
 
-    story("an aborted call ends with the caller's reason", async () => {
+    acceptanceTest("an aborted call ends with the caller's reason", async () => {
       const id = await started("abort", aContainer(["sleep", "600"]));
       const stop = new AbortController();
       const stopping = engine.stop(id, 60, stop.signal);
@@ -473,7 +479,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await expect(engine.info(AbortSignal.abort(new Error("before")))).rejects.toThrow("before");
     });
 
-    story("an engine that dies fails what is under way, and is found again with its containers", async () => {
+    acceptanceTest("an engine that dies fails what is under way, and is found again with its containers", async () => {
       const id = await started("outlives", aContainer(["sleep", "600"]));
       const before = await inspected(id);
       const streaming = collect(engine.events(label, signal));
@@ -494,7 +500,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await engine.remove(id, signal);
     });
 
-    story("what ended while the engine was away is seen when it is back", async () => {
+    acceptanceTest("what ended while the engine was away is seen when it is back", async () => {
       const id = await started("meanwhile", aContainer(["sh", "-c", "sleep 2; exit 4"]));
       await subject.crash();
       await sleep(subject.clock, 3_000);

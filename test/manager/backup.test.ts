@@ -8,7 +8,7 @@ import { NodeRole } from "../../src/gen/skep/v1/specs.js";
 import { Volume } from "../../src/gen/skep/v1/volume.js";
 import { decodeBackupFile, encodeBackupFile, type Frame } from "../../src/manager/backup/file.js";
 import { makeBackup, type ReadBackup, readBackup, restoredSnapshot } from "../../src/manager/index.js";
-import { openSealer, RaftMember, type Sealer, seedMember } from "../../src/raft/index.js";
+import { noopSealer, RaftMember, type Sealer, seedMember } from "../../src/raft/index.js";
 import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
 import { Store, tableNames } from "../../src/store/index.js";
 import { aNode, aService, aTask, type MemoryStore, memoryStore, putService } from "../support/memory.js";
@@ -236,7 +236,7 @@ describe("the restored swarm", () => {
   test("starts as a raft cluster of one member", async () => {
     const disk = new SimDisk();
     const chunks = await restoredSnapshot(await read(await backup()), first);
-    await seedMember({ id: first.raftId, folder: "raft" }, { disk, sealer: openSealer, log: silentLog }, chunks);
+    await seedMember({ id: first.raftId, folder: "raft" }, { disk, sealer: noopSealer, log: silentLog }, chunks);
     for (const life of [1, 2]) {
       const store = new Store(
         {},
@@ -247,7 +247,7 @@ describe("the restored swarm", () => {
         { id: first.raftId, folder: "raft", bootstrap: false },
         {
           disk,
-          sealer: openSealer,
+          sealer: noopSealer,
           clock: world,
           random: new SeededRandom(life),
           log: silentLog,

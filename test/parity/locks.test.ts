@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { httpStatusOf, SwarmError, silentLog, silentMetrics, wallTime } from "../../src/base/index.js";
 import { loadPems, storePems } from "../../src/daemon/identity/files.js";
-import { KeyKeeper, KeyRing, NodeKeys, sealerFor } from "../../src/daemon/keys/index.js";
+import { AutolockReconciler, KeyRing, NodeKeys, sealerFor } from "../../src/daemon/keys/index.js";
 import { LocalNode } from "../../src/daemon/node.js";
 import { MemberStarter } from "../../src/daemon/start.js";
 import { sha256 } from "../../src/daemon/storage/digest.js";
@@ -59,8 +59,8 @@ test("R-802 a manager locks its data key and its TLS key as soon as it has read 
   await write();
   await keyRing.create(undefined);
   const stop = new AbortController();
-  const identity = { storeAgain: write, renewSoon: () => {} };
-  const running = new KeyKeeper({ ...memory, keys: keyRing.managerKeys, identity }).run(stop.signal);
+  const identity = { rewriteKey: write, renewSoon: () => {} };
+  const running = new AutolockReconciler({ ...memory, keys: keyRing.managerKeys, identity }).run(stop.signal);
   const unlockKey = { key: Buffer.from(right), version: 9 };
   await memory.writer.update((tx) => tx.put("cluster", { ...aCluster(), unlockKey }));
   for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { LogDamagedError, NotLeaderError, UnknownOutcomeError } from "../../src/raft/index.js";
 import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
-import { aMember, Lines, line } from "../support/raft-member.js";
+import { aMember, LineStateMachine, line } from "../support/raft-member.js";
 
 const random = new SeededRandom(5);
 
@@ -188,7 +188,7 @@ describe("snapshots", () => {
   test("hold the state at their start, while further entries are applied", async () => {
     const large = (texts: readonly string[]): string[] => texts.map((text) => text.padEnd(8192));
     // Each line is a chunk, so the snapshot takes several writes.
-    const a = aMember({ ...setting, segmentBytes: 4 * 1024 * 1024, machine: new Lines(1) });
+    const a = aMember({ ...setting, segmentBytes: 4 * 1024 * 1024, machine: new LineStateMachine(1) });
     const { disk } = a;
     const term = await a.lead();
     disk.delayMs.write = 5;
@@ -295,12 +295,12 @@ describe("a disk that fails", () => {
   });
 
   test("a state machine that throws ends the member", async () => {
-    class Poisoned extends Lines {
+    class FailingStateMachine extends LineStateMachine {
       override apply(): void {
         throw new Error("poison");
       }
     }
-    const a = aMember({ machine: new Poisoned() });
+    const a = aMember({ machine: new FailingStateMachine() });
     const outcome = a.member.propose(line("x"), await a.lead()).catch((error: unknown) => error);
     expect(await a.clock.finish(outcome, 1000, "the outcome")).toBeInstanceOf(UnknownOutcomeError);
     expect(a.failures).toMatchObject([{ message: "poison" }]);

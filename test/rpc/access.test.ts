@@ -1,6 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
-import { type Access, managersOnly, members, type Peer, type PeerNode, refusalFor } from "../../src/rpc/index.js";
+import {
+  type Access,
+  authorizationError,
+  managersOnly,
+  members,
+  type Peer,
+  type PeerNode,
+} from "../../src/rpc/index.js";
 
 const nowMs = 1_000_000;
 const world = { clusterId: "ours", nowMs, isRemoved: (id: string) => id === "removed" };
@@ -86,6 +93,6 @@ describe("permissions of RPC methods", () => {
   ];
 
   test.each(rows)("$title", ({ peer, access, says }) => {
-    expect(refusalFor(peer, access, world)).toBe(says);
+    expect(authorizationError(peer, access, world)).toBe(says);
   });
 });

@@ -16,9 +16,9 @@ import {
 import { ForwardClient } from "../../src/gen/skep/v1/forward_service.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
 import { clientTo } from "../../src/rpc/connection/dial.js";
-import { Line } from "../../src/rpc/connection/line.js";
-import { requestsProtocol } from "../../src/rpc/forward/exchange.js";
-import { answerExchange } from "../../src/rpc/forward/exchange-binding.js";
+import { FramedConnection } from "../../src/rpc/connection/framed.js";
+import { requestsProtocol } from "../../src/rpc/forward/multiplexer.js";
+import { serveMultiplexed } from "../../src/rpc/forward/multiplexer-binding.js";
 import {
   type Credentials,
   type ForwardAnswer,
@@ -252,12 +252,16 @@ describe("a peer that does not read", () => {
   /** The leader's end of a line, and the other end, which reads when the test says so. */
   function anExchange(handle: ForwardHandler) {
     const [ours, theirs] = duplexPair({ allowHalfOpen: false });
-    const lines = [ours, theirs].map((socket) => new Line({ socket, addr: "x", pingMs: 1e6, pongMs: 1e6 }, { clock }));
+    const lines = [ours, theirs].map(
+      (socket) => new FramedConnection({ socket, addr: "x", pingMs: 1e6, pongMs: 1e6 }, { clock }),
+    );
     const [serving, asking] = lines;
     if (!serving || !asking) throw new Error("there are two");
     const peer = { address: "10.0.0.2", node: undefined, problem: undefined };
     const context = { peer, closing: new AbortController().signal };
-    serving.start(answerExchange(serving, context, { handle, leaderAddr: () => "", isWorker: () => false }, silentLog));
+    serving.start(
+      serveMultiplexed(serving, context, { handle, leaderAddr: () => "", isWorker: () => false }, silentLog),
+    );
     const answers: NumberedAnswer[] = [];
     let reason: unknown;
     const read = (): void =>

@@ -15,7 +15,7 @@ import {
   openSession,
   type SessionStream,
 } from "../../src/rpc/index.js";
-import { placesMax } from "../../src/rpc/server/handshakes.js";
+import { handshakeSlotsMax } from "../../src/rpc/server/handshakes.js";
 import { VirtualClock } from "../../src/sim/index.js";
 import { pki, sourceOf, type TestSource, type TestSwarm, testSwarm } from "../support/pki.js";
 import { heartbeat, type TestServer, testServer } from "../support/rpc.js";
@@ -204,7 +204,7 @@ describe("a joining node", () => {
 
   test("is disconnected at its time limit", async () => {
     const socket = await secure({ ALPNProtocols: ["h2"] });
-    await expect.poll(() => server.server.counts.strangers).toBe(1);
+    await expect.poll(() => server.server.counts.unauthenticated).toBe(1);
     await timers.advance(dueMs);
     await closes(socket);
   });
@@ -275,14 +275,14 @@ describe("traffic that is not gRPC over TLS", () => {
 
   test("a silent connection is closed at the handshake timeout", async () => {
     const socket = connect();
-    await shaking(1);
+    await untilHandshakes(1);
     await timers.advance(dueMs);
     await closes(socket);
   });
 
   test("a slow trickle of bytes does not extend the timeout", async () => {
     const socket = connect();
-    await shaking(1);
+    await untilHandshakes(1);
     for (let ms = 0; ms < dueMs; ms += 1_000) {
       socket.write("\x16");
       await timers.advance(1_000);
@@ -292,12 +292,12 @@ describe("traffic that is not gRPC over TLS", () => {
 
   test("a handshake that stalls is closed", async () => {
     const hasty = await testServer({ identity, handshakeMs: 100 });
-    await closes(connect(hasty).on("connect", sayHello));
+    await closes(connect(hasty).on("connect", sendClientHello));
     await hasty.close();
   });
 
   test("a connection that sends more than a ClientHello is closed before its turn", async () => {
-    const crowd = Array.from({ length: placesMax }, () => connect().on("connect", sayHello));
+    const crowd = Array.from({ length: handshakeSlotsMax }, () => connect().on("connect", sendClientHello));
     await Promise.all(crowd.map((socket) => once(socket, "connect")));
     const socket = connect().on("connect", function (this: net.Socket) {
       this.write("x".repeat(17 * 1024));
@@ -309,7 +309,7 @@ describe("traffic that is not gRPC over TLS", () => {
   test("two hundred idle connections block no other client, and are closed in time", async () => {
     const sockets = Array.from({ length: 200 }, () => connect());
     await Promise.all(sockets.map((socket) => once(socket, "connect")));
-    await shaking(200);
+    await untilHandshakes(200);
     expect(await say(swarm.manager)).toBe("hello");
     await timers.advance(dueMs);
     await Promise.all(sockets.map(closes));
@@ -321,7 +321,7 @@ describe("traffic that is not gRPC over TLS", () => {
   });
 
   test("leaves nothing behind", async () => {
-    await expect.poll(() => server.server.counts).toEqual({ handshakes: 0, strangers: 0, all: 0 });
+    await expect.poll(() => server.server.counts).toEqual({ handshakes: 0, unauthenticated: 0, all: 0 });
   });
 });
 
@@ -380,7 +380,7 @@ function say(as: Credentials | { root: string }, path: string = echoService.say.
 }
 
 /** Sends a complete record with the start of a ClientHello, and never the rest. */
-function sayHello(this: net.Socket): void {
+function sendClientHello(this: net.Socket): void {
   this.write(Buffer.from("160301000401000100", "hex"));
 }
 
@@ -389,7 +389,7 @@ function connect(to = server): net.Socket {
 }
 
 /** Waits until the server has this many handshakes under way. */
-async function shaking(count: number): Promise<void> {
+async function untilHandshakes(count: number): Promise<void> {
   await expect.poll(() => server.server.counts.handshakes).toBe(count);
 }
 

@@ -5,7 +5,7 @@ import { afterEach, beforeAll, expect, test } from "vitest";
 import { SwarmError, silentLog } from "../../src/base/index.js";
 import type { LogBatch } from "../../src/gen/skep/v1/logs.js";
 import { type Credentials, type LogsCalls, logsBinding } from "../../src/rpc/index.js";
-import { batchesUnderWayMax } from "../../src/rpc/services/logs-binding.js";
+import { batchesInFlightMax } from "../../src/rpc/services/logs-binding.js";
 import { publishLogs } from "../../src/rpc/services/logs-client.js";
 import { sourceOf, type TestSwarm, testSwarm } from "../support/pki.js";
 import { noLogs, noMembers, type TestServer, testServer } from "../support/rpc.js";
@@ -48,7 +48,7 @@ test("a node sends no more than the reader's window allows", async () => {
   const stop = new AbortController();
   const publishing = publishLogs({ addr, credentials: worker }, endless, stop.signal).catch((error: unknown) => error);
   await settled(() => made);
-  expect(made).toBeLessThanOrEqual(batchesUnderWayMax + 1);
+  expect(made).toBeLessThanOrEqual(batchesInFlightMax + 1);
   stop.abort(new Error("enough"));
   expect(await publishing).toMatchObject({ message: "enough" });
 });

@@ -8,13 +8,13 @@ import { ConfChangeKind } from "../../src/gen/skep/raft/v1/raft.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
 import { testSwarm } from "../support/pki.js";
 import { eventually } from "../support/raft-links.js";
-import { Lines, line } from "../support/raft-member.js";
+import { LineStateMachine, line } from "../support/raft-member.js";
 import { memberOverLinks, type OverLinks, type OverLinksOptions } from "../support/raft-over-links.js";
 import { type TcpProxy, tcpProxy } from "../support/tcp-proxy.js";
 
 interface Manager extends OverLinks {
   readonly id: number;
-  readonly machine: Lines;
+  readonly machine: LineStateMachine;
   /** The proxy through which the others reach this manager. */
   readonly proxy: TcpProxy;
 }
@@ -31,7 +31,7 @@ async function aCluster(options: Partial<OverLinksOptions> = {}) {
   const managers = new Map<number, Manager>();
   const addrs = new Map<number, string>();
   const add = async (id: number): Promise<Manager> => {
-    const machine = new Lines();
+    const machine = new LineStateMachine();
     const credentials = await swarm.node(`manager-${id}`, { role: NodeRole.MANAGER });
     const overLinks = await memberOverLinks({
       id,

@@ -6,7 +6,7 @@ import { type LogFields, type SwarmError, silentLog } from "../../src/base/index
 import type { Message } from "../../src/gen/skep/raft/v1/messages.js";
 import { Batch } from "../../src/gen/skep/raft/v1/transport.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
-import { dialLine } from "../../src/rpc/connection/line-dial.js";
+import { dialFramed } from "../../src/rpc/connection/framed-dial.js";
 import type { Credentials } from "../../src/rpc/index.js";
 import { raftProtocol } from "../../src/rpc/raft/dial.js";
 import { type TestSwarm, testSwarm } from "../support/pki.js";
@@ -59,7 +59,7 @@ const rounds = (messages: readonly Message[]): readonly number[] =>
   messages.map(({ body }) => (body?.$case === "heartbeat" ? body.value.round : -1));
 
 /** Sends a heartbeat and waits until it arrives. Then the link is established. */
-async function meet(from: LinkEnd, to: LinkEnd, round = 0): Promise<void> {
+async function exchangeHeartbeat(from: LinkEnd, to: LinkEnd, round = 0): Promise<void> {
   from.links.send([heartbeatOf(from.raftId, to.raftId, round)]);
   await eventually(() => rounds(to.received)).toContain(round);
 }
@@ -128,7 +128,7 @@ describe("a link", () => {
 
   test("buffers up to its limit for a peer that does not read, and reports the dropped messages", async () => {
     const [from, to, proxy] = await aProxiedPair();
-    await meet(from, to);
+    await exchangeHeartbeat(from, to);
     proxy.hold(true);
     const bytesMax = 8 * 1024 * 1024;
     for (let at = 0; at < 64; at += 1) {
@@ -145,11 +145,11 @@ describe("a link", () => {
 
   test("refuses a message that the other side could not read", async () => {
     const [from, to] = await aPair();
-    await meet(from, to);
+    await exchangeHeartbeat(from, to);
     from.links.send([appendOf(1, 2, 1, 1, 5 * 1024 * 1024)]);
     await turn();
     expect(from.unreachable).toEqual([2]);
-    await meet(from, to, 1);
+    await exchangeHeartbeat(from, to, 1);
   });
 
   test("is opened to a peer before there is a message to send", async () => {
@@ -166,7 +166,7 @@ describe("a link", () => {
 describe("a link that breaks", () => {
   test("is reported on both sides, and reconnects", async () => {
     const [from, to, proxy] = await aProxiedPair();
-    await meet(from, to);
+    await exchangeHeartbeat(from, to);
     await eventually(() => from.standing).toEqual([2]);
     proxy.breakAll();
     await eventually(() => [from.broken, to.broken]).toEqual([[2], [1]]);
@@ -176,7 +176,7 @@ describe("a link that breaks", () => {
 
   test("because the other process is gone is reported once more when dialling fails", async () => {
     const [from, to, proxy] = await aProxiedPair();
-    await meet(from, to);
+    await exchangeHeartbeat(from, to);
     await eventually(() => from.standing).toEqual([2]);
     const closed = proxy.close();
     await eventually(() => from.broken).toEqual([2, 2]);
@@ -223,13 +223,13 @@ describe("a link that breaks", () => {
 
   test("on purpose is not reported: after a close, a new address or a new certificate", async () => {
     const [from, to, proxy] = await aProxiedPair();
-    await meet(from, to);
+    await exchangeHeartbeat(from, to);
     from.addrs.set(2, to.server.addr);
-    await meet(from, to, 1);
+    await exchangeHeartbeat(from, to, 1);
     await eventually(() => proxy.open).toBe(0);
     const before = to.server.server.counts.all;
     from.credentials = await swarm.node(swarm.manager.nodeId, { role: NodeRole.MANAGER });
-    await meet(from, to, 2);
+    await exchangeHeartbeat(from, to, 2);
     await eventually(() => to.server.server.counts.all).toBe(before);
     await from.links.close();
     await eventually(() => to.server.server.counts.all).toBe(0);
@@ -238,7 +238,7 @@ describe("a link that breaks", () => {
 
   test("because the other side stops is reported only on this side", async () => {
     const [from, to] = await aPair();
-    await meet(from, to);
+    await exchangeHeartbeat(from, to);
     await to.close();
     await eventually(() => from.broken[0]).toBe(2);
     expect(to.broken).toEqual([]);
@@ -288,7 +288,7 @@ describe("what is refused", () => {
 
   test("a message from another sender than the link's first sender", async () => {
     const to = await anEnd({ raftId: 2, credentials: other });
-    const line = dialLine(
+    const line = dialFramed(
       { protocol: raftProtocol, addr: to.server.addr, credentials: swarm.manager, pingMs: 1_000, pongMs: 1_000 },
       { clock: systemClock },
     );
@@ -331,7 +331,7 @@ describe("what is refused", () => {
 
   test("a member that is removed while the link is open", async () => {
     const [from, to] = await aPair();
-    await meet(from, to);
+    await exchangeHeartbeat(from, to);
     to.server.removed.add(swarm.manager.nodeId);
     from.links.send([heartbeatOf(1, 2, 1)]);
     await eventually(() => from.broken[0]).toBe(2);

@@ -104,14 +104,14 @@ export class TestNode {
     });
   }
 
-  /** Joins the swarm that `door` manages. */
-  join(door: TestNode, role: "manager" | "worker", options: Partial<JoinOptions> = {}): Promise<void> {
-    const tokens = door.node.localControl()?.view.cluster?.rootCa?.joinTokens;
+  /** Joins the swarm that `manager` manages. */
+  join(manager: TestNode, role: "manager" | "worker", options: Partial<JoinOptions> = {}): Promise<void> {
+    const tokens = manager.node.localControl()?.view.cluster?.rootCa?.joinTokens;
     return this.node.join({
       listenAddr: this.addr,
       advertiseAddr: this.addr,
       dataPathAddr: "",
-      remoteAddrs: [door.addr],
+      remoteAddrs: [manager.addr],
       joinToken: tokens?.[role] ?? "",
       availability: NodeAvailability.ACTIVE,
       ...options,

@@ -16,7 +16,7 @@ import {
   defaultSubnetSize,
   initialClusterSpec,
 } from "../../src/model/index.js";
-import { openSealer, type Transport } from "../../src/raft/index.js";
+import { noopSealer, type Transport } from "../../src/raft/index.js";
 import { SimHost } from "../../src/sim/cluster/host.js";
 import { simPki } from "../../src/sim/cluster/pki.js";
 import { SimProgram } from "../../src/sim/cluster/program.js";
@@ -227,7 +227,7 @@ export class ManagersSwarm {
       },
       {
         disk: watchedDisk(program, machine.disk.mount(), { onSynced: () => undefined, onFailed: () => undefined }),
-        sealer: openSealer,
+        sealer: noopSealer,
         pki: this.#pki,
         clock: program.clock,
         random: this.random.fork(`${machine.name} ${machine.lives}`),

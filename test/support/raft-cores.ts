@@ -64,13 +64,13 @@ export function settle(core: RaftCore): Message[] {
   const sent: Message[] = [];
   for (let ready = core.ready(); ready; ready = core.ready()) {
     sent.push(...ready.send);
-    carryOut(core, ready);
+    handleReady(core, ready);
     sent.push(...ready.sendAfterPersist);
   }
   return sent;
 }
 
-export function carryOut(core: RaftCore, ready: Ready): void {
+export function handleReady(core: RaftCore, ready: Ready): void {
   const last = ready.committed.at(-1);
   if (last) core.advance({ kind: "applied", index: last.index });
   if (ready.persist) core.advance({ kind: "persisted" });
@@ -144,7 +144,7 @@ export const kinds = (messages: readonly Message[]): string[] =>
   messages.map(({ to, body }) => `${body?.$case} to ${to}`);
 
 /** Describes a message in one line: "1→2 append t2 after 3@1: 4@2 5@2, commit 3". */
-export function told({ from, to, term, body }: Message): string {
+export function formatMessage({ from, to, term, body }: Message): string {
   return `${from}→${to} ${body?.$case} t${term} ${body ? content(body) : ""}`.trimEnd();
 }
 
@@ -280,7 +280,7 @@ export class Cores {
       this.#queue.push(...ready.send);
       this.#report(id, ready);
       const isSlow = ready.persist !== undefined && this.slow.has(id);
-      carryOut(core, isSlow ? { ...ready, persist: undefined } : ready);
+      handleReady(core, isSlow ? { ...ready, persist: undefined } : ready);
       if (isSlow) this.#waiting.set(id, ready.sendAfterPersist);
       else this.#queue.push(...ready.sendAfterPersist);
       if (ready.probe !== undefined) core.reportProbe(ready.probe, this.probes.get(ready.probe) ?? "unknown");
@@ -312,7 +312,7 @@ export class Cores {
     const copy = Message.decode(Message.encode(sent).finish());
     const core = this.cores.get(copy.to);
     const isLost = !core || this.#cut.has(`${copy.from}→${copy.to}`);
-    this.#tell(`  ${told(copy)}${isLost ? " – lost" : ""}`);
+    this.#tell(`  ${formatMessage(copy)}${isLost ? " – lost" : ""}`);
     if (isLost) return;
     core.step(copy);
     if (copy.body?.$case === "snapshot") this.cores.get(copy.from)?.reportSnapshot(copy.to, true);

@@ -6,7 +6,7 @@ import { type Disk, type DiskFile, silentLog } from "../../src/base/index.js";
 import type { Entry, HardState, Position } from "../../src/gen/skep/raft/v1/raft.js";
 import { type LoadedLog, RaftLog } from "../../src/raft/log/log.js";
 import type { Batch } from "../../src/raft/log/records.js";
-import { openSealer } from "../../src/raft/sealer.js";
+import { noopSealer } from "../../src/raft/sealer.js";
 import { SeededRandom, SimDisk, type Survival } from "../../src/sim/index.js";
 
 export interface WorkloadOptions {
@@ -94,7 +94,7 @@ class Workload {
   async #live(name: string): Promise<void> {
     const mounted = this.#disk.mount();
     const disk = this.#options.wrap?.(mounted) ?? mounted;
-    const log = new RaftLog({ folder: "log", segmentBytes: 1024 }, { disk, sealer: openSealer, log: silentLog });
+    const log = new RaftLog({ folder: "log", segmentBytes: 1024 }, { disk, sealer: noopSealer, log: silentLog });
     this.#accept(name, await log.open(this.#snapshot));
     for (let step = this.#random.int(40); step > 0; step--) await this.#step(log);
     if (this.#random.chance(0.3)) await log.close();

@@ -4,7 +4,7 @@ import { type Disk, silentLog, silentMetrics } from "../../src/base/index.js";
 import {
   type CommittedEntry,
   type Leadership,
-  openSealer,
+  noopSealer,
   RaftMember,
   type RaftOptions,
   type StateMachine,
@@ -12,7 +12,7 @@ import {
 import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
 
 /** A state machine that keeps lines. Its snapshot has a chunk for every `perChunk` lines. */
-export class Lines implements StateMachine {
+export class LineStateMachine implements StateMachine {
   lines: string[] = [];
   /** Entries applied in this life, by index. */
   readonly indexes: number[] = [];
@@ -47,7 +47,7 @@ export class Lines implements StateMachine {
 
 export interface TestMember {
   readonly member: RaftMember;
-  readonly machine: Lines;
+  readonly machine: LineStateMachine;
   readonly clock: VirtualClock;
   readonly disk: SimDisk;
   readonly leadership: Leadership[];
@@ -60,18 +60,18 @@ export interface MemberSetting extends Partial<RaftOptions> {
   readonly disk?: SimDisk;
   readonly clock?: VirtualClock;
   readonly wrap?: (disk: Disk) => Disk;
-  readonly machine?: Lines;
+  readonly machine?: LineStateMachine;
 }
 
 export function aMember(setting: MemberSetting = {}): TestMember {
-  const { wrap = (disk: Disk) => disk, machine = new Lines(), ...options } = setting;
+  const { wrap = (disk: Disk) => disk, machine = new LineStateMachine(), ...options } = setting;
   const clock = setting.clock ?? new VirtualClock();
   const disk = setting.disk ?? new SimDisk({ clock });
   const member = new RaftMember(
     { id: 7, folder: "raft", bootstrap: true, segmentBytes: 16 * 1024, ...options },
     {
       disk: wrap(disk.mount()),
-      sealer: openSealer,
+      sealer: noopSealer,
       clock,
       random: new SeededRandom(1),
       log: silentLog,

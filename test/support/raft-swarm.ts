@@ -4,10 +4,10 @@ import { expect } from "vitest";
 import { silentLog, silentMetrics } from "../../src/base/index.js";
 import type { Message } from "../../src/gen/skep/raft/v1/messages.js";
 import { ConfChangeKind } from "../../src/gen/skep/raft/v1/raft.js";
-import { openSealer, RaftMember, type RaftOptions, type Transport } from "../../src/raft/index.js";
+import { noopSealer, RaftMember, type RaftOptions, type Transport } from "../../src/raft/index.js";
 import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
 import { SimProcess } from "../../src/sim/raft/process.js";
-import { Lines, line } from "./raft-member.js";
+import { LineStateMachine, line } from "./raft-member.js";
 
 export interface SwarmSetting extends Partial<RaftOptions> {
   /** Each chunk of a snapshot waits for this before it goes through. */
@@ -17,7 +17,7 @@ export interface SwarmSetting extends Partial<RaftOptions> {
   /** How long a member waits for its next turn. If it is set, members can also run a function at once. */
   readonly backlogMs?: (id: number) => number;
   /** The state machine of a member. */
-  readonly machine?: (id: number) => Lines;
+  readonly machine?: (id: number) => LineStateMachine;
 }
 
 export interface MemberChange extends Partial<RaftOptions> {
@@ -35,7 +35,7 @@ export function aSwarm({
 }: SwarmSetting = {}) {
   const clock = new VirtualClock();
   const members = new Map<number, RaftMember>();
-  const machines = new Map<number, Lines>();
+  const machines = new Map<number, LineStateMachine>();
   const disks = new Map<number, SimDisk>();
   /** The processes. A test can stop and continue them (SIGSTOP, SIGCONT). */
   const lives = new Map<number, SimProcess>();
@@ -79,7 +79,7 @@ export function aSwarm({
   });
   /** Starts a member, and ends its earlier life if there is one. */
   const begin = (id: number, { disk = disks.get(id) ?? new SimDisk({ clock }), ...options }: MemberChange = {}) => {
-    const lines = machine?.(id) ?? new Lines(5);
+    const lines = machine?.(id) ?? new LineStateMachine(5);
     lives.get(id)?.end();
     const life = new SimProcess(clock);
     const member = new RaftMember(
@@ -96,7 +96,7 @@ export function aSwarm({
       },
       {
         disk: disk.mount(),
-        sealer: openSealer,
+        sealer: noopSealer,
         clock: life,
         random: new SeededRandom(id),
         log: silentLog,

@@ -27,7 +27,7 @@ export interface TestServerOptions {
   readonly leaderAddr?: string;
   readonly bindings?: readonly Binding[];
   readonly handshakeMs?: number;
-  readonly strangerMs?: number;
+  readonly unauthenticatedConnectionMs?: number;
   readonly host?: string;
   readonly port?: number;
   readonly log?: Log;

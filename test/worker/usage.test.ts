@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { silentLog, silentMetrics } from "../../src/base/index.js";
-import { statsOf } from "../../src/engine/docker/stats.js";
+import { parseStats } from "../../src/engine/docker/stats.js";
 import { TaskAssignment, TaskUsage, type UsageReport } from "../../src/gen/skep/v1/dispatcher.js";
 import { VirtualClock } from "../../src/sim/time.js";
 import { usageBetween } from "../../src/worker/usage/rates.js";
@@ -59,7 +59,7 @@ test.each([
   ["v2", { inactive_file: 30 }],
 ])("cgroup %s: the inactive cache is left out, and all interfaces count", (_, stats) => {
   const networks = { eth0: { rx_bytes: 1, tx_bytes: 2 }, eth1: { rx_bytes: 10, tx_bytes: 20 } };
-  expect(statsOf({ read, memory_stats: { usage: 100, stats }, networks })).toMatchObject({
+  expect(parseStats({ read, memory_stats: { usage: 100, stats }, networks })).toMatchObject({
     memoryBytes: 70,
     rxBytes: 11,
     txBytes: 22,
@@ -67,12 +67,12 @@ test.each([
 });
 
 test("a stopped container has no stats", () => {
-  expect(statsOf({ read: "0001-01-01T00:00:00Z" })).toBeUndefined();
+  expect(parseStats({ read: "0001-01-01T00:00:00Z" })).toBeUndefined();
 });
 
 test("any answer of an engine gives a sample that the leader can decode", () => {
   const decodes = (value: unknown) => {
-    const stats = statsOf({
+    const stats = parseStats({
       read,
       cpu_stats: value,
       memory_stats: { usage: value },

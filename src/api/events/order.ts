@@ -1,13 +1,13 @@
 // Merges two sources in the order of time. An event waits a moment for older ones of the other source.
 
-import { type Clock, MergedStream, type Stamped } from "../../base/index.js";
+import { type Clock, MergedStream, type Timestamped } from "../../base/index.js";
 
 /** How long an event waits for an older one of the other source. */
 const windowMs = 100;
 /** The maximum number of bytes of events held for a slow reader. */
 const heldBytesMax = 4 * 1024 * 1024;
 
-interface Line extends Stamped {
+interface Line extends Timestamped {
   readonly bytes: Uint8Array;
 }
 

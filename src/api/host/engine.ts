@@ -2,7 +2,7 @@
 
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { messageOf, SwarmError } from "../../base/index.js";
-import { type Connection, connectPatiently } from "../../engine/docker/index.js";
+import { type Connection, connectDraining } from "../../engine/docker/index.js";
 import type { EngineHttp, EngineRequest, EngineResponse } from "../index.js";
 
 export type EngineAddress =
@@ -74,7 +74,7 @@ function fetchFrom(connection: Connection, name: string, asked: EngineRequest): 
   return new Promise((resolve, reject) => {
     const { method, path, query, json, signal } = asked;
     const outgoing = httpRequest({
-      createConnection: () => connectPatiently(connection),
+      createConnection: () => connectDraining(connection),
       method,
       path: query === "" ? path : `${path}?${query}`,
       headers: { Host: "docker", ...(json !== undefined && { "Content-Type": "application/json" }) },

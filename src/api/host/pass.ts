@@ -4,7 +4,7 @@
 import { request as httpRequest, type IncomingMessage, type ServerResponse } from "node:http";
 import { pipeline } from "node:stream";
 import { text as textOf } from "node:stream/consumers";
-import { type Connection, connectPatiently } from "../../engine/docker/index.js";
+import { type Connection, connectDraining } from "../../engine/docker/index.js";
 import { errorResponse } from "../index.js";
 import { engineUnavailableError } from "./engine.js";
 import { respond } from "./respond.js";
@@ -41,7 +41,7 @@ export function passThrough(
 ): Promise<void> {
   return new Promise((resolve) => {
     const outgoing = httpRequest({
-      createConnection: () => connectPatiently(proxyRequest.connection),
+      createConnection: () => connectDraining(proxyRequest.connection),
       method: message.method,
       path: proxyRequest.url,
       headers: requestHeaders(message, proxyRequest),

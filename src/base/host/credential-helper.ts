@@ -6,12 +6,12 @@ import { SwarmError } from "../errors.js";
 import { parseGoFields } from "../json.js";
 import type { AskCredentialHelper, RegistryCredentials } from "../registry-credentials.js";
 
-const helperMs = 10_000;
+const helperTimeoutMs = 10_000;
 const answerBytesMax = 64 * 1024;
 /** It has no slash, so only programs in PATH can run. */
 const helperName = /^\w[\w.-]{0,63}$/;
 /** The protocol fixes this text. */
-const noLogin = "credentials not found in native keychain";
+const notFoundOutput = "credentials not found in native keychain";
 
 export function credentialHelpers(clock: Clock): AskCredentialHelper {
   return async (helper, server, signal) => {
@@ -23,34 +23,34 @@ export function credentialHelpers(clock: Clock): AskCredentialHelper {
     }
     const program = `docker-credential-${helper}`;
     const { code, output } = await run(program, server, clock, signal);
-    if (code === 0) return credentialsIn(output, program);
-    if (output.trim() === noLogin) return undefined;
-    throw failure(program, `failed (${code}): 'echo ${server} | ${program} get' shows why`);
+    if (code === 0) return parseCredentials(output, program);
+    if (output.trim() === notFoundOutput) return undefined;
+    throw helperError(program, `failed (${code}): 'echo ${server} | ${program} get' shows why`);
   };
 }
 
-interface Ended {
+interface HelperResult {
   /** The exit code, or the name of a signal. */
   readonly code: number | string | null;
   readonly output: string;
 }
 
-function run(program: string, input: string, clock: Clock, signal: AbortSignal | undefined): Promise<Ended> {
+function run(program: string, input: string, clock: Clock, signal: AbortSignal | undefined): Promise<HelperResult> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, ["get"], { stdio: ["pipe", "pipe", "ignore"], signal, killSignal: "SIGKILL" });
-    const late = clock.after(helperMs, () => fail(`did not answer within ${helperMs / 1000} s`));
+    const timeout = clock.after(helperTimeoutMs, () => fail(`did not answer within ${helperTimeoutMs / 1000} s`));
     const fail = (text: string): void => {
       child.kill("SIGKILL");
       // A child of the helper may keep the pipe open.
       child.stdout?.destroy();
-      reject(failure(program, text));
+      reject(helperError(program, text));
     };
     let output = Buffer.alloc(0);
     child.on("error", ({ code }: NodeJS.ErrnoException) =>
       fail(code === "ENOENT" ? "is not in PATH" : `did not run (${code})`),
     );
     child.on("close", (code, signalName) => {
-      late.cancel();
+      timeout.cancel();
       resolve({ code: code ?? signalName, output: output.toString() });
     });
     child.stdout.on("data", (chunk: Buffer) => {
@@ -62,13 +62,13 @@ function run(program: string, input: string, clock: Clock, signal: AbortSignal |
   });
 }
 
-function credentialsIn(output: string, program: string): RegistryCredentials | undefined {
+function parseCredentials(output: string, program: string): RegistryCredentials | undefined {
   const { username = "", secret } = parseGoFields(output) ?? {};
   if (typeof username !== "string" || typeof secret !== "string")
-    throw failure(program, "printed no JSON with Username and Secret");
+    throw helperError(program, "printed no JSON with Username and Secret");
   return secret === "" ? undefined : { username, secret };
 }
 
-function failure(program: string, text: string): SwarmError {
+function helperError(program: string, text: string): SwarmError {
   return new SwarmError("FailedPrecondition", `${program} ${text}`);
 }

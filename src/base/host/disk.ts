@@ -12,8 +12,8 @@ const folderMode = 0o700;
 /** The disk below `rootPath`. The folder is made if it is missing. */
 export function openDisk(rootPath: string): Disk {
   const root = path.resolve(rootPath);
-  const made = fs.mkdirSync(root, { recursive: true, mode: folderMode });
-  for (const parent of parentsOfNew(root, made)) {
+  const firstCreated = fs.mkdirSync(root, { recursive: true, mode: folderMode });
+  for (const parent of parentsToSync(root, firstCreated)) {
     const fd = fs.openSync(parent, "r");
     fs.fsyncSync(fd);
     fs.closeSync(fd);
@@ -30,63 +30,63 @@ class HostDisk implements Disk {
 
   async open(name: string, options: { readonly create?: boolean } = {}): Promise<DiskFile> {
     const flags = fs.constants.O_RDWR | (options.create ? fs.constants.O_CREAT : 0);
-    return new HostFile(await call<number>((done) => fs.open(this.#at(name), flags, fileMode, done)));
+    return new HostFile(await call<number>((done) => fs.open(this.#resolvePath(name), flags, fileMode, done)));
   }
 
   async readFile(name: string): Promise<Uint8Array | undefined> {
     try {
-      return await call<Buffer>((done) => fs.readFile(this.#at(name), done));
+      return await call<Buffer>((done) => fs.readFile(this.#resolvePath(name), done));
     } catch (error) {
-      if (isAbsent(error)) return undefined;
+      if (isNotFound(error)) return undefined;
       throw error;
     }
   }
 
   async replaceFile(name: string, data: Uint8Array): Promise<void> {
-    const beside = `${name}.tmp`;
-    await this.remove(beside);
+    const tempPath = `${name}.tmp`;
+    await this.remove(tempPath);
     try {
-      await this.#writeNew(beside, data);
+      await this.#writeNew(tempPath, data);
     } catch (error) {
       // The disk is full, and this file took the last free bytes, which others need.
-      await this.remove(beside).catch(() => undefined);
+      await this.remove(tempPath).catch(() => undefined);
       throw error;
     }
-    await this.rename(beside, name);
+    await this.rename(tempPath, name);
     await this.syncFolder(path.posix.dirname(name));
   }
 
   async list(folder: string): Promise<readonly string[]> {
     try {
-      return (await call<string[]>((done) => fs.readdir(this.#at(folder), done))).sort();
+      return (await call<string[]>((done) => fs.readdir(this.#resolvePath(folder), done))).sort();
     } catch (error) {
-      if (isAbsent(error)) return [];
+      if (isNotFound(error)) return [];
       throw error;
     }
   }
 
   async makeFolder(folder: string): Promise<void> {
-    const full = this.#at(folder);
-    const made = await call<string | undefined>((done) =>
+    const full = this.#resolvePath(folder);
+    const firstCreated = await call<string | undefined>((done) =>
       fs.mkdir(full, { recursive: true, mode: folderMode }, (error, first) => done(error, first)),
     );
-    for (const parent of parentsOfNew(full, made)) await syncFolderAt(parent);
+    for (const parent of parentsToSync(full, firstCreated)) await syncFolderAt(parent);
   }
 
   rename(from: string, to: string): Promise<void> {
-    return call<void>((done) => fs.rename(this.#at(from), this.#at(to), done));
+    return call<void>((done) => fs.rename(this.#resolvePath(from), this.#resolvePath(to), done));
   }
 
   link(from: string, to: string): Promise<void> {
-    return call<void>((done) => fs.link(this.#at(from), this.#at(to), done));
+    return call<void>((done) => fs.link(this.#resolvePath(from), this.#resolvePath(to), done));
   }
 
   remove(name: string): Promise<void> {
-    return call<void>((done) => fs.rm(this.#at(name), { recursive: true, force: true }, done));
+    return call<void>((done) => fs.rm(this.#resolvePath(name), { recursive: true, force: true }, done));
   }
 
   syncFolder(folder: string): Promise<void> {
-    return syncFolderAt(this.#at(folder));
+    return syncFolderAt(this.#resolvePath(folder));
   }
 
   async #writeNew(name: string, data: Uint8Array): Promise<void> {
@@ -99,7 +99,7 @@ class HostDisk implements Disk {
     }
   }
 
-  #at(name: string): string {
+  #resolvePath(name: string): string {
     const full = path.join(this.#root, name);
     invariant(full === this.#root || full.startsWith(this.#root + path.sep), "a path inside the disk", { name });
     return full;
@@ -109,8 +109,8 @@ class HostDisk implements Disk {
 class HostFile implements DiskFile {
   readonly #fd: number;
   /** The same file, opened so that each write is also a sync. A separate sync took a tenth of a write's time. */
-  #through: Promise<number | undefined> | undefined;
-  #throughFd: number | undefined;
+  #dsyncOpening: Promise<number | undefined> | undefined;
+  #dsyncFd: number | undefined;
 
   constructor(fd: number) {
     this.#fd = fd;
@@ -122,14 +122,14 @@ class HostFile implements DiskFile {
 
   /** Once the file is open for this, the write has begun when the call returns. */
   writeThrough(data: Uint8Array, offset: number): Promise<void> {
-    if (this.#throughFd !== undefined) return writeAll(this.#throughFd, data, offset);
-    return this.#firstThrough(data, offset);
+    if (this.#dsyncFd !== undefined) return writeAll(this.#dsyncFd, data, offset);
+    return this.#firstWriteThrough(data, offset);
   }
 
-  async #firstThrough(data: Uint8Array, offset: number): Promise<void> {
-    this.#through ??= this.#reopened();
-    this.#throughFd = await this.#through;
-    if (this.#throughFd !== undefined) return writeAll(this.#throughFd, data, offset);
+  async #firstWriteThrough(data: Uint8Array, offset: number): Promise<void> {
+    this.#dsyncOpening ??= this.#reopenWithDsync();
+    this.#dsyncFd = await this.#dsyncOpening;
+    if (this.#dsyncFd !== undefined) return writeAll(this.#dsyncFd, data, offset);
     await this.write(data, offset);
     await this.sync();
   }
@@ -138,9 +138,9 @@ class HostFile implements DiskFile {
     const out = new Uint8Array(length);
     let done = 0;
     while (done < length) {
-      const got = await call<number>((cb) => fs.read(this.#fd, out, done, length - done, offset + done, cb));
-      if (got === 0) break;
-      done += got;
+      const bytesRead = await call<number>((cb) => fs.read(this.#fd, out, done, length - done, offset + done, cb));
+      if (bytesRead === 0) break;
+      done += bytesRead;
     }
     return done === length ? out : out.subarray(0, done);
   }
@@ -158,22 +158,22 @@ class HostFile implements DiskFile {
   }
 
   /** Opens the file again, whatever its current name is; undefined without /proc. */
-  async #reopened(): Promise<number | undefined> {
+  async #reopenWithDsync(): Promise<number | undefined> {
     try {
-      return await call<number>((done) => fs.open(`/proc/self/fd/${this.#fd}`, throughFlags, done));
+      return await call<number>((done) => fs.open(`/proc/self/fd/${this.#fd}`, dsyncFlags, done));
     } catch {
       return undefined;
     }
   }
 
   async close(): Promise<void> {
-    const through = await this.#through;
+    const through = await this.#dsyncOpening;
     if (through !== undefined) await call<void>((done) => fs.close(through, done));
     await call<void>((done) => fs.close(this.#fd, done));
   }
 }
 
-const throughFlags = fs.constants.O_RDWR | fs.constants.O_DSYNC;
+const dsyncFlags = fs.constants.O_RDWR | fs.constants.O_DSYNC;
 
 /** The system may write less than it is given. */
 async function writeAll(fd: number, data: Uint8Array, offset: number): Promise<void> {
@@ -191,11 +191,11 @@ async function syncFolderAt(full: string): Promise<void> {
   }
 }
 
-/** The folders with a new entry after `folder` was made; `firstMade` was its first new part. */
-function parentsOfNew(folder: string, firstMade: string | undefined): readonly string[] {
-  if (firstMade === undefined) return [];
+/** The folders with a new entry after `folder` was made; `firstCreatedPath` was its first new part. */
+function parentsToSync(folder: string, firstCreatedPath: string | undefined): readonly string[] {
+  if (firstCreatedPath === undefined) return [];
   const parents: string[] = [];
-  for (let at = folder; at.length >= firstMade.length; at = path.dirname(at)) parents.push(path.dirname(at));
+  for (let at = folder; at.length >= firstCreatedPath.length; at = path.dirname(at)) parents.push(path.dirname(at));
   return parents;
 }
 
@@ -210,6 +210,6 @@ function call<T>(start: (done: Done<T>) => void): Promise<T> {
   });
 }
 
-function isAbsent(error: unknown): boolean {
+function isNotFound(error: unknown): boolean {
   return error instanceof Error && "code" in error && error.code === "ENOENT";
 }

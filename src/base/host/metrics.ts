@@ -18,19 +18,19 @@ export function openMetrics(): MetricsRegistry {
   const collectors = new Map<string, { readonly help: string; readonly collect: Collect }>();
   return {
     counter(name, help, labelNames = []) {
-      const known = registry.getSingleMetric(name);
-      const counter = known instanceof Counter ? known : new Counter({ name, help, labelNames, registers });
+      const existing = registry.getSingleMetric(name);
+      const counter = existing instanceof Counter ? existing : new Counter({ name, help, labelNames, registers });
       return { add: (amount = 1, labels = {}) => counter.inc(labels, amount) };
     },
     gauge(name, help, labelNames = []) {
-      const known = registry.getSingleMetric(name);
-      const gauge = known instanceof Gauge ? known : new Gauge({ name, help, labelNames, registers });
+      const existing = registry.getSingleMetric(name);
+      const gauge = existing instanceof Gauge ? existing : new Gauge({ name, help, labelNames, registers });
       return { set: (value, labels = {}) => gauge.set(labels, value) };
     },
     histogram(name, help, labelNames = []) {
-      const known = registry.getSingleMetric(name);
+      const existing = registry.getSingleMetric(name);
       const histogram =
-        known instanceof Histogram ? known : new Histogram({ name, help, labelNames, buckets, registers });
+        existing instanceof Histogram ? existing : new Histogram({ name, help, labelNames, buckets, registers });
       return { observe: (seconds, labels = {}) => histogram.observe(labels, seconds) };
     },
     collected: (name, help, collect) => void collectors.set(name, { help, collect }),

@@ -22,14 +22,14 @@ export interface ApiParts {
   readonly log: Log;
   readonly metrics: MetricsRegistry;
   /** Requests wait until this resolves. Otherwise a client would see a node that does not know its swarm yet. */
-  readonly placed: Promise<void>;
+  readonly ready: Promise<void>;
 }
 
 export type Api = Pick<ApiServer, "answer" | "close">;
 
 /** Listens on every address in the flags, or on none. */
 export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise<Api> {
-  const { address, engine, node, version, clock, log, metrics, placed } = parts;
+  const { address, engine, node, version, clock, log, metrics, ready } = parts;
   for (const host of options.hosts) {
     if (host.kind !== "unix") continue;
     await makeSocketFolder(dirname(host.path), `unix://${host.path}` === defaults.host, log);
@@ -43,7 +43,7 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
       clock,
       log,
       metrics,
-      opened: placed,
+      opened: ready,
       defaultAdvertiseAddr: options.defaultAdvertiseAddr,
       engine: await apiEngine(options.engine, address, engine),
       newId: () => newId(systemRandom),

@@ -8,13 +8,13 @@ import type { DaemonOptions, ListenAddress } from "../flags.js";
 /** Call it when the API listens. Undefined: tasks get the engine's socket. */
 export function findApiSocket({ hosts, taskSocket }: DaemonOptions): ApiSocket | undefined {
   if (taskSocket === "engine") return undefined;
-  const [path] = hosts.flatMap((host) => pathOf(host) ?? []);
+  const [path] = hosts.flatMap((host) => socketPath(host) ?? []);
   if (path === undefined) return undefined;
   const file = statSync(path, { throwIfNoEntry: false });
   return file && { path, createdAtMs: file.mtimeMs };
 }
 
-function pathOf(host: ListenAddress): string | undefined {
+function socketPath(host: ListenAddress): string | undefined {
   if (host.kind === "unix") return resolve(host.path);
   return host.kind === "fd" ? inheritedPath(host.fd) : undefined;
 }

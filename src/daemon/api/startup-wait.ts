@@ -4,12 +4,12 @@ import type { SwarmNodeState } from "../../api/index.js";
 import { type Clock, sleep } from "../../base/index.js";
 
 /** As in dockerd. After this time the API answers with what it knows. */
-const placeMs = 20_000;
+const stateTimeoutMs = 20_000;
 /** Elections take less. Without a quorum there is no leader to wait for. */
-const leaderMs = 3_000;
-const lookMs = 10;
+const leaderTimeoutMs = 3_000;
+const pollIntervalMs = 10;
 
-export interface PlacedModules {
+export interface StartupWaitModules {
   readonly clock: Clock;
   readonly state: () => SwarmNodeState;
   /** Whether the node has a session that a leader accepted. */
@@ -20,15 +20,20 @@ export interface PlacedModules {
  * Resolves when the node knows both, or when waiting is pointless. Call it for a node that was a member when it
  * stopped.
  */
-export async function untilPlaced({ clock, state, isConnected }: PlacedModules, signal: AbortSignal): Promise<void> {
+export async function waitForSwarmState(
+  { clock, state, isConnected }: StartupWaitModules,
+  signal: AbortSignal,
+): Promise<void> {
   const startedMs = clock.monotonic();
-  while (!isPlaced(state()) && clock.monotonic() - startedMs < placeMs) await sleep(clock, lookMs, signal);
-  const placedMs = clock.monotonic();
-  const isAlone = (): boolean => state().local === "active" && !isConnected();
-  while (isAlone() && clock.monotonic() - placedMs < leaderMs) await sleep(clock, lookMs, signal);
+  while (!isStateKnown(state()) && clock.monotonic() - startedMs < stateTimeoutMs)
+    await sleep(clock, pollIntervalMs, signal);
+  const stateKnownMs = clock.monotonic();
+  const isDisconnected = (): boolean => state().local === "active" && !isConnected();
+  while (isDisconnected() && clock.monotonic() - stateKnownMs < leaderTimeoutMs)
+    await sleep(clock, pollIntervalMs, signal);
 }
 
-function isPlaced(state: SwarmNodeState): boolean {
+function isStateKnown(state: SwarmNodeState): boolean {
   if (state.local === "active") return state.manager !== "starting" || state.error !== undefined;
   return state.local === "locked" || state.local === "error";
 }

@@ -9,10 +9,10 @@ import type { Manager } from "../../manager/index.js";
 import { summarizeData, summarizeTasks } from "../../manager/insight/index.js";
 import type { View } from "../../store/index.js";
 import type { Member } from "../member.js";
-import { leftoverTexts, noSessionText } from "./warnings.js";
+import { leftoverWarnings, noSessionText } from "./warnings.js";
 
 /** How long the engine may take to answer. */
-const engineMs = 1_000;
+const engineTimeoutMs = 1_000;
 
 export interface StatusModules {
   readonly name: string;
@@ -25,7 +25,7 @@ export interface StatusModules {
 }
 
 export async function systemStatus(modules: StatusModules): Promise<SystemStatus> {
-  const [engine, ofContainers] = await Promise.all([engineStatus(modules), containerWarnings(modules.member())]);
+  const [engine, workerWarnings] = await Promise.all([engineStatus(modules), containerWarnings(modules.member())]);
   const member = modules.member();
   const manager = member?.manager;
   const view = manager?.store;
@@ -45,12 +45,12 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
       Engine: { Address: modules.engineAddress, ...engine },
       ...(member && { CertificateExpiry: new Date(member.identity.notAfterMs).toISOString() }),
     },
-    Warnings: [...warnings(modules, engine.Error), ...ofContainers, ...(data?.warnings ?? [])],
+    Warnings: [...warnings(modules, engine.Error), ...workerWarnings, ...(data?.warnings ?? [])],
   };
 }
 
-function memberStatus({ membership, place }: Member): NonNullable<SystemStatus["Member"]> {
-  const { managers, leader } = place;
+function memberStatus({ membership, knownManagers }: Member): NonNullable<SystemStatus["Member"]> {
+  const { managers, leader } = knownManagers;
   return {
     ClusterID: membership.clusterId,
     Managers: [...managers].sort(),
@@ -63,10 +63,10 @@ async function engineStatus({ engine, clock }: StatusModules): Promise<{
   readonly AnswerMs?: number;
   readonly Error?: string;
 }> {
-  const asked = clock.monotonic();
+  const startedMs = clock.monotonic();
   try {
-    const { version } = await engine.info(AbortSignal.timeout(engineMs));
-    return { Version: version, AnswerMs: Math.round(clock.monotonic() - asked) };
+    const { version } = await engine.info(AbortSignal.timeout(engineTimeoutMs));
+    return { Version: version, AnswerMs: Math.round(clock.monotonic() - startedMs) };
   } catch (error) {
     return { Error: messageOf(error) };
   }
@@ -119,8 +119,8 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
         ]
       : []),
     ...(local.local === "error" ? [`This node cannot take part in its swarm: ${local.error}`] : []),
-    ...(member()?.part.failure !== undefined
-      ? [`The manager on this node is broken, but its worker is still running: ${member()?.part.failure}`]
+    ...(member()?.supervisor.failure !== undefined
+      ? [`The manager on this node is broken, but its worker is still running: ${member()?.supervisor.failure}`]
       : []),
     ...(engineError !== undefined ? [`The engine at ${engineAddress} does not answer: ${engineError}`] : []),
   ];
@@ -128,7 +128,10 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
 
 async function containerWarnings(member: Member | undefined): Promise<readonly string[]> {
   if (member === undefined) return [];
-  const leftovers = [...leftoverTexts(member.leftovers), ...member.networkWarnings];
+  const leftovers = [...leftoverWarnings(member.leftovers), ...member.networkWarnings];
   if (member.isConnected) return leftovers;
-  return [noSessionText(await member.standing(AbortSignal.timeout(engineMs)).catch(() => undefined)), ...leftovers];
+  return [
+    noSessionText(await member.standing(AbortSignal.timeout(engineTimeoutMs)).catch(() => undefined)),
+    ...leftovers,
+  ];
 }

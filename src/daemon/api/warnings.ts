@@ -4,31 +4,31 @@ import { listSome } from "../../base/index.js";
 import type { Leftover, TaskSummary } from "../../worker/index.js";
 
 /** The most tasks or containers that one warning names. */
-const namedMax = 10;
+const listedNamesMax = 10;
 
-/** `standing` is undefined when the engine does not answer. */
-export function noSessionText(standing: TaskSummary | undefined): string {
-  return `This node has no session with a manager. ${standingText(standing)}`;
+/** `summary` is undefined when the engine does not answer. */
+export function noSessionText(summary: TaskSummary | undefined): string {
+  return `This node has no session with a manager. ${taskStatusText(summary)}`;
 }
 
-function standingText(standing: TaskSummary | undefined): string {
-  if (standing === undefined) return "Its engine does not say which containers run.";
-  const { running, notRunning } = standing;
+function taskStatusText(summary: TaskSummary | undefined): string {
+  if (summary === undefined) return "Its engine does not say which containers run.";
+  const { running, notRunning } = summary;
   if (notRunning.length === 0) return running === 0 ? "It runs no tasks." : "Its containers keep running.";
-  const reasons = listed(notRunning.map(({ name, reason }) => `${name} ${reason}`));
+  const reasons = formatNames(notRunning.map(({ name, reason }) => `${name} ${reason}`));
   return `It runs ${running} of ${running + notRunning.length} tasks: ${reasons}.`;
 }
 
 /** One warning for each other node, and one for all other swarms. */
-export function leftoverTexts(leftovers: readonly Leftover[]): readonly string[] {
+export function leftoverWarnings(leftovers: readonly Leftover[]): readonly string[] {
   return [...new Set(leftovers.map(({ nodeId }) => nodeId))].map((nodeId) => {
-    const names = listed(leftovers.filter((each) => each.nodeId === nodeId).map(({ name }) => name));
+    const names = formatNames(leftovers.filter((each) => each.nodeId === nodeId).map(({ name }) => name));
     return nodeId === undefined
       ? `This engine runs containers of another swarm: ${names}. Unless another Skep daemon uses the engine, stop them with 'docker stop'.`
       : `This engine runs containers of node ${nodeId}, which is not ready: ${names}. If that node is gone for good, run on a manager: skep node rm --force ${nodeId}`;
   });
 }
 
-function listed(parts: readonly string[]): string {
-  return listSome(parts.toSorted(), namedMax);
+function formatNames(parts: readonly string[]): string {
+  return listSome(parts.toSorted(), listedNamesMax);
 }

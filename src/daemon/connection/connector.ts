@@ -13,7 +13,7 @@ import {
   type PipeCalls,
 } from "../../rpc/index.js";
 import { type Connection, SessionRefused } from "../../worker/index.js";
-import { firstOpen } from "./hedged-dial.js";
+import { hedgedDial } from "./hedged-dial.js";
 import { watchWelcome } from "./welcome-watch.js";
 
 /** The maximum number of managers remembered; a swarm has a handful. */
@@ -21,9 +21,9 @@ const managersMax = 32;
 /** The maximum number of messages from this node's agent that may wait for its own dispatcher. */
 const localQueueMax = 10_000;
 /** If a manager has not answered by then, the next one is dialled, too: its machine may be gone. */
-const patienceMs = 250;
+const hedgeDelayMs = 250;
 
-interface Local {
+interface LocalLeader {
   readonly dispatcher: DispatcherCalls;
   readonly logs: LogsCalls;
   readonly execs: ExecCalls;
@@ -36,7 +36,7 @@ export interface ConnectorModules {
   readonly random: Random;
   readonly credentials: () => Credentials;
   /** The part of this process that serves agents while this node leads, and its address. */
-  readonly local: () => Local | undefined;
+  readonly local: () => LocalLeader | undefined;
   /** What this node's own manager knows: its address and the leader's; "" for none. */
   readonly own: () => { readonly addr: string; readonly leaderAddr: string };
   /** Called when the managers change, so that they are remembered for the next start. */
@@ -70,14 +70,14 @@ export class Connector {
   /** The manager that was asked does not lead, and named the leader; "" when it knows none. */
   leaderIs(addr: string): void {
     this.#leader = addr === "" ? undefined : addr;
-    if (this.#last !== undefined && addr === "") this.#putLast(this.#last);
+    if (this.#last !== undefined && addr === "") this.#moveToEnd(this.#last);
   }
 
   /**
    * The leader sent the list of managers. Each node begins its list with a different manager, so that not all nodes ask
    * the same manager next.
    */
-  managersAre(peers: readonly ManagerPeer[]): void {
+  setManagers(peers: readonly ManagerPeer[]): void {
     const addrs = peers.map(({ addr }) => addr).filter((addr) => addr !== "");
     if (addrs.length === 0) return;
     const known = addrs.slice(0, managersMax);
@@ -90,22 +90,22 @@ export class Connector {
 
   /**
    * Opens a session with the most likely leader that answers. A manager that does not answer, or does not lead, goes to
-   * the end of the list. A slow one gets `patience` times the usual time. Rejects with SessionRefused when managers
+   * the end of the list. A slow one gets `delayFactor` times the usual time. Rejects with SessionRefused when managers
    * answered and knew no leader.
    */
-  async connect(signal: AbortSignal, patience: number): Promise<Connection> {
+  async connect(signal: AbortSignal, delayFactor: number): Promise<Connection> {
     const { clock, credentials, local } = this.#modules;
     const own = local();
     if (own) return localConnection(own, credentials(), signal);
     // This node may be elected while it dials. No other manager can accept it then, and a frozen one never refuses.
     const dialling = new AbortController();
-    const look = (): void => {
+    const checkOwnLeadership = (): void => {
       if (local()) dialling.abort(new SwarmError("Unavailable", "this node's own manager leads now"));
-      else next = clock.after(patienceMs, look);
+      else next = clock.after(hedgeDelayMs, checkOwnLeadership);
     };
-    let next = clock.after(patienceMs, look);
+    let next = clock.after(hedgeDelayMs, checkOwnLeadership);
     try {
-      return await this.#dial(AbortSignal.any([signal, dialling.signal]), patience);
+      return await this.#dial(AbortSignal.any([signal, dialling.signal]), delayFactor);
     } catch (error) {
       const elected = signal.aborted ? undefined : local();
       if (elected === undefined) throw error;
@@ -115,22 +115,22 @@ export class Connector {
     }
   }
 
-  async #dial(signal: AbortSignal, patience: number): Promise<Connection> {
+  async #dial(signal: AbortSignal, delayFactor: number): Promise<Connection> {
     const { clock, credentials, open = openSession } = this.#modules;
     const addrs = this.#candidates();
     if (addrs.length === 0) throw new SwarmError("Unavailable", "no other manager of the swarm is known");
     let isLeaderless = false;
     const redirect = new AbortController();
     try {
-      const { addr, opened } = await firstOpen(addrs, {
+      const { addr, opened } = await hedgedDial(addrs, {
         clock,
-        patienceMs: patience * patienceMs,
+        hedgeDelayMs: delayFactor * hedgeDelayMs,
         signal: AbortSignal.any([signal, redirect.signal]),
         open: (each, until) =>
-          open({ addr: each, credentials: credentials() }, { clock, signal: until, present: credentials }),
+          open({ addr: each, credentials: credentials() }, { clock, signal: until, currentCredentials: credentials }),
         failed: (each, error) => {
           isLeaderless ||= error instanceof NotTheLeader && error.leaderAddr === "";
-          return this.#failed(each, error);
+          return this.#onDialFailed(each, error);
         },
       });
       this.#last = addr;
@@ -143,7 +143,7 @@ export class Connector {
         end: (reason) => redirect.abort(reason),
       });
     } catch (error) {
-      throw isLeaderless && !signal.aborted ? leaderless() : error;
+      throw isLeaderless && !signal.aborted ? noLeaderError() : error;
     }
   }
 
@@ -161,29 +161,29 @@ export class Connector {
   /** A manager that does not lead cannot serve its own agent. */
   #candidates(): readonly string[] {
     const { addr: ownAddr, leaderAddr } = this.#modules.own();
-    const likely = [leaderAddr, this.#leader ?? "", ...this.#managers];
-    return [...new Set(likely)].filter((addr) => addr !== "" && addr !== ownAddr);
+    const preferred = [leaderAddr, this.#leader ?? "", ...this.#managers];
+    return [...new Set(preferred)].filter((addr) => addr !== "" && addr !== ownAddr);
   }
 
   /**
    * Returns the leader that the manager named, "" for none. This node's own manager does not count, because its agent
    * cannot dial it.
    */
-  #failed(addr: string, error: unknown): string | undefined {
+  #onDialFailed(addr: string, error: unknown): string | undefined {
     if (this.#leader === addr) this.#leader = undefined;
-    this.#putLast(addr);
+    this.#moveToEnd(addr);
     if (!(error instanceof NotTheLeader)) return undefined;
     const leaderAddr = error.leaderAddr === this.#modules.own().addr ? "" : error.leaderAddr;
     if (leaderAddr !== "") this.#leader = leaderAddr;
     return leaderAddr;
   }
 
-  #putLast(addr: string): void {
+  #moveToEnd(addr: string): void {
     if (this.#managers.includes(addr)) this.#managers = [...this.#managers.filter((each) => each !== addr), addr];
   }
 }
 
-function leaderless(): SessionRefused {
+function noLeaderError(): SessionRefused {
   return new SessionRefused({
     kind: RefusalKind.NOT_LEADER,
     message: "no manager knows who leads the swarm",
@@ -193,21 +193,21 @@ function leaderless(): SessionRefused {
 
 /** The session of a manager with its own agent: the same messages without a network. */
 function localConnection(
-  { dispatcher, logs, execs, transfers, address }: Local,
+  { dispatcher, logs, execs, transfers, address }: LocalLeader,
   { nodeId, role }: Credentials,
   signal: AbortSignal,
 ): Connection {
   const toManager = new Queue<AgentMessage>("messages to the local manager", localQueueMax);
-  const over = new AbortController();
+  const closed = new AbortController();
   const end = (reason: unknown): void => {
-    over.abort(reason);
+    closed.abort(reason);
     toManager.end();
   };
-  signal.addEventListener("abort", () => end(signal.reason), { once: true, signal: over.signal });
+  signal.addEventListener("abort", () => end(signal.reason), { once: true, signal: closed.signal });
   return {
     send: async (message) => toManager.push(message),
-    messages: dispatcher.session({ nodeId, role, address }, toManager, over.signal),
-    publish: (batches, until) => logs.publish(nodeId, batches, AbortSignal.any([until, over.signal])),
+    messages: dispatcher.session({ nodeId, role, address }, toManager, closed.signal),
+    publish: (batches, until) => logs.publish(nodeId, batches, AbortSignal.any([until, closed.signal])),
     attach: (reports) => execs.attach(nodeId, reports),
     pipe: (jobId, outgoing) => transfers.attach(nodeId, jobId, outgoing),
     close: () => end(new SwarmError("Unavailable", "the session was closed")),

@@ -11,24 +11,24 @@ import type { Clock, Timer } from "../../base/index.js";
  * The target of a redirect gets this many times the usual wait before the others are asked again. The wait then doubles
  * each time.
  */
-const namedPatience = 4;
+const redirectDelayFactor = 4;
 /** The longest wait before another address is asked. A new leader gives each node 5 s to find it. */
-const patienceMaxMs = 3_000;
+const hedgeDelayMaxMs = 3_000;
 /**
  * An address that failed is dialled again when another one names it, up to this many times: it may have become the
  * leader just now.
  */
-const namedMax = 3;
+const redirectsMax = 3;
 
 /** A connection that can be closed if it is not needed. */
 interface Closable {
   close(): unknown;
 }
 
-export interface FirstOpenOptions<Opened extends Closable> {
+export interface HedgedDialOptions<Opened extends Closable> {
   readonly clock: Clock;
   /** After this time without an answer the next address is dialled, too. */
-  readonly patienceMs: number;
+  readonly hedgeDelayMs: number;
   /** Aborting it also ends the opened connection. */
   readonly signal: AbortSignal;
   /** It must have a bound of its own. */
@@ -40,7 +40,7 @@ export interface FirstOpenOptions<Opened extends Closable> {
   readonly failed: (addr: string, error: unknown) => string | undefined;
 }
 
-export interface FirstOpened<Opened> {
+export interface HedgedDialResult<Opened> {
   readonly addr: string;
   readonly opened: Opened;
 }
@@ -49,35 +49,35 @@ export interface FirstOpened<Opened> {
  * Resolves with the first connection that opens, and closes the others. Rejects with the last failure when none opens.
  * `addrs` must not be empty.
  */
-export function firstOpen<Opened extends Closable>(
+export function hedgedDial<Opened extends Closable>(
   addrs: readonly string[],
-  options: FirstOpenOptions<Opened>,
-): Promise<FirstOpened<Opened>> {
-  return new Promise((resolve, reject) => new Dials(addrs, options, resolve, reject).next());
+  options: HedgedDialOptions<Opened>,
+): Promise<HedgedDialResult<Opened>> {
+  return new Promise((resolve, reject) => new HedgedDialer(addrs, options, resolve, reject).next());
 }
 
-class Dials<Opened extends Closable> {
-  readonly #options: FirstOpenOptions<Opened>;
-  readonly #resolve: (first: FirstOpened<Opened>) => void;
+class HedgedDialer<Opened extends Closable> {
+  readonly #options: HedgedDialOptions<Opened>;
+  readonly #resolve: (first: HedgedDialResult<Opened>) => void;
   readonly #reject: (error: Error) => void;
-  readonly #underWay = new Map<string, AbortController>();
+  readonly #inFlight = new Map<string, AbortController>();
   /** The addresses that are still to be dialled. */
-  #rest: readonly string[];
+  #remaining: readonly string[];
   /** The addresses that did not open. */
   #failed: readonly string[] = [];
-  #named: string | undefined;
-  #namings = 0;
-  #asksAgain = 0;
-  #patience: Timer | undefined;
-  #isOver = false;
+  #redirectTarget: string | undefined;
+  #redirects = 0;
+  #retryRounds = 0;
+  #hedgeTimer: Timer | undefined;
+  #isDone = false;
 
   constructor(
     addrs: readonly string[],
-    options: FirstOpenOptions<Opened>,
-    resolve: (first: FirstOpened<Opened>) => void,
+    options: HedgedDialOptions<Opened>,
+    resolve: (first: HedgedDialResult<Opened>) => void,
     reject: (error: Error) => void,
   ) {
-    this.#rest = addrs;
+    this.#remaining = addrs;
     this.#options = options;
     this.#resolve = resolve;
     this.#reject = reject;
@@ -85,77 +85,77 @@ class Dials<Opened extends Closable> {
 
   /** Dials the next address, if any is left. */
   next(): void {
-    const [addr] = this.#rest;
+    const [addr] = this.#remaining;
     if (addr !== undefined) this.#dial(addr);
   }
 
   #dial(addr: string): void {
     const { signal, open } = this.#options;
-    this.#rest = this.#rest.filter((each) => each !== addr);
+    this.#remaining = this.#remaining.filter((each) => each !== addr);
     const own = new AbortController();
-    this.#underWay.set(addr, own);
-    this.#bePatient();
+    this.#inFlight.set(addr, own);
+    this.#armHedgeTimer();
     open(addr, AbortSignal.any([signal, own.signal])).then(
-      (opened) => this.#opened(addr, opened),
-      (error: unknown) => this.#didNotOpen(addr, error),
+      (opened) => this.#onOpened(addr, opened),
+      (error: unknown) => this.#onDialFailed(addr, error),
     );
   }
 
-  #opened(addr: string, opened: Opened): void {
-    if (this.#isOver) return void opened.close();
+  #onOpened(addr: string, opened: Opened): void {
+    if (this.#isDone) return void opened.close();
     this.#end(addr);
     this.#resolve({ addr, opened });
   }
 
-  #didNotOpen(addr: string, error: unknown): void {
-    this.#underWay.delete(addr);
-    if (this.#isOver) return;
+  #onDialFailed(addr: string, error: unknown): void {
+    this.#inFlight.delete(addr);
+    if (this.#isDone) return;
     this.#failed = [...this.#failed, addr];
-    const named = this.#options.failed(addr, error);
-    if (named && this.#heed(named)) return;
-    if (this.#rest.length > 0) return this.next();
-    const isWorthWaiting = this.#underWay.size > 0 && (named !== "" || this.#isNamedUnderWay);
-    if (isWorthWaiting) return this.#bePatient(true);
+    const redirectAddr = this.#options.failed(addr, error);
+    if (redirectAddr && this.#followRedirect(redirectAddr)) return;
+    if (this.#remaining.length > 0) return this.next();
+    const isWorthWaiting = this.#inFlight.size > 0 && (redirectAddr !== "" || this.#isDialingRedirect);
+    if (isWorthWaiting) return this.#armHedgeTimer(true);
     this.#end();
     this.#reject(error as Error);
   }
 
   /** Returns whether the named address is being dialled. */
-  #heed(named: string): boolean {
-    this.#named = named;
-    if (this.#isNamedUnderWay) this.#bePatient();
-    else if (this.#namings < namedMax) {
-      this.#namings += 1;
-      this.#dial(named);
+  #followRedirect(redirectAddr: string): boolean {
+    this.#redirectTarget = redirectAddr;
+    if (this.#isDialingRedirect) this.#armHedgeTimer();
+    else if (this.#redirects < redirectsMax) {
+      this.#redirects += 1;
+      this.#dial(redirectAddr);
     }
-    return this.#isNamedUnderWay;
+    return this.#isDialingRedirect;
   }
 
-  get #isNamedUnderWay(): boolean {
-    return this.#named !== undefined && this.#underWay.has(this.#named);
+  get #isDialingRedirect(): boolean {
+    return this.#redirectTarget !== undefined && this.#inFlight.has(this.#redirectTarget);
   }
 
   /** `isLong`: a dial under way is the best hope, so the others are left alone for longer. */
-  #bePatient(isLong = this.#isNamedUnderWay): void {
-    const { clock, patienceMs } = this.#options;
-    const times = isLong ? namedPatience * 2 ** this.#asksAgain : 1;
-    this.#patience?.cancel();
-    this.#patience = clock.after(Math.min(times * patienceMs, patienceMaxMs), () => this.#losePatience());
+  #armHedgeTimer(isLong = this.#isDialingRedirect): void {
+    const { clock, hedgeDelayMs } = this.#options;
+    const times = isLong ? redirectDelayFactor * 2 ** this.#retryRounds : 1;
+    this.#hedgeTimer?.cancel();
+    this.#hedgeTimer = clock.after(Math.min(times * hedgeDelayMs, hedgeDelayMaxMs), () => this.#onHedgeTimeout());
   }
 
-  #losePatience(): void {
-    if (this.#rest.length === 0) {
-      this.#asksAgain += 1;
-      this.#rest = this.#failed;
+  #onHedgeTimeout(): void {
+    if (this.#remaining.length === 0) {
+      this.#retryRounds += 1;
+      this.#remaining = this.#failed;
       this.#failed = [];
     }
     this.next();
   }
 
-  #end(kept?: string): void {
-    this.#isOver = true;
-    this.#patience?.cancel();
-    for (const [addr, dial] of this.#underWay)
-      if (addr !== kept) dial.abort(new Error("another manager answered first"));
+  #end(winner?: string): void {
+    this.#isDone = true;
+    this.#hedgeTimer?.cancel();
+    for (const [addr, dial] of this.#inFlight)
+      if (addr !== winner) dial.abort(new Error("another manager answered first"));
   }
 }

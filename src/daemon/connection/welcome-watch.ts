@@ -6,7 +6,7 @@ import { RefusalKind } from "../../gen/skep/v1/dispatcher.js";
 import { type Connection, SessionRefused } from "../../worker/index.js";
 
 /** Time between two questions. A new leader gives each node 5 s to find it. */
-const askMs = 1_500;
+const pollIntervalMs = 1_500;
 
 interface WelcomeWatch {
   readonly clock: Clock;
@@ -24,25 +24,28 @@ interface WelcomeWatch {
 /** The same connection. It ends with a redirect if another manager leads before its first message comes. */
 export function watchWelcome(connection: Connection, watch: WelcomeWatch): Connection {
   if (watch.others.length === 0) return connection;
-  const over = new AbortController();
-  askOthers(watch, AbortSignal.any([watch.signal, over.signal])).catch(() => undefined);
+  const done = new AbortController();
+  pollOtherManagers(watch, AbortSignal.any([watch.signal, done.signal])).catch(() => undefined);
   async function* messages(): Connection["messages"] {
     for await (const message of connection.messages) {
-      if (!over.signal.aborted) over.abort();
+      if (!done.signal.aborted) done.abort();
       yield message;
     }
   }
   const close = (): void => {
-    over.abort();
+    done.abort();
     connection.close();
   };
   return { ...connection, messages: messages(), close };
 }
 
 /** Rejects with the signal's reason. */
-async function askOthers({ clock, addr, others, leaderAt, end }: WelcomeWatch, signal: AbortSignal): Promise<never> {
+async function pollOtherManagers(
+  { clock, addr, others, leaderAt, end }: WelcomeWatch,
+  signal: AbortSignal,
+): Promise<never> {
   for (let at = 0; ; at += 1) {
-    await sleep(clock, askMs, signal);
+    await sleep(clock, pollIntervalMs, signal);
     void leaderAt(others[at % others.length] ?? "", signal).then((leaderAddr) => {
       if (signal.aborted || leaderAddr === "" || leaderAddr === addr) return;
       end(new SessionRefused({ kind: RefusalKind.NOT_LEADER, message: "another manager leads now", leaderAddr }));

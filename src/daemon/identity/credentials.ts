@@ -27,41 +27,43 @@ export interface TimedCredentials extends Credentials {
 }
 
 /** Also false before the certificate becomes valid: the clock may have been wrong when it was made. */
-export function isInForce({ notBeforeMs, notAfterMs }: TimedCredentials, nowMs: number): boolean {
+export function isValidNow({ notBeforeMs, notAfterMs }: TimedCredentials, nowMs: number): boolean {
   return notBeforeMs <= nowMs && nowMs < notAfterMs;
 }
 
 /** The expected node; absent parts are not compared. */
-export type Expected = Partial<Pick<CertificateFacts, "nodeId" | "clusterId">>;
+export type ExpectedIdentity = Partial<Pick<CertificateFacts, "nodeId" | "clusterId">>;
 
 /**
  * Rejects parts that do not belong together. `what` names them in the error, such as "the stored certificate". An
  * expired certificate is accepted.
  */
-export function heldFrom(
+export function validateCredentials(
   { root, certificate, key }: Pems,
   pki: Pki,
   what: string,
-  expected: Expected = {},
+  expected: ExpectedIdentity = {},
 ): TimedCredentials {
-  const facts = inspected(() => pki.inspect(certificate, root), what);
+  const facts = wrapCertificateError(() => pki.inspect(certificate, root), what);
   const { nodeId, clusterId } = facts;
-  if (!inspected(() => pki.isKeyOf(key, certificate), what)) throw unfit(what, "it does not belong to the node's key");
-  if (expected.nodeId !== undefined && expected.nodeId !== nodeId) throw unfit(what, `it belongs to node ${nodeId}`);
+  if (!wrapCertificateError(() => pki.isKeyOf(key, certificate), what))
+    throw unusableCertificateError(what, "it does not belong to the node's key");
+  if (expected.nodeId !== undefined && expected.nodeId !== nodeId)
+    throw unusableCertificateError(what, `it belongs to node ${nodeId}`);
   if (expected.clusterId !== undefined && expected.clusterId !== clusterId) {
-    throw unfit(what, `it belongs to swarm ${clusterId}`);
+    throw unusableCertificateError(what, `it belongs to swarm ${clusterId}`);
   }
   return { ...facts, root, certificate, key, issuer: pki.rootOf(certificate, root) };
 }
 
-function inspected<T>(read: () => T, what: string): T {
+function wrapCertificateError<T>(read: () => T, what: string): T {
   try {
     return read();
   } catch (error) {
-    throw unfit(what, messageOf(error));
+    throw unusableCertificateError(what, messageOf(error));
   }
 }
 
-function unfit(what: string, why: string): SwarmError {
+function unusableCertificateError(what: string, why: string): SwarmError {
   return new SwarmError("FailedPrecondition", `${what} cannot be used: ${why}`);
 }

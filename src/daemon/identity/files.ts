@@ -16,11 +16,11 @@ export interface KeyAtRest {
   /** The unencrypted PEM. */
   reveal(pem: string): string;
   /** False when `protect` would now write the key in another form. */
-  isAsWanted(pem: string): boolean;
+  isInCurrentForm(pem: string): boolean;
 }
 
 /** For workers, and for managers that are not locked. */
-export const plainKey: KeyAtRest = { protect: (pem) => pem, reveal: (pem) => pem, isAsWanted: () => true };
+export const plainKey: KeyAtRest = { protect: (pem) => pem, reveal: (pem) => pem, isInCurrentForm: () => true };
 
 const folder = "certificates";
 const paths = {
@@ -40,7 +40,7 @@ export async function loadPems(disk: Disk, atRest = plainKey): Promise<Pems | un
   const stored = await loadStored(disk);
   if (stored === undefined) return undefined;
   const pems = { ...stored, key: atRest.reveal(stored.key) };
-  if (!atRest.isAsWanted(stored.key)) await storePems(disk, pems, atRest);
+  if (!atRest.isInCurrentForm(stored.key)) await storePems(disk, pems, atRest);
   return pems;
 }
 
@@ -49,14 +49,18 @@ async function loadStored(disk: Disk): Promise<Pems | undefined> {
   const next = await readText(disk, nextPath);
   if (next !== undefined) {
     const pems = JSON.parse(next) as Pems;
-    await spread(disk, pems);
+    await writePemFiles(disk, pems);
     return pems;
   }
   const [root, certificate, key] = await Promise.all(
     [paths.root, paths.certificate, paths.key].map((path) => readText(disk, path)),
   );
   if (root === undefined && certificate === undefined && key === undefined) return undefined;
-  return { root: there(root, "root"), certificate: there(certificate, "certificate"), key: there(key, "key") };
+  return {
+    root: requireFile(root, "root"),
+    certificate: requireFile(certificate, "certificate"),
+    key: requireFile(key, "key"),
+  };
 }
 
 /** After a crash at any point, either the old three texts or the new three are there. */
@@ -64,10 +68,10 @@ export async function storePems(disk: Disk, { root, certificate, key }: Pems, at
   const stored = { root, certificate, key: atRest.protect(key) };
   await disk.makeFolder(folder);
   await disk.replaceFile(nextPath, Buffer.from(JSON.stringify(stored)));
-  await spread(disk, stored);
+  await writePemFiles(disk, stored);
 }
 
-async function spread(disk: Disk, pems: Pems): Promise<void> {
+async function writePemFiles(disk: Disk, pems: Pems): Promise<void> {
   for (const name of ["root", "key", "certificate"] as const) {
     await disk.replaceFile(paths[name], Buffer.from(pems[name]));
   }
@@ -80,7 +84,7 @@ async function readText(disk: Disk, path: string): Promise<string | undefined> {
   return bytes === undefined ? undefined : Buffer.from(bytes).toString("utf8");
 }
 
-function there(text: string | undefined, name: keyof typeof paths): string {
+function requireFile(text: string | undefined, name: keyof typeof paths): string {
   if (text !== undefined) return text;
   throw new SwarmError(
     "FailedPrecondition",

@@ -5,75 +5,75 @@ import type { TlsInfo } from "../../gen/skep/v1/objects.js";
 import type { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { NewCluster } from "../../manager/ca/index.js";
 import type { CredentialSource, Credentials } from "../../rpc/index.js";
-import { heldFrom, type IdentityModules, isInForce, type TimedCredentials } from "./credentials.js";
+import { type IdentityModules, isValidNow, type TimedCredentials, validateCredentials } from "./credentials.js";
 import { loadPems, storePems } from "./files.js";
-import { type Issuers, isRefusal, renewed, renewedAlone } from "./renew.js";
+import { type Issuers, isRejection, requestRenewal, selfIssueCredentials } from "./renew.js";
 import { renewalAtMs, renewalRetryMs } from "./schedule.js";
 
 /** The schedule is checked this often. A timer cannot run longer than 24 days, and the wall clock may jump. */
-const lookPeriodMs = 3_600_000;
+const checkIntervalMs = 3_600_000;
 /** Requests that come within this time lead to one renewal, such as a new role and a new root. */
 const coalesceMs = 100;
 /** The bound of one renewal, with all the managers it asks. */
-const renewalMs = 60_000;
+const renewalTimeoutMs = 60_000;
 /** After this many rounds without a leader, a manager renews its certificate by itself: an election takes less. */
-const askedMin = 3;
+const selfRenewAfterFailures = 3;
 
-const clocksDiffer =
+const clockSkewMessage =
   "the new certificate is not valid at this machine's time: compare this machine's clock with the managers'";
 
 export class NodeIdentity implements CredentialSource {
   readonly #modules: IdentityModules;
   readonly #listeners = new Set<(credentials: Credentials) => void>();
-  #held: TimedCredentials;
+  #credentials: TimedCredentials;
   /** Wall time of the next renewal. */
   #dueMs: number;
   readonly #wake = new Wake();
   #storing: Promise<void> = Promise.resolve();
 
-  constructor(held: TimedCredentials, modules: IdentityModules) {
+  constructor(credentials: TimedCredentials, modules: IdentityModules) {
     this.#modules = modules;
-    this.#held = held;
-    this.#dueMs = renewalAtMs(held, modules.random.next());
+    this.#credentials = credentials;
+    this.#dueMs = renewalAtMs(credentials, modules.random.next());
   }
 
   /** The fingerprint of the current certificate. */
   get fingerprint(): string {
-    return this.#held.fingerprint;
+    return this.#credentials.fingerprint;
   }
 
   get current(): Credentials {
-    return this.#held;
+    return this.#credentials;
   }
 
   get nodeId(): string {
-    return this.#held.nodeId;
+    return this.#credentials.nodeId;
   }
 
   get clusterId(): string {
-    return this.#held.clusterId;
+    return this.#credentials.clusterId;
   }
 
   /** The role in the current certificate. */
   get role(): NodeRole {
-    return this.#held.role;
+    return this.#credentials.role;
   }
 
   /** Wall time. */
   get notAfterMs(): number {
-    return this.#held.notAfterMs;
+    return this.#credentials.notAfterMs;
   }
 
   /** False after the certificate has expired, and before it becomes valid. */
-  get isInForce(): boolean {
-    return isInForce(this.#held, this.#modules.clock.now());
+  get isValidNow(): boolean {
+    return isValidNow(this.#credentials, this.#modules.clock.now());
   }
 
   /** For the node's description, in Docker's form. */
   get tlsInfo(): TlsInfo {
-    const { subject, publicKey } = this.#modules.pki.issuerOf(this.#held.issuer);
+    const { subject, publicKey } = this.#modules.pki.issuerOf(this.#credentials.issuer);
     return {
-      trustRoot: this.#held.root,
+      trustRoot: this.#credentials.root,
       certIssuerSubject: Buffer.from(subject),
       certIssuerPublicKey: Buffer.from(publicKey),
     };
@@ -86,12 +86,14 @@ export class NodeIdentity implements CredentialSource {
 
   /** False when another root signs now than the root that signed the current certificate. */
   get hasCurrentIssuer(): boolean {
-    return this.#held.root.startsWith(this.#held.issuer);
+    return this.#credentials.root.startsWith(this.#credentials.issuer);
   }
 
   /** Trusts these roots from now on. Rejects if none of them signed the current certificate (ID3). */
   async trust(roots: string): Promise<void> {
-    await this.#store(() => heldFrom({ ...this.#held, root: roots }, this.#modules.pki, "the node's certificate"));
+    await this.#store(() =>
+      validateCredentials({ ...this.#credentials, root: roots }, this.#modules.pki, "the node's certificate"),
+    );
     this.#notify();
   }
 
@@ -108,22 +110,22 @@ export class NodeIdentity implements CredentialSource {
       failureMessage: "node certificate renewal failed",
       recoveryMessage: "node certificate renewal recovered",
     };
-    const trouble = new ProblemLog(texts, log);
+    const problemLog = new ProblemLog(texts, log);
     for (let failures = 0; ; ) {
       await this.#untilDue(signal);
       try {
         await this.renew(issuers, signal);
-        if (!this.isInForce) throw new SwarmError("Unavailable", clocksDiffer);
+        if (!this.isValidNow) throw new SwarmError("Unavailable", clockSkewMessage);
         failures = 0;
-        trouble.recovered();
+        problemLog.recovered();
       } catch (error) {
         signal.throwIfAborted();
         failures += 1;
-        trouble.failed({ reason: messageOf(error), validUntil: new Date(this.notAfterMs).toISOString() });
+        problemLog.failed({ reason: messageOf(error), validUntil: new Date(this.notAfterMs).toISOString() });
         const store = issuers.store?.();
-        const isAlone = !this.isInForce && !isRefusal(error) && failures >= askedMin;
-        if (store && isAlone && (await this.#renewAlone(store))) failures = 0;
-        else this.#dueMs = clock.now() + renewalRetryMs(failures, this.isInForce, random);
+        const canSelfRenew = !this.isValidNow && !isRejection(error) && failures >= selfRenewAfterFailures;
+        if (store && canSelfRenew && (await this.#selfRenew(store))) failures = 0;
+        else this.#dueMs = clock.now() + renewalRetryMs(failures, this.isValidNow, random);
       }
     }
   }
@@ -131,12 +133,16 @@ export class NodeIdentity implements CredentialSource {
   /** Renews now. The new identity is stored before it is used. */
   async renew(issuers: Issuers, signal: AbortSignal): Promise<void> {
     const { clock } = this.#modules;
-    const bound = new AbortController();
-    const late = clock.after(renewalMs, () => bound.abort(new Error(`not renewed within ${renewalMs / 1000} s`)));
+    const timeout = new AbortController();
+    const timer = clock.after(renewalTimeoutMs, () =>
+      timeout.abort(new Error(`not renewed within ${renewalTimeoutMs / 1000} s`)),
+    );
     try {
-      await this.#take(await renewed(this.#held, issuers, this.#modules, AbortSignal.any([signal, bound.signal])));
+      await this.#installRenewed(
+        await requestRenewal(this.#credentials, issuers, this.#modules, AbortSignal.any([signal, timeout.signal])),
+      );
     } finally {
-      late.cancel();
+      timer.cancel();
     }
   }
 
@@ -144,10 +150,10 @@ export class NodeIdentity implements CredentialSource {
    * Lets a manager renew by itself when nobody leads and its certificate is not valid. Returns whether it has a new one
    * now.
    */
-  async #renewAlone(store: NonNullable<ReturnType<NonNullable<Issuers["store"]>>>): Promise<boolean> {
+  async #selfRenew(store: NonNullable<ReturnType<NonNullable<Issuers["store"]>>>): Promise<boolean> {
     const { log } = this.#modules;
     try {
-      await this.#take(await renewedAlone(this.#held, store, this.#modules));
+      await this.#installRenewed(await selfIssueCredentials(this.#credentials, store, this.#modules));
       log.warn("no leader: this manager renewed its own certificate");
       return true;
     } catch (error) {
@@ -156,21 +162,21 @@ export class NodeIdentity implements CredentialSource {
     }
   }
 
-  async #take(held: TimedCredentials): Promise<void> {
+  async #installRenewed(credentials: TimedCredentials): Promise<void> {
     const { random, log } = this.#modules;
-    await this.#store(() => withRoots(held, this.#held.root));
-    this.#dueMs = renewalAtMs(held, random.next());
-    log.info("node certificate renewed", { validUntil: new Date(held.notAfterMs).toISOString() });
+    await this.#store(() => withRoots(credentials, this.#credentials.root));
+    this.#dueMs = renewalAtMs(credentials, random.next());
+    log.info("node certificate renewed", { validUntil: new Date(credentials.notAfterMs).toISOString() });
     this.#notify();
   }
 
   #notify(): void {
-    for (const fn of this.#listeners) fn(this.#held);
+    for (const fn of this.#listeners) fn(this.#credentials);
   }
 
   /** Writes the current identity again, because the key must be stored in another form. */
-  storeAgain(): Promise<void> {
-    return this.#store(() => this.#held);
+  rewriteKey(): Promise<void> {
+    return this.#store(() => this.#credentials);
   }
 
   /** Resolves when no write is under way. Call it before the folder is removed. */
@@ -185,9 +191,9 @@ export class NodeIdentity implements CredentialSource {
   #store(next: () => TimedCredentials): Promise<void> {
     const { disk, keyAtRest } = this.#modules;
     const store = async (): Promise<void> => {
-      const held = next();
-      await storePems(disk, held, keyAtRest);
-      this.#held = held;
+      const credentials = next();
+      await storePems(disk, credentials, keyAtRest);
+      this.#credentials = credentials;
     };
     this.#storing = this.#storing.then(store, store);
     return this.#storing;
@@ -199,8 +205,8 @@ export class NodeIdentity implements CredentialSource {
       signal.throwIfAborted();
       const leftMs = this.#dueMs - clock.now();
       // If a certificate was made while the clock was ahead, its renewal seems to be years away.
-      if (leftMs <= 0 || (leftMs > lookPeriodMs && !this.isInForce)) return;
-      await this.#wake.waitAtMost(clock, Math.min(leftMs, lookPeriodMs), signal);
+      if (leftMs <= 0 || (leftMs > checkIntervalMs && !this.isValidNow)) return;
+      await this.#wake.waitAtMost(clock, Math.min(leftMs, checkIntervalMs), signal);
     }
   }
 }
@@ -216,17 +222,17 @@ function withRoots(renewal: TimedCredentials, roots: string): TimedCredentials {
  */
 export async function loadIdentity(modules: IdentityModules): Promise<NodeIdentity | undefined> {
   const pems = await loadPems(modules.disk, modules.keyAtRest);
-  return pems && new NodeIdentity(heldFrom(pems, modules.pki, "the stored certificate"), modules);
+  return pems && new NodeIdentity(validateCredentials(pems, modules.pki, "the stored certificate"), modules);
 }
 
 /** Stores and uses the first manager's identity, made by `createCluster`. */
 export async function adopt(
-  { credentials, nodeId, clusterId }: NewCluster,
+  { credentials: pems, nodeId, clusterId }: NewCluster,
   modules: IdentityModules,
 ): Promise<NodeIdentity> {
-  const held = heldFrom(credentials, modules.pki, "the new certificate", { nodeId, clusterId });
-  await storePems(modules.disk, held, modules.keyAtRest);
+  const credentials = validateCredentials(pems, modules.pki, "the new certificate", { nodeId, clusterId });
+  await storePems(modules.disk, credentials, modules.keyAtRest);
   const stored = await loadPems(modules.disk, modules.keyAtRest);
-  invariant(stored?.certificate === held.certificate, "what was stored is there (ID2)");
-  return new NodeIdentity(held, modules);
+  invariant(stored?.certificate === credentials.certificate, "what was stored is there (ID2)");
+  return new NodeIdentity(credentials, modules);
 }

@@ -6,7 +6,7 @@ import { IssueRequest } from "../../gen/skep/v1/ca.js";
 import type { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import { type ParsedToken, parseJoinToken } from "../../manager/ca/index.js";
 import { fetchRoot, issueCertificate, remoteAddress } from "../../rpc/index.js";
-import { heldFrom, type IdentityModules } from "./credentials.js";
+import { type IdentityModules, validateCredentials } from "./credentials.js";
 import { storePems } from "./files.js";
 import { NodeIdentity } from "./identity.js";
 
@@ -38,9 +38,9 @@ export interface Joined {
 /** Resolves when the identity is stored and in use. Rejects with a text for the person who typed the command. */
 export async function joinSwarm(options: JoinOptions, modules: IdentityModules): Promise<Joined> {
   const token = parseJoinToken(options.token);
-  const addrs = checkedAddresses(options.remoteAddrs);
+  const addrs = parseAddresses(options.remoteAddrs);
   const request = await modules.pki.createRequest();
-  let worst: unknown;
+  let mostUsefulError: unknown;
   const { isInBackground = () => false } = options;
   for (let round = 1; round <= roundsMax || isInBackground(); round += 1) {
     if (round > 1) await sleep(modules.clock, round > roundsMax ? backgroundDelayMs : roundDelayMs, options.signal);
@@ -49,29 +49,34 @@ export async function joinSwarm(options: JoinOptions, modules: IdentityModules):
         return await joinAt(addr, { token, request, options, modules });
       } catch (error) {
         options.signal.throwIfAborted();
-        worst = worseOf(worst, error);
+        mostUsefulError = pickMoreUsefulError(mostUsefulError, error);
       }
     }
-    if (isFinal(worst)) break;
+    if (isPermanentError(mostUsefulError)) break;
   }
-  throw worst;
+  throw mostUsefulError;
 }
 
-interface Joining {
+interface JoinAttempt {
   readonly token: ParsedToken;
   readonly request: { readonly csr: string; readonly key: string };
   readonly options: JoinOptions;
   readonly modules: IdentityModules;
 }
 
-async function joinAt(addr: string, { token, request, options, modules }: Joining): Promise<Joined> {
+async function joinAt(addr: string, { token, request, options, modules }: JoinAttempt): Promise<Joined> {
   const { signal, hostname, availability } = options;
   const root = await fetchRoot(addr, signal);
   checkDigest(addr, token, modules.pki.digest(root));
-  const asked = IssueRequest.fromPartial({ csr: request.csr, joinToken: options.token, hostname, availability });
+  const issueRequest = IssueRequest.fromPartial({ csr: request.csr, joinToken: options.token, hostname, availability });
   // During a rotation the verified answer names more roots than the token.
-  const { certificate, rootCertificate, nodeId, clusterId } = await issueCertificate(addr, { root }, asked, signal);
-  const held = heldFrom(
+  const { certificate, rootCertificate, nodeId, clusterId } = await issueCertificate(
+    addr,
+    { root },
+    issueRequest,
+    signal,
+  );
+  const credentials = validateCredentials(
     { root: rootCertificate, certificate, key: request.key },
     modules.pki,
     `the certificate from ${addr}`,
@@ -80,8 +85,8 @@ async function joinAt(addr: string, { token, request, options, modules }: Joinin
       clusterId,
     },
   );
-  await storePems(modules.disk, held);
-  return { identity: new NodeIdentity(held, modules), managerAddr: addr };
+  await storePems(modules.disk, credentials);
+  return { identity: new NodeIdentity(credentials, modules), managerAddr: addr };
 }
 
 /** ID4. */
@@ -89,15 +94,15 @@ function checkDigest(addr: string, token: ParsedToken, digest: string): void {
   if (digest === token.digest) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `remote CA does not match fingerprint: ${addr} belongs to another swarm. Its certificate authority is ${short(digest)}, the token was made for ${short(token.digest)}.\nGet the right token there with 'skep swarm join-token worker'.`,
+    `remote CA does not match fingerprint: ${addr} belongs to another swarm. Its certificate authority is ${abbreviateDigest(digest)}, the token was made for ${abbreviateDigest(token.digest)}.\nGet the right token there with 'skep swarm join-token worker'.`,
   );
 }
 
-function short(digest: string): string {
+function abbreviateDigest(digest: string): string {
   return `${digest.slice(0, 4)}…`;
 }
 
-function checkedAddresses(remoteAddrs: readonly string[]): readonly string[] {
+function parseAddresses(remoteAddrs: readonly string[]): readonly string[] {
   if (remoteAddrs.length === 0) {
     throw new SwarmError("InvalidArgument", "at least 1 RemoteAddr is required to join");
   }
@@ -108,12 +113,12 @@ function checkedAddresses(remoteAddrs: readonly string[]): readonly string[] {
 }
 
 /** Of several failures the user reads the most useful one: an answer says more than silence. */
-function worseOf(known: unknown, error: unknown): unknown {
-  return known === undefined || !isFinal(known) ? error : known;
+function pickMoreUsefulError(known: unknown, error: unknown): unknown {
+  return known === undefined || !isPermanentError(known) ? error : known;
 }
 
 /** Whether another try would be useless. */
-function isFinal(error: unknown): boolean {
+function isPermanentError(error: unknown): boolean {
   if (!(error instanceof SwarmError)) return true;
   return error.kind !== "Unavailable" && error.kind !== "ResourceExhausted" && error.kind !== "DeadlineExceeded";
 }

@@ -4,7 +4,7 @@ import { messageOf, SwarmError } from "../../base/index.js";
 import { IssueRequest, type IssueResponse } from "../../gen/skep/v1/ca.js";
 import { type AloneModules, issueAlone, type Pki } from "../../manager/ca/index.js";
 import { issueCertificate } from "../../rpc/index.js";
-import { heldFrom, type IdentityModules, isInForce, type TimedCredentials } from "./credentials.js";
+import { type IdentityModules, isValidNow, type TimedCredentials, validateCredentials } from "./credentials.js";
 
 /** The places that can issue a certificate. */
 export interface Issuers {
@@ -17,68 +17,81 @@ export interface Issuers {
 }
 
 /** New credentials for the same node, not stored yet. Rejects when nobody issued any. */
-export async function renewed(
-  held: TimedCredentials,
+export async function requestRenewal(
+  credentials: TimedCredentials,
   issuers: Issuers,
   { pki, clock }: IdentityModules,
   signal: AbortSignal,
 ): Promise<TimedCredentials> {
   const { csr, key } = await pki.createRequest();
-  const isMember = isInForce(held, clock.now());
-  const request = IssueRequest.fromPartial({ csr, ...(isMember ? {} : proofOf(held, csr, pki)) });
+  const isMember = isValidNow(credentials, clock.now());
+  const request = IssueRequest.fromPartial({
+    csr,
+    ...(isMember ? {} : expiredCertificateProof(credentials, csr, pki)),
+  });
   const local = issuers.local();
   const response = local
-    ? await local.issueLocal(held.nodeId, csr)
-    : await askManagers(isMember ? { as: held } : { root: held.root }, request, issuers.managers(), signal);
-  return heldWith(response, held, key, pki);
+    ? await local.issueLocal(credentials.nodeId, csr)
+    : await requestFromManagers(
+        isMember ? { as: credentials } : { root: credentials.root },
+        request,
+        issuers.managers(),
+        signal,
+      );
+  return credentialsFromResponse(response, credentials, key, pki);
 }
 
 /** New credentials that a manager issues to itself, with the root's key from its own store. */
-export async function renewedAlone(
-  held: TimedCredentials,
+export async function selfIssueCredentials(
+  credentials: TimedCredentials,
   store: AloneModules["store"],
   modules: IdentityModules,
 ): Promise<TimedCredentials> {
   const { pki } = modules;
   const { csr, key } = await pki.createRequest();
-  const response = await issueAlone(held.nodeId, held.certificate, csr, { ...modules, store });
-  return heldWith(response, held, key, pki);
+  const response = await issueAlone(credentials.nodeId, credentials.certificate, csr, { ...modules, store });
+  return credentialsFromResponse(response, credentials, key, pki);
 }
 
-function heldWith({ certificate }: IssueResponse, held: TimedCredentials, key: string, pki: Pki): TimedCredentials {
+function credentialsFromResponse(
+  { certificate }: IssueResponse,
+  credentials: TimedCredentials,
+  key: string,
+  pki: Pki,
+): TimedCredentials {
   // The roots come only with the session. A root signs only after this node has reported that it trusts the root.
-  return heldFrom({ root: held.root, certificate, key }, pki, "the renewed certificate", held);
+  return validateCredentials({ root: credentials.root, certificate, key }, pki, "the renewed certificate", credentials);
 }
 
 /** Whether a manager refused. Any other error is silence, or a manager without a leader. */
-export function isRefusal(error: unknown): boolean {
+export function isRejection(error: unknown): boolean {
   const { kind } = error instanceof SwarmError ? error : { kind: "Unavailable" };
   return kind !== "Unavailable" && kind !== "DeadlineExceeded" && kind !== "ResourceExhausted";
 }
 
-async function askManagers(
+async function requestFromManagers(
   trust: Parameters<typeof issueCertificate>[1],
   request: IssueRequest,
   managers: readonly string[],
   signal: AbortSignal,
 ): Promise<IssueResponse> {
   const failures: string[] = [];
-  let refusal: unknown;
+  let rejection: unknown;
   for (const addr of managers) {
     try {
       return await issueCertificate(addr, trust, request, signal);
     } catch (error) {
       signal.throwIfAborted();
-      if (isRefusal(error)) refusal ??= error;
+      if (isRejection(error)) rejection ??= error;
       failures.push(messageOf(error));
     }
   }
   // A refusal counts even if the other managers are silent.
-  if (refusal !== undefined) throw refusal;
+  if (rejection !== undefined) throw rejection;
   throw new SwarmError("Unavailable", failures.join("; ") || "no manager is known");
 }
 
 /** The proof of a node whose certificate is no longer accepted. */
-function proofOf({ certificate, key }: TimedCredentials, csr: string, pki: Pki): Partial<IssueRequest> {
+function expiredCertificateProof({ certificate, key }: TimedCredentials, csr: string, pki: Pki): Partial<IssueRequest> {
   return { expiredCertificate: certificate, expiredProof: Buffer.from(pki.prove(key, csr)) };
 }

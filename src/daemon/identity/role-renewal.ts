@@ -7,22 +7,22 @@ import type { NodeRole } from "../../gen/skep/v1/specs.js";
 /** If a renewal did not bring the role, the next request comes after this time. */
 const retryMs = 2_000;
 
-export interface RoleWishModules {
+export interface RoleRenewalModules {
   readonly clock: Clock;
   /** The role that the leader reported last; undefined while it has reported none. */
-  readonly wanted: () => NodeRole | undefined;
+  readonly desiredRole: () => NodeRole | undefined;
   /** The role in the current certificate. */
-  readonly held: () => NodeRole;
+  readonly currentRole: () => NodeRole;
   /** Asks for a new certificate. */
-  readonly ask: (role: NodeRole) => void;
+  readonly requestRenewal: (role: NodeRole) => void;
 }
 
-export class RoleWish {
-  readonly #modules: RoleWishModules;
-  #asked: Timer | undefined;
-  #isOver = false;
+export class RoleRenewal {
+  readonly #modules: RoleRenewalModules;
+  #retryTimer: Timer | undefined;
+  #isDone = false;
 
-  constructor(modules: RoleWishModules) {
+  constructor(modules: RoleRenewalModules) {
     this.#modules = modules;
   }
 
@@ -30,26 +30,26 @@ export class RoleWish {
    * One of the two roles may have changed. Once the certificate fits, the next change of the role leads to a request at
    * once.
    */
-  look(): void {
-    const { clock, wanted, held, ask } = this.#modules;
-    const role = wanted();
-    if (role === undefined || role === held()) {
-      this.#asked?.cancel();
-      this.#asked = undefined;
+  reconcile(): void {
+    const { clock, desiredRole, currentRole, requestRenewal } = this.#modules;
+    const role = desiredRole();
+    if (role === undefined || role === currentRole()) {
+      this.#retryTimer?.cancel();
+      this.#retryTimer = undefined;
       return;
     }
-    if (this.#asked || this.#isOver) return;
-    ask(role);
-    this.#asked = clock.after(retryMs, () => {
-      this.#asked = undefined;
-      this.look();
+    if (this.#retryTimer || this.#isDone) return;
+    requestRenewal(role);
+    this.#retryTimer = clock.after(retryMs, () => {
+      this.#retryTimer = undefined;
+      this.reconcile();
     });
   }
 
   /** The node leaves the swarm, so it has no role any more. */
   end(): void {
-    this.#isOver = true;
-    this.#asked?.cancel();
-    this.#asked = undefined;
+    this.#isDone = true;
+    this.#retryTimer?.cancel();
+    this.#retryTimer = undefined;
   }
 }

@@ -18,7 +18,7 @@ export interface RootFollowerModules {
 export class RootFollower {
   readonly #modules: RootFollowerModules;
   readonly #wake = new Wake();
-  readonly #trouble: ProblemLog;
+  readonly #problemLog: ProblemLog;
   #roots = "";
   #spreadMs = 0;
 
@@ -28,7 +28,7 @@ export class RootFollower {
       failureMessage: "storing the new root certificates failed",
       recoveryMessage: "new root certificates stored",
     };
-    this.#trouble = new ProblemLog(texts, modules.log);
+    this.#problemLog = new ProblemLog(texts, modules.log);
   }
 
   follow({ rootCa, renewalSpreadMs = 0 }: SessionState): void {
@@ -42,11 +42,11 @@ export class RootFollower {
   async run(signal: AbortSignal): Promise<never> {
     for (;;) {
       await this.#wake.wait(signal);
-      while (!this.#isSettled) await this.#catchUp(signal);
+      while (!this.#isUpToDate) await this.#catchUp(signal);
     }
   }
 
-  get #isSettled(): boolean {
+  get #isUpToDate(): boolean {
     const { identity } = this.#modules;
     return identity.current.root === this.#roots && identity.hasCurrentIssuer;
   }
@@ -65,9 +65,9 @@ export class RootFollower {
   async #store(): Promise<void> {
     try {
       await this.#modules.identity.trust(this.#roots);
-      this.#trouble.recovered();
+      this.#problemLog.recovered();
     } catch (error) {
-      this.#trouble.failed({ reason: messageOf(error) });
+      this.#problemLog.failed({ reason: messageOf(error) });
     }
   }
 }

@@ -8,13 +8,13 @@ const retry: BackoffOptions = { firstMs: 5_000, maxMs: 3_600_000 };
 const urgentRetry: BackoffOptions = { firstMs: 1_000, maxMs: 30_000 };
 
 /** A random point between half and four fifths of the certificate's life, rounded down to a whole minute. Wall time. */
-export function renewalAtMs(validity: { notBeforeMs: number; notAfterMs: number }, chance: number): number {
-  const life = validity.notAfterMs - validity.notBeforeMs;
-  const at = validity.notBeforeMs + life * (0.5 + 0.3 * chance);
+export function renewalAtMs(validity: { notBeforeMs: number; notAfterMs: number }, jitter: number): number {
+  const lifetimeMs = validity.notAfterMs - validity.notBeforeMs;
+  const at = validity.notBeforeMs + lifetimeMs * (0.5 + 0.3 * jitter);
   return Math.floor(at / minuteMs) * minuteMs;
 }
 
 /** The wait after `failures` failed tries in a row. */
-export function renewalRetryMs(failures: number, isInForce: boolean, random: Random): number {
-  return backoffMs(isInForce ? retry : urgentRetry, failures, random);
+export function renewalRetryMs(failures: number, isValidNow: boolean, random: Random): number {
+  return backoffMs(isValidNow ? retry : urgentRetry, failures, random);
 }

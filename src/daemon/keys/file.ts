@@ -47,40 +47,43 @@ export function encodeKeyFile(keys: KeyFile, sealer: Sealer | undefined): Uint8A
 /** Fails with FailedPrecondition when the file is damaged, or newer than this Skep. */
 export function decodeKeyFile(path: string, bytes: Uint8Array): StoredKeys {
   if (bytes.length === firstFormatBytes) return { kind: "first format", dataKey: bytes.slice() };
-  const json = parsed(path, bytes) as Json;
+  const json = parseJson(path, bytes) as Json;
   if (typeof json.format === "number" && json.format > format) {
-    throw refused(path, `has format ${json.format}, this Skep reads up to ${format}: run a newer Skep on this node`);
+    throw keyFileError(
+      path,
+      `has format ${json.format}, this Skep reads up to ${format}: run a newer Skep on this node`,
+    );
   }
-  if (json.sealed !== undefined) return { kind: "sealed", sealed: bytesOf(json.sealed) };
-  if (json.keys === undefined) throw damaged(path);
-  return { kind: "open", keys: keysFrom(path, json.keys) };
+  if (json.sealed !== undefined) return { kind: "sealed", sealed: fromBase64(json.sealed) };
+  if (json.keys === undefined) throw damagedFileError(path);
+  return { kind: "open", keys: parseKeys(path, json.keys) };
 }
 
 /** Reads the content of the encrypted part after decryption. */
 export function decodeSealed(path: string, content: Uint8Array): KeyFile {
-  return keysFrom(path, parsed(path, content) as KeysJson);
+  return parseKeys(path, parseJson(path, content) as KeysJson);
 }
 
-function keysFrom(path: string, { data, passphrase, lockVersion }: KeysJson): KeyFile {
-  const isWhole = Array.isArray(data) && data.length > 0 && typeof passphrase === "string";
-  if (!isWhole || !Number.isSafeInteger(lockVersion)) throw damaged(path);
-  return { dataKeys: data.map(bytesOf), passphrase, lockVersion };
+function parseKeys(path: string, { data, passphrase, lockVersion }: KeysJson): KeyFile {
+  const isValid = Array.isArray(data) && data.length > 0 && typeof passphrase === "string";
+  if (!isValid || !Number.isSafeInteger(lockVersion)) throw damagedFileError(path);
+  return { dataKeys: data.map(fromBase64), passphrase, lockVersion };
 }
 
 /** An error never repeats the text. */
-function parsed(path: string, bytes: Uint8Array): unknown {
+function parseJson(path: string, bytes: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString("utf8")) ?? {};
   } catch {
-    throw damaged(path);
+    throw damagedFileError(path);
   }
 }
 
-function damaged(path: string): SwarmError {
-  return refused(path, "is damaged: restore it from a backup, or leave the swarm and join again");
+function damagedFileError(path: string): SwarmError {
+  return keyFileError(path, "is damaged: restore it from a backup, or leave the swarm and join again");
 }
 
-function refused(path: string, why: string): SwarmError {
+function keyFileError(path: string, why: string): SwarmError {
   return new SwarmError("FailedPrecondition", `${path} ${why}`);
 }
 
@@ -88,6 +91,6 @@ function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("base64");
 }
 
-function bytesOf(text: string): Uint8Array {
+function fromBase64(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, "base64"));
 }

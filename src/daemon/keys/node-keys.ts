@@ -68,7 +68,7 @@ export class NodeKeys implements KeyAtRest {
       case "open":
         return new NodeKeys(stored.keys, undefined, modules);
       case "sealed":
-        return { isLocked: true, unlock: (unlockKey) => unlocked(stored.sealed, unlockKey, modules) };
+        return { isLocked: true, unlock: (unlockKey) => unlockKeys(stored.sealed, unlockKey, modules) };
       case "first format": {
         const file = { dataKeys: [stored.dataKey], passphrase: newPassphrase(modules), lockVersion: 0 };
         const keys = new NodeKeys(file, undefined, modules);
@@ -110,8 +110,8 @@ export class NodeKeys implements KeyAtRest {
     const fresh = newKey(this.#modules);
     const wasLocked = this.areLockedAtRest;
     await this.#change(({ dataKeys, ...file }) => {
-      const takesFresh = next !== undefined && !wasLocked && dataKeys.length < dataKeysMax;
-      return [{ ...file, dataKeys: takesFresh ? [fresh, ...dataKeys] : dataKeys, lockVersion: row.version }, next];
+      const addsNewKey = next !== undefined && !wasLocked && dataKeys.length < dataKeysMax;
+      return [{ ...file, dataKeys: addsNewKey ? [fresh, ...dataKeys] : dataKeys, lockVersion: row.version }, next];
     });
     if (this.dataKeys[0] === fresh) this.#sealer?.sealWith(fresh);
     if (next === undefined) return "opened";
@@ -130,7 +130,7 @@ export class NodeKeys implements KeyAtRest {
     return this.areLockedAtRest ? encryptedPem(pem, this.#file.passphrase) : pem;
   }
 
-  isAsWanted(pem: string): boolean {
+  isInCurrentForm(pem: string): boolean {
     return isEncryptedPem(pem) === this.areLockedAtRest;
   }
 
@@ -156,7 +156,7 @@ export class NodeKeys implements KeyAtRest {
   }
 }
 
-function unlocked(sealed: Uint8Array, unlockKey: Uint8Array, modules: NodeKeysModules): NodeKeys {
+function unlockKeys(sealed: Uint8Array, unlockKey: Uint8Array, modules: NodeKeysModules): NodeKeys {
   const content = opened(sealerFor("node keys", unlockKey), sealed);
   if (content === undefined) {
     throw new SwarmError("Unauthenticated", "swarm could not be unlocked: invalid key provided");

@@ -6,38 +6,38 @@ import { type Clock, exponentialMs, type Log, messageOf, ProblemLog, SwarmError,
 import type { JoinMembersResponse } from "../../gen/skep/v1/members.js";
 
 /** Time between two checks whether a request is needed, without a leader and with a leader. */
-const lookMs = 250;
-const restMs = 2_000;
+const pollIntervalMs = 250;
+const idlePollIntervalMs = 2_000;
 /** After an answer, the manager's own log has this long to show the change before the next request. */
-const answeredMs = 1_000;
+const settleMs = 1_000;
 const retryFirstMs = 100;
 const retryMaxMs = 5_000;
 /** A member without a leader for this long may have been removed; elections take less. */
-const silentMaxMs = 3_000;
+const leaderlessMaxMs = 3_000;
 
 /** This manager's place in the consensus, as it knows it. */
-export interface Standing {
+export interface MembershipStatus {
   /** Whether its own log names it as a voter or a learner. */
   readonly isMember: boolean;
   readonly hasLeader: boolean;
   /** The time since it started, or since it last had a leader. */
-  readonly silentForMs: number;
+  readonly leaderlessMs: number;
   /** The address that the others have for it; undefined while they have none. */
   readonly knownAddr: string | undefined;
   readonly ownAddr: string;
 }
 
 /** Whether the leader has to be asked. */
-export function mustJoin({ isMember, hasLeader, silentForMs, knownAddr, ownAddr }: Standing): boolean {
+export function needsJoin({ isMember, hasLeader, leaderlessMs, knownAddr, ownAddr }: MembershipStatus): boolean {
   // After a change of address it cannot hear the leader, which still uses the old one.
   if (!isMember || knownAddr !== ownAddr) return true;
-  return !hasLeader && silentForMs >= silentMaxMs;
+  return !hasLeader && leaderlessMs >= leaderlessMaxMs;
 }
 
 export interface AnnounceModules {
   readonly clock: Clock;
   readonly log: Log;
-  readonly standing: () => Standing;
+  readonly membershipStatus: () => MembershipStatus;
   /** Asks the leader, through managers that may know it. */
   readonly join: (signal: AbortSignal) => Promise<JoinMembersResponse>;
   readonly joined: (response: JoinMembersResponse) => Promise<void>;
@@ -47,32 +47,32 @@ export interface AnnounceModules {
 
 /** Runs as long as the manager does; rejects with the signal's reason. */
 export async function announce(modules: AnnounceModules, signal: AbortSignal): Promise<never> {
-  const { clock, log, standing, join, joined, replaced } = modules;
+  const { clock, log, membershipStatus, join, joined, replaced } = modules;
   const texts = {
     level: "info",
     failureMessage: "registration with the leader failed",
     recoveryMessage: "registration with the leader recovered",
   } as const;
-  const trouble = new ProblemLog(texts, log);
+  const problemLog = new ProblemLog(texts, log);
   for (let failures = 0; ; ) {
     signal.throwIfAborted();
-    const current = standing();
-    if (!mustJoin(current)) {
+    const current = membershipStatus();
+    if (!needsJoin(current)) {
       failures = 0;
-      trouble.recovered();
-      await sleep(clock, current.hasLeader ? restMs : lookMs, signal);
+      problemLog.recovered();
+      await sleep(clock, current.hasLeader ? idlePollIntervalMs : pollIntervalMs, signal);
       continue;
     }
     try {
       await joined(await join(signal));
       failures = 0;
-      log.info("registered with the leader", { addr: standing().ownAddr });
-      await sleep(clock, answeredMs, signal);
+      log.info("registered with the leader", { addr: membershipStatus().ownAddr });
+      await sleep(clock, settleMs, signal);
     } catch (error) {
       signal.throwIfAborted();
       if (error instanceof SwarmError && error.kind === "AlreadyExists") replaced();
       failures += 1;
-      trouble.failed({ reason: messageOf(error) });
+      problemLog.failed({ reason: messageOf(error) });
       await sleep(clock, exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failures), signal);
     }
   }

@@ -8,7 +8,7 @@
  * M3  work that a crash cut short is continued. So the record of the membership is on disk before anything that depends
  *     on it happens.
  *
- * Start at part.ts (when it runs), then managing.ts (what runs) and announce.ts (how the others learn of it).
+ * Start at supervisor.ts (when it runs), then runtime.ts (what runs) and announce.ts (how the others learn of it).
  */
-export type { Beginning, Managing } from "./managing.js";
-export { ManagerPart, newRaftId } from "./part.js";
+export type { Bootstrap, ManagerRuntime } from "./runtime.js";
+export { ManagerSupervisor, newRaftId } from "./supervisor.js";

@@ -5,7 +5,7 @@ import type { Clock, Timer } from "../../base/index.js";
 import type { LeaderLink } from "../../rpc/index.js";
 
 /** How often broken connections are made again, and those to former managers are closed. */
-const lookMs = 1_000;
+const pollIntervalMs = 1_000;
 
 export interface LeaderLinksModules {
   readonly clock: Clock;
@@ -23,7 +23,7 @@ export class LeaderLinks {
 
   constructor(modules: LeaderLinksModules) {
     this.#modules = modules;
-    this.#timer = modules.clock.after(0, () => this.#look());
+    this.#timer = modules.clock.after(0, () => this.#reconcile());
   }
 
   /** The link to the manager at `addr`. */
@@ -42,7 +42,7 @@ export class LeaderLinks {
     this.#links.clear();
   }
 
-  #look(): void {
+  #reconcile(): void {
     const addrs = new Set(this.#modules.addrs());
     for (const addr of addrs) this.to(addr).prepare(addr);
     for (const [addr, link] of this.#links) {
@@ -50,6 +50,6 @@ export class LeaderLinks {
       link.close();
       this.#links.delete(addr);
     }
-    this.#timer = this.#modules.clock.after(lookMs, () => this.#look());
+    this.#timer = this.#modules.clock.after(pollIntervalMs, () => this.#reconcile());
   }
 }

@@ -5,5 +5,5 @@ export { createCluster, recreateCluster } from "../../manager/ca/index.js";
 export { readBackup, restoredSnapshot } from "../../manager/index.js";
 export { createInsight } from "../../manager/insight/index.js";
 export { seedMember } from "../../raft/index.js";
-export { Managing } from "../managing/managing.js";
-export { backupOf } from "../storage/backup.js";
+export { ManagerRuntime } from "../managing/runtime.js";
+export { createBackup } from "../storage/backup.js";

@@ -2,7 +2,7 @@
 
 import { execFile } from "node:child_process";
 
-const boundMs = 1_000;
+const timeoutMs = 1_000;
 
 /** Tells systemd the state of the service, or how many more µs its start may take. Does nothing outside of systemd. */
 export async function notifySystemd(state: "READY=1" | "STOPPING=1" | `EXTEND_TIMEOUT_USEC=${number}`): Promise<void> {
@@ -19,6 +19,6 @@ export async function machineIsStopping(): Promise<boolean> {
 /** The command's output, whatever its exit code; "" when it cannot run or takes too long. */
 function run(command: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve) => {
-    execFile(command, [...args], { timeout: boundMs }, (_error, stdout) => resolve(stdout));
+    execFile(command, [...args], { timeout: timeoutMs }, (_error, stdout) => resolve(stdout));
   });
 }

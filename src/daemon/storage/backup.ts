@@ -31,7 +31,7 @@ export interface BackupModules {
  * As long as there is a leader, the backup includes everything acknowledged before the call. Rejects before the first
  * byte or not at all.
  */
-export async function backupOf(options: BackupOptions, modules: BackupModules): Promise<AsyncIterable<Uint8Array>> {
+export async function createBackup(options: BackupOptions, modules: BackupModules): Promise<AsyncIterable<Uint8Array>> {
   const { manager, clock, log } = modules;
   let isCurrent = false;
   const read = manager.readIndex().then(

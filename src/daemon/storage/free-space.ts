@@ -6,20 +6,20 @@ import { type Clock, type Log, messageOf, ProblemLog, sleep } from "../../base/i
 /** Time between two tries. */
 const retryMs = 1_000;
 
-export interface RoomModules {
+export interface FreeSpaceModules {
   readonly clock: Clock;
   readonly log: Log;
   /** Called before each wait. */
-  readonly waits?: () => void;
+  readonly onWait?: () => void;
 }
 
 /**
  * Resolves with the result of `open` once disk has free space again for it. Rejects with its other failures, and with the
  * signal's reason.
  */
-export async function onceThereIsRoom<T>(
+export async function retryWhileDiskFull<T>(
   open: () => Promise<T>,
-  { clock, log, waits }: RoomModules,
+  { clock, log, onWait }: FreeSpaceModules,
   signal: AbortSignal,
 ): Promise<T> {
   const texts = {
@@ -27,16 +27,16 @@ export async function onceThereIsRoom<T>(
     failureMessage: "disk full: waiting for free space",
     recoveryMessage: "disk has free space again",
   } as const;
-  const trouble = new ProblemLog(texts, log);
+  const problemLog = new ProblemLog(texts, log);
   for (;;) {
     try {
       const opened = await open();
-      trouble.recovered();
+      problemLog.recovered();
       return opened;
     } catch (error) {
       if (!isFull(error)) throw error;
-      trouble.failed({ error: messageOf(error) });
-      waits?.();
+      problemLog.failed({ error: messageOf(error) });
+      onWait?.();
       await sleep(clock, retryMs, signal);
     }
   }

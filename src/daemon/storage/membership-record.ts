@@ -52,19 +52,19 @@ export function withoutManager(membership: SwarmMembership): SwarmMembership {
 }
 
 /** For a manager whose log has begun. */
-export function begun(membership: SwarmMembership): SwarmMembership {
+export function withoutJoiningFlag(membership: SwarmMembership): SwarmMembership {
   const { isJoining: _isJoining, ...rest } = membership;
   return rest;
 }
 
 /** For a manager that has led alone: the store has marked every other manager as removed. */
-export function forced(membership: SwarmMembership): SwarmMembership {
+export function withoutForcingFlag(membership: SwarmMembership): SwarmMembership {
   const { isForcing: _isForcing, ...rest } = membership;
   return rest;
 }
 
 /** For a node that has moved to `host` (port 0: the current port). Each entry with the old address gets the new one. */
-export function moved(
+export function withAdvertiseAddr(
   membership: SwarmMembership,
   to: { readonly host: string; readonly port: number },
 ): SwarmMembership {

@@ -9,7 +9,7 @@ const others = 0o077;
 const othersWrite = 0o022;
 const othersEnter = 0o011;
 /** The maximum number of paths named in the log. */
-const namedMax = 5;
+const loggedPathsMax = 5;
 
 /** Removes all rights of others to the folder, then to its contents. Warns if others could have used these rights. */
 export async function makePrivate(folder: string, log: Log): Promise<void> {
@@ -18,10 +18,10 @@ export async function makePrivate(folder: string, log: Log): Promise<void> {
   try {
     const root = await realpath(folder);
     rootMode = (await lstat(root)).mode;
-    if (await withhold(root, others)) corrected.push(root);
+    if (await clearModeBits(root, others)) corrected.push(root);
     for (const entry of await readdir(root, { recursive: true, withFileTypes: true })) {
       const path = join(entry.parentPath, entry.name);
-      if (await withhold(path, others)) corrected.push(path);
+      if (await clearModeBits(path, others)) corrected.push(path);
     }
   } catch (error) {
     log.error("cannot restrict the permissions of the data folder: other users may read it", {
@@ -29,7 +29,7 @@ export async function makePrivate(folder: string, log: Log): Promise<void> {
     });
   }
   if (corrected.length === 0) return;
-  const fields = { folder, count: corrected.length, paths: corrected.slice(0, namedMax).join(" ") };
+  const fields = { folder, count: corrected.length, paths: corrected.slice(0, loggedPathsMax).join(" ") };
   // The modes inside matter only if others could enter the folder. The names in the folder are no secret.
   const wasOpen = (rootMode & othersEnter) !== 0 && (corrected.length > 1 || (rootMode & othersWrite) !== 0);
   if (wasOpen) log.warn("data folder was accessible to other users: permissions corrected", fields);
@@ -46,12 +46,12 @@ export async function makeSocketFolder(folder: string, isOurs: boolean, log: Log
   for (let path = folder; first !== undefined && path.length >= first.length; path = dirname(path)) {
     await chmod(path, 0o711);
   }
-  if (!isOurs || !(await withhold(folder, othersWrite))) return;
+  if (!isOurs || !(await clearModeBits(folder, othersWrite))) return;
   log.warn("socket folder was writable by other users: permissions corrected", { folder });
 }
 
 /** Returns whether the mode was changed. The target of a link is left alone, and a missing path needs nothing. */
-async function withhold(path: string, bits: number): Promise<boolean> {
+async function clearModeBits(path: string, bits: number): Promise<boolean> {
   try {
     const { mode } = await lstat(path);
     const isLink = (mode & 0o170000) === 0o120000;

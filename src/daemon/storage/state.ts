@@ -54,7 +54,7 @@ export const folders = {
   /** A file with the key that encrypts the log and the snapshots. */
   raftKey: "raft.key",
   /** A crash may leave this file behind while the key is written. */
-  raftKeyBeside: "raft.key.tmp",
+  raftKeyTemp: "raft.key.tmp",
   worker: "worker",
 } as const;
 
@@ -68,22 +68,22 @@ const format = 1;
 export async function openState(dataDir: string, pid: number): Promise<State> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   const db = new Level<string, string>(join(dataDir, "node"));
-  const holderFile = join(dataDir, "daemon.holder");
+  const lockOwnerFile = join(dataDir, "daemon.holder");
   try {
     await db.open();
   } catch (error) {
-    throw await lockError(dataDir, holderFile, error);
+    throw await lockError(dataDir, lockOwnerFile, error);
   }
   try {
-    await writeFile(holderFile, `${pid}\n`, { mode: 0o600 });
-    return await stateOf(dataDir, db, holderFile);
+    await writeFile(lockOwnerFile, `${pid}\n`, { mode: 0o600 });
+    return await createState(dataDir, db, lockOwnerFile);
   } catch (error) {
     await db.close();
     throw error;
   }
 }
 
-async function stateOf(dataDir: string, db: Level<string, string>, holderFile: string): Promise<State> {
+async function createState(dataDir: string, db: Level<string, string>, lockOwnerFile: string): Promise<State> {
   let clearing: Promise<void> = Promise.resolve();
   const clear = async (): Promise<void> => {
     await db.del(membershipKey, { sync: true } as object);
@@ -93,14 +93,14 @@ async function stateOf(dataDir: string, db: Level<string, string>, holderFile: s
     dataDir,
     membership: async () => parseMembership(await db.get(membershipKey)),
     setMembership: (membership) => db.put(membershipKey, JSON.stringify(membership), { sync: true } as object),
-    removeManager: () => remove(dataDir, [folders.raft, folders.raftKey, folders.raftKeyBeside]),
+    removeManager: () => remove(dataDir, [folders.raft, folders.raftKey, folders.raftKeyTemp]),
     clear() {
       // One after the other, because a failed join and a leave may both call this.
       clearing = clearing.then(clear, clear);
       return clearing;
     },
     async close() {
-      await rm(holderFile, { force: true });
+      await rm(lockOwnerFile, { force: true });
       await db.close();
     },
   };
@@ -129,17 +129,17 @@ function parseMembership(text: string | undefined): SwarmMembership | undefined 
   return membership as SwarmMembership;
 }
 
-async function lockError(dataDir: string, holderFile: string, error: unknown): Promise<SwarmError> {
+async function lockError(dataDir: string, lockOwnerFile: string, error: unknown): Promise<SwarmError> {
   const cause = error instanceof Error ? error.cause : undefined;
   const locked = (cause as { code?: string } | undefined)?.code === "LEVEL_LOCKED";
   if (!locked) {
     const why = cause instanceof Error ? cause.message : String(error);
     return new SwarmError("Unknown", `cannot open the node's state in ${dataDir}: ${why}`, { cause: error });
   }
-  const holder = await readFile(holderFile, "utf8").catch(() => "");
-  const who = holder.trim() === "" ? "another daemon" : `the daemon with process id ${holder.trim()}`;
+  const lockOwner = await readFile(lockOwnerFile, "utf8").catch(() => "");
+  const ownerText = lockOwner.trim() === "" ? "another daemon" : `the daemon with process id ${lockOwner.trim()}`;
   return new SwarmError(
     "FailedPrecondition",
-    `${dataDir} is in use by ${who}: stop it first, or use another --data-dir`,
+    `${dataDir} is in use by ${ownerText}: stop it first, or use another --data-dir`,
   );
 }

@@ -1,20 +1,20 @@
 // Reads the engine's JSON of plain containers that are attached to overlay networks, and of tasks with host ports.
 
 import { type AttachedContainer, type AttachedEndpoint, attachmentOption } from "../attached.js";
-import { mayPublish, publishedOf } from "./bindings.js";
+import { mayPublish, parsePublishedPorts } from "./bindings.js";
 import { items, object, text } from "./json.js";
 
 /** The ids in `GET /containers/json` that need an inspection. The lists of older engines have no driver options. */
-export function candidatesIn(list: unknown): readonly string[] {
+export function attachedCandidateIds(list: unknown): readonly string[] {
   return items(list)
     .map(object)
     .filter((json) => !("com.docker.swarm.task.id" in object(json["Labels"])) || mayPublish(json))
-    .filter((json) => endpointsIn(json).some((endpoint) => askedIp(endpoint) !== ""))
+    .filter((json) => endpointsIn(json).some((endpoint) => requestedIp(endpoint) !== ""))
     .map((json) => text(json["Id"]));
 }
 
 /** Body of `GET /containers/{id}/json`. */
-export function attachedOf(value: unknown): AttachedContainer {
+export function parseAttachedContainer(value: unknown): AttachedContainer {
   const json = object(value);
   const state = object(json["State"]);
   const id = text(json["Id"]);
@@ -29,8 +29,8 @@ export function attachedOf(value: unknown): AttachedContainer {
     resolvConf: resolvConf.endsWith(`/${id}/resolv.conf`) ? resolvConf : undefined,
     namespace: text(object(json["NetworkSettings"])["SandboxKey"]),
     networkCount: endpointsIn(json).length,
-    endpoints: endpointsIn(json).flatMap(endpointOf),
-    published: publishedOf(json, isRunning),
+    endpoints: endpointsIn(json).flatMap(parseAttachedEndpoint),
+    published: parsePublishedPorts(json, isRunning),
   };
 }
 
@@ -40,17 +40,17 @@ function endpointsIn(container: Json): readonly Json[] {
   return Object.values(object(object(container["NetworkSettings"])["Networks"])).map(object);
 }
 
-function askedIp(endpoint: Json): string {
+function requestedIp(endpoint: Json): string {
   return text(object(endpoint["IPAMConfig"])["IPv4Address"]);
 }
 
 /** The fields of an endpoint that the user set. The engine fills in the others. */
 const settings = ["IPAMConfig", "Links", "Aliases", "DriverOpts", "GwPriority"];
 
-function endpointOf(json: Json): readonly AttachedEndpoint[] {
+function parseAttachedEndpoint(json: Json): readonly AttachedEndpoint[] {
   const mark = text(object(json["DriverOpts"])[attachmentOption]);
   const [, networkId, key] = /^([0-9a-z]{1,64})\/([0-9a-z]{1,64})$/.exec(mark) ?? [];
-  const ip = askedIp(json);
+  const ip = requestedIp(json);
   if (networkId === undefined || key === undefined || !/^[\d.]{7,15}$/.test(ip)) return [];
   const config = Object.fromEntries(settings.flatMap((name) => (json[name] ? [[name, json[name]]] : [])));
   const aliases = items(json["Aliases"]).map(text);

@@ -6,9 +6,9 @@ import { items, object, text } from "./json.js";
 type Json = ReturnType<typeof object>;
 
 /** `json`: the body of `GET /containers/{id}/json`. Undefined: the container publishes nothing. */
-export function publishedOf(json: Json, isRunning: boolean): PublishedPorts | undefined {
+export function parsePublishedPorts(json: Json, isRunning: boolean): PublishedPorts | undefined {
   const settings = object(json["NetworkSettings"]);
-  const bindings = bindingsIn(isRunning ? settings["Ports"] : askedPorts(json));
+  const bindings = parseBindings(isRunning ? settings["Ports"] : requestedPorts(json));
   if (bindings.length === 0) return undefined;
   const addresses = Object.entries(object(settings["Networks"]))
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -26,26 +26,26 @@ export function mayPublish(summary: Json): boolean {
 }
 
 /** `--publish-all` lets the engine choose a port for each exposed port. */
-function askedPorts(json: Json): Json {
+function requestedPorts(json: Json): Json {
   const host = object(json["HostConfig"]);
   const exposed = host["PublishAllPorts"] === true ? Object.keys(object(object(json["Config"])["ExposedPorts"])) : [];
   return { ...Object.fromEntries(exposed.map((target) => [target, [{}]])), ...object(host["PortBindings"]) };
 }
 
-function bindingsIn(ports: unknown): readonly PortBinding[] {
+function parseBindings(ports: unknown): readonly PortBinding[] {
   return Object.entries(object(ports)).flatMap(([target, bindings]) => {
     const [, number = "", protocol = "tcp"] = /^(\d+)(?:\/(tcp|udp|sctp))?$/.exec(target) ?? [];
-    if (portOf(number) === 0) return [];
+    if (parsePort(number) === 0) return [];
     return items(bindings).map((binding) => ({
       protocol: protocol as PortBinding["protocol"],
-      targetPort: portOf(number),
-      publishedPort: portOf(text(object(binding)["HostPort"])),
+      targetPort: parsePort(number),
+      publishedPort: parsePort(text(object(binding)["HostPort"])),
       hostIp: text(object(binding)["HostIp"]),
     }));
   });
 }
 
 /** 0 for a range, and for any other text that is no port. */
-function portOf(word: string): number {
+function parsePort(word: string): number {
   return /^\d{1,5}$/.test(word) && Number(word) <= 65_535 ? Number(word) : 0;
 }

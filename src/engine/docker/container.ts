@@ -12,7 +12,7 @@ import type {
 import { count, items, object, text, textMap } from "./json.js";
 
 /** Body of `GET /containers/{id}/json`. */
-export function containerOf(value: unknown): Container {
+export function parseContainer(value: unknown): Container {
   const json = object(value);
   const config = object(json["Config"]);
   const network = object(json["NetworkSettings"]);
@@ -21,20 +21,20 @@ export function containerOf(value: unknown): Container {
     name: withoutSlash(text(json["Name"])),
     image: text(config["Image"]),
     labels: textMap(config["Labels"]),
-    state: stateOf(json["State"]),
-    ports: portsOf(network["Ports"]),
-    endpoints: Object.values(object(network["Networks"])).flatMap(endpointOf),
-    ...failedCheckOf(object(json["State"])["Health"]),
+    state: parseState(json["State"]),
+    ports: parsePorts(network["Ports"]),
+    endpoints: Object.values(object(network["Networks"])).flatMap(parseEndpoint),
+    ...lastFailedCheck(object(json["State"])["Health"]),
   };
 }
 
 /** The engine's limit, with room for its mark of a cut. */
 const checkOutputMax = 4_100;
 /** 128 + SIGKILL */
-const killed = 137;
+const sigkillExitCode = 137;
 
 /** A check that died with its container has no output. Then the failed check before it says more. */
-function failedCheckOf(health: unknown): Pick<Container, "failedCheck"> {
+function lastFailedCheck(health: unknown): Pick<Container, "failedCheck"> {
   const checks = items(object(health)["Log"])
     .map(object)
     .map((check) => ({
@@ -42,12 +42,12 @@ function failedCheckOf(health: unknown): Pick<Container, "failedCheck"> {
       output: text(check["Output"]).slice(0, checkOutputMax),
     }));
   const failed = checks.slice(checks.findLastIndex(({ exitCode }) => exitCode === 0) + 1);
-  const failedCheck = failed.findLast(({ exitCode, output }) => exitCode !== killed || output !== "");
+  const failedCheck = failed.findLast(({ exitCode, output }) => exitCode !== sigkillExitCode || output !== "");
   return failedCheck === undefined ? {} : { failedCheck };
 }
 
 /** An element of `GET /containers/json`. */
-export function summaryOf(value: unknown): ContainerSummary {
+export function parseContainerSummary(value: unknown): ContainerSummary {
   const json = object(value);
   return {
     id: text(json["Id"]),
@@ -65,13 +65,13 @@ function withoutSlash(name: string): string {
   return name.replace(/^\//, "");
 }
 
-function stateOf(value: unknown): ContainerState {
+function parseState(value: unknown): ContainerState {
   const json = object(value);
   const kind = text(json["Status"]);
   switch (kind) {
     case "running":
     case "paused":
-      return { kind, pid: count(json["Pid"]), startedAt: text(json["StartedAt"]), health: healthOf(json["Health"]) };
+      return { kind, pid: count(json["Pid"]), startedAt: text(json["StartedAt"]), health: parseHealth(json["Health"]) };
     case "exited":
     case "dead":
       return {
@@ -89,18 +89,18 @@ function stateOf(value: unknown): ContainerState {
   }
 }
 
-const healths: readonly string[] = ["starting", "healthy", "unhealthy"] satisfies Health[];
+const healthStatuses: readonly string[] = ["starting", "healthy", "unhealthy"] satisfies Health[];
 
-function healthOf(value: unknown): Health {
+function parseHealth(value: unknown): Health {
   const status = text(object(value)["Status"]);
-  return healths.includes(status) ? (status as Health) : "none";
+  return healthStatuses.includes(status) ? (status as Health) : "none";
 }
 
 /**
  * `{"80/tcp": [{HostIp, HostPort}] | null}`. An engine publishes a port on 0.0.0.0 and on [::]. Engine 20.10 on some
  * kernels chooses two different free ports for them. Then the IPv4 port counts.
  */
-function portsOf(value: unknown): PublishedPort[] {
+function parsePorts(value: unknown): PublishedPort[] {
   return Object.entries(object(value)).flatMap(([target, bindings]) => {
     const match = /^(\d+)\/(tcp|udp|sctp)$/.exec(target);
     if (!match) return [];
@@ -121,7 +121,7 @@ function portsOf(value: unknown): PublishedPort[] {
 const anyIpv4 = ["", "0.0.0.0"];
 
 /** Includes a requested address even while the container does not run. */
-function endpointOf(value: unknown): ContainerEndpoint[] {
+function parseEndpoint(value: unknown): ContainerEndpoint[] {
   const json = object(value);
   const ip = text(object(json["IPAMConfig"])["IPv4Address"]);
   return ip === "" ? [] : [{ ip, mac: text(json["MacAddress"]) }];
@@ -130,18 +130,18 @@ function endpointOf(value: unknown): ContainerEndpoint[] {
 /** The events that the engine should send. Probes of healthchecks (`exec_*`) are left out. */
 export const eventNames = ["create", "start", "die", "destroy", "oom", "health_status", "pause", "unpause", "rename"];
 
-const plainActions: readonly string[] = ["create", "start", "die", "destroy", "oom"];
+const passthroughActions: readonly string[] = ["create", "start", "die", "destroy", "oom"];
 
 /** One event of `GET /events`; undefined if it is not about a container. */
-export function eventOf(value: unknown): ContainerEvent | undefined {
+export function parseEvent(value: unknown): ContainerEvent | undefined {
   const json = object(value);
   const actor = object(json["Actor"]);
   const containerId = text(actor["ID"]);
   if (json["Type"] !== "container" || containerId === "") return undefined;
-  return { containerId, action: actionOf(text(json["Action"])), labels: textMap(actor["Attributes"]) };
+  return { containerId, action: parseAction(text(json["Action"])), labels: textMap(actor["Attributes"]) };
 }
 
-function actionOf(action: string): ContainerEvent["action"] {
+function parseAction(action: string): ContainerEvent["action"] {
   if (action.startsWith("health_status")) return "health";
-  return plainActions.includes(action) ? (action as ContainerEvent["action"]) : "other";
+  return passthroughActions.includes(action) ? (action as ContainerEvent["action"]) : "other";
 }

@@ -4,24 +4,24 @@
 import { compareVersions, SwarmError } from "../../base/index.js";
 import type { CreateContainer, EngineMount } from "../engine.js";
 
-const additions: readonly {
+const versionedOptions: readonly {
   readonly since: string;
   readonly name: string;
-  readonly isAsked: (mount: EngineMount) => boolean;
+  readonly isRequested: (mount: EngineMount) => boolean;
 }[] = [
   {
     since: "1.44",
     name: "BindOptions.ReadOnlyForceRecursive",
-    isAsked: ({ BindOptions }) => BindOptions?.["ReadOnlyForceRecursive"] === true,
+    isRequested: ({ BindOptions }) => BindOptions?.["ReadOnlyForceRecursive"] === true,
   },
-  { since: "1.45", name: "VolumeOptions.Subpath", isAsked: ({ VolumeOptions }) => !!VolumeOptions?.["Subpath"] },
-  { since: "1.48", name: 'Mount type "Image"', isAsked: ({ Type }) => Type === "image" },
+  { since: "1.45", name: "VolumeOptions.Subpath", isRequested: ({ VolumeOptions }) => !!VolumeOptions?.["Subpath"] },
+  { since: "1.48", name: 'Mount type "Image"', isRequested: ({ Type }) => Type === "image" },
 ];
 
 /** @throws SwarmError InvalidArgument when an engine of this API version would ignore a part of the request. */
-export function refuseIgnored({ HostConfig }: CreateContainer, apiVersion: string): void {
-  for (const { since, name, isAsked } of additions) {
-    if (compareVersions(apiVersion, since) >= 0 || !HostConfig.Mounts?.some(isAsked)) continue;
+export function rejectUnsupportedOptions({ HostConfig }: CreateContainer, apiVersion: string): void {
+  for (const { since, name, isRequested } of versionedOptions) {
+    if (compareVersions(apiVersion, since) >= 0 || !HostConfig.Mounts?.some(isRequested)) continue;
     throw new SwarmError("InvalidArgument", `${name} needs API v${since} or newer`);
   }
 }

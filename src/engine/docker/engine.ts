@@ -22,25 +22,25 @@ import type {
 } from "../engine.js";
 import type { ExecConfig, ExecProcess } from "../exec.js";
 import type { EngineVolume } from "../volumes.js";
-import { attachedOf, candidatesIn } from "./attached.js";
+import { attachedCandidateIds, parseAttachedContainer } from "./attached.js";
 import { withCreatingBinds } from "./binds.js";
-import { containerOf, eventNames, eventOf, summaryOf } from "./container.js";
-import { refuseIgnored } from "./create.js";
+import { eventNames, parseContainer, parseContainerSummary, parseEvent } from "./container.js";
+import { rejectUnsupportedOptions } from "./create.js";
 import { pullFailure, RemovalInProgress, UnsupportedVersion, unreachable, withoutCredentials } from "./errors.js";
 import { type ExecCalls, startExec } from "./exec.js";
-import { type Answer, type Call, EngineHttp, path, type Query } from "./http.js";
-import { infoOf } from "./info.js";
+import { type Call, EngineHttp, type EngineResponse, path, type Query } from "./http.js";
+import { parseInfo } from "./info.js";
 import { items, object, text } from "./json.js";
 import { jsonValues } from "./json-stream.js";
 import { Liveness } from "./liveness.js";
 import { framedLines, rawLines } from "./logs.js";
-import { configOnlyOf, joiningOf, networkOf, removedNetworkOf } from "./network.js";
-import { outageFrom } from "./outage.js";
+import { networkIdOfEvent, parseConfigOnlyNetwork, parseNetwork, planNetworkJoins } from "./network.js";
+import { outageFromEvents } from "./outage.js";
 import { followPull } from "./pull.js";
 import { lookupName, pullParts } from "./reference.js";
-import { statsOf } from "./stats.js";
-import { negotiated } from "./version.js";
-import { volumesOf } from "./volumes.js";
+import { parseStats } from "./stats.js";
+import { negotiateApiVersion } from "./version.js";
+import { parseVolumes } from "./volumes.js";
 
 type Request = Omit<Call, "quick"> & { readonly quick?: boolean };
 
@@ -69,12 +69,14 @@ export class DockerEngine implements Engine {
   async info(signal: AbortSignal): Promise<EngineInfo> {
     const answer = await this.#send("GET", "/info", { what: "info", signal, quick: true });
     this.#liveness.answered();
-    return infoOf(tryParseJson(answer.body), await this.#agree(signal));
+    return parseInfo(tryParseJson(answer.body), await this.#negotiateVersion(signal));
   }
 
   async hasImage(image: string, signal: AbortSignal): Promise<boolean> {
-    const asked = { what: `image ${image}`, signal, quick: true };
-    return (await absentIsUndefined(this.#send("GET", path`/images/${lookupName(image)}/json`, asked))) !== undefined;
+    const imageRequest = { what: `image ${image}`, signal, quick: true };
+    return (
+      (await ignoreNotFound(this.#send("GET", path`/images/${lookupName(image)}/json`, imageRequest))) !== undefined
+    );
   }
 
   async pull(
@@ -95,17 +97,17 @@ export class DockerEngine implements Engine {
     } catch (error) {
       if (!(error instanceof SwarmError)) throw error;
       // An error status (404, 500) before the stream is a refusal of the registry, too.
-      throw withoutCredentials(pullRefusals.has(error.kind) ? pullFailure(error.message) : error, registryAuth);
+      throw withoutCredentials(registryErrorKinds.has(error.kind) ? pullFailure(error.message) : error, registryAuth);
     }
   }
 
   async create(name: string, config: CreateContainer, signal: AbortSignal): Promise<string> {
-    const version = await this.#agree(signal);
-    refuseIgnored(config, version);
-    const joining = joiningOf(withCreatingBinds(config, version), version);
-    const request = { what: `create ${name}`, signal, query: { name }, body: joining.config, boundMs: bounds.workMs };
+    const version = await this.#negotiateVersion(signal);
+    rejectUnsupportedOptions(config, version);
+    const joinPlan = planNetworkJoins(withCreatingBinds(config, version), version);
+    const request = { what: `create ${name}`, signal, query: { name }, body: joinPlan.config, boundMs: bounds.workMs };
     const id = await this.#create("/containers/create", request);
-    for (const [networkId, endpoint] of joining.later) await this.connect(id, networkId, endpoint, signal);
+    for (const [networkId, endpoint] of joinPlan.later) await this.connect(id, networkId, endpoint, signal);
     return id;
   }
 
@@ -138,7 +140,7 @@ export class DockerEngine implements Engine {
   async remove(id: string, signal: AbortSignal): Promise<void> {
     const request = { what: `remove ${id}`, signal, query: { force: "1", v: "1" }, boundMs: bounds.workMs };
     try {
-      await absentIsUndefined(this.#send("DELETE", path`/containers/${id}`, request));
+      await ignoreNotFound(this.#send("DELETE", path`/containers/${id}`, request));
     } catch (error) {
       if (!(error instanceof RemovalInProgress)) throw error;
       await this.#awaitRemoval(id, error, signal);
@@ -147,22 +149,22 @@ export class DockerEngine implements Engine {
 
   async inspect(idOrName: string, signal: AbortSignal): Promise<Container | undefined> {
     const request = { what: `inspect ${idOrName}`, signal, quick: true };
-    const answer = await absentIsUndefined(this.#send("GET", path`/containers/${idOrName}/json`, request));
-    const found = answer && containerOf(tryParseJson(answer.body));
+    const answer = await ignoreNotFound(this.#send("GET", path`/containers/${idOrName}/json`, request));
+    const found = answer && parseContainer(tryParseJson(answer.body));
     // The engine also accepts an id prefix, and a name may look like one.
     return found?.id === idOrName || found?.name === idOrName ? found : undefined;
   }
 
   async stats(id: string, signal: AbortSignal): Promise<ContainerStats | undefined> {
     const request = { what: `stats of ${id}`, signal, query: { stream: "0", "one-shot": "1" }, quick: true };
-    const answer = await absentIsUndefined(this.#send("GET", path`/containers/${id}/stats`, request));
-    return answer && statsOf(tryParseJson(answer.body));
+    const answer = await ignoreNotFound(this.#send("GET", path`/containers/${id}/stats`, request));
+    return answer && parseStats(tryParseJson(answer.body));
   }
 
   async list(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const query = { all: "1", filters: JSON.stringify({ label: labelFilter(labels) }) };
     const answer = await this.#send("GET", "/containers/json", { what: "list containers", signal, query, quick: true });
-    return items(tryParseJson(answer.body)).map(summaryOf);
+    return items(tryParseJson(answer.body)).map(parseContainerSummary);
   }
 
   async outageOf(id: string, signal: AbortSignal): Promise<Outage | undefined> {
@@ -173,7 +175,7 @@ export class DockerEngine implements Engine {
     const query = { since: "1", until: (this.#clock.now() / 1000).toFixed(9) };
     const events: unknown[] = [];
     for await (const event of jsonValues(this.#stream("GET", "/events", { what, signal, query }))) events.push(event);
-    return outageFrom(events, id);
+    return outageFromEvents(events, id);
   }
 
   events(labels: Readonly<Record<string, string>>, signal: AbortSignal): AsyncIterable<ContainerEvent> {
@@ -200,16 +202,16 @@ export class DockerEngine implements Engine {
     const request = { what: "list volumes", signal, boundMs: bounds.workMs };
     const volumes = await this.#send("GET", "/volumes", request);
     const containers = await this.#send("GET", "/containers/json", { ...request, query: { all: "1" } });
-    return volumesOf(tryParseJson(volumes.body), tryParseJson(containers.body));
+    return parseVolumes(tryParseJson(volumes.body), tryParseJson(containers.body));
   }
 
   async #describeVolume(name: string, signal: AbortSignal): Promise<readonly EngineVolume[]> {
     const request = { what: `inspect volume ${name}`, signal, boundMs: bounds.workMs };
-    const volume = await absentIsUndefined(this.#send("GET", path`/volumes/${name}`, request));
+    const volume = await ignoreNotFound(this.#send("GET", path`/volumes/${name}`, request));
     if (volume === undefined) return [];
     const query = { all: "1", filters: JSON.stringify({ volume: [name] }) };
     const containers = await this.#send("GET", "/containers/json", { ...request, query });
-    return volumesOf({ Volumes: [tryParseJson(volume.body)] }, tryParseJson(containers.body));
+    return parseVolumes({ Volumes: [tryParseJson(volume.body)] }, tryParseJson(containers.body));
   }
 
   async createVolume(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {
@@ -224,7 +226,7 @@ export class DockerEngine implements Engine {
 
   async removeVolume(name: string, signal: AbortSignal): Promise<void> {
     const request = { what: `remove volume ${name}`, signal, boundMs: bounds.workMs };
-    await absentIsUndefined(this.#send("DELETE", path`/volumes/${name}`, request));
+    await ignoreNotFound(this.#send("DELETE", path`/volumes/${name}`, request));
   }
 
   async createNetwork({ ConfigFrom, ...config }: CreateNetwork, signal: AbortSignal): Promise<string> {
@@ -238,8 +240,8 @@ export class DockerEngine implements Engine {
   /** The engine refuses labels together with `ConfigFrom`, so this client copies the configuration. */
   async #networkConfig(name: string, signal: AbortSignal): Promise<object> {
     const request = { what: `inspect network ${name}`, signal, quick: true };
-    const answer = await absentIsUndefined(this.#send("GET", path`/networks/${name}`, request));
-    const config = answer && configOnlyOf(tryParseJson(answer.body));
+    const answer = await ignoreNotFound(this.#send("GET", path`/networks/${name}`, request));
+    const config = answer && parseConfigOnlyNetwork(tryParseJson(answer.body));
     if (config) return config;
     const remedy = "create it on this node with network create --config-only";
     throw new SwarmError("FailedPrecondition", `configuration network "${name}" does not exist: ${remedy}`);
@@ -247,13 +249,13 @@ export class DockerEngine implements Engine {
 
   async removeNetwork(id: string, signal: AbortSignal): Promise<void> {
     const request = { what: `remove network ${id}`, signal, boundMs: bounds.workMs };
-    await absentIsUndefined(this.#send("DELETE", path`/networks/${id}`, request));
+    await ignoreNotFound(this.#send("DELETE", path`/networks/${id}`, request));
   }
 
   async networks(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly EngineNetwork[]> {
     const query = { filters: JSON.stringify({ label: labelFilter(labels) }) };
     const answer = await this.#send("GET", "/networks", { what: "list networks", signal, query, quick: true });
-    return items(tryParseJson(answer.body)).map(networkOf);
+    return items(tryParseJson(answer.body)).map(parseNetwork);
   }
 
   removedNetworks(signal: AbortSignal): AsyncIterable<string> {
@@ -268,7 +270,7 @@ export class DockerEngine implements Engine {
     const query = { filters: JSON.stringify({ type: ["network"], event: [event] }) };
     const what = "events of networks";
     for await (const value of jsonValues(this.#stream("GET", "/events", { what, signal, query })))
-      yield removedNetworkOf(value);
+      yield networkIdOfEvent(value);
     throw unreachable(this.#address, new Error("it ended the stream of events"));
   }
 
@@ -276,9 +278,9 @@ export class DockerEngine implements Engine {
     const request = { what: "attached containers", signal, quick: true };
     const list = () => this.#send("GET", "/containers/json", { ...request, query: { all: "1" } });
     const found: AttachedContainer[] = [];
-    for (const id of idOrName === undefined ? candidatesIn(tryParseJson((await list()).body)) : [idOrName]) {
-      const answer = await absentIsUndefined(this.#send("GET", path`/containers/${id}/json`, request));
-      if (answer) found.push(attachedOf(tryParseJson(answer.body)));
+    for (const id of idOrName === undefined ? attachedCandidateIds(tryParseJson((await list()).body)) : [idOrName]) {
+      const answer = await ignoreNotFound(this.#send("GET", path`/containers/${id}/json`, request));
+      if (answer) found.push(parseAttachedContainer(tryParseJson(answer.body)));
     }
     return found;
   }
@@ -291,11 +293,11 @@ export class DockerEngine implements Engine {
 
   async disconnectAll(networkId: string, signal: AbortSignal): Promise<readonly string[]> {
     const request = { what: `disconnect containers from network ${networkId}`, signal, boundMs: bounds.workMs };
-    const answer = await absentIsUndefined(this.#send("GET", path`/networks/${networkId}`, request));
+    const answer = await ignoreNotFound(this.#send("GET", path`/networks/${networkId}`, request));
     const ids = Object.keys(object(object(answer && tryParseJson(answer.body))["Containers"]));
     for (const id of ids) {
       const body = { Container: id, Force: true };
-      await absentIsUndefined(this.#send("POST", path`/networks/${networkId}/disconnect`, { ...request, body }));
+      await ignoreNotFound(this.#send("POST", path`/networks/${networkId}/disconnect`, { ...request, body }));
     }
     return ids;
   }
@@ -318,26 +320,26 @@ export class DockerEngine implements Engine {
     const filters = { type: ["container"], event: eventNames, label: labelFilter(labels) };
     const query = { since, filters: JSON.stringify(filters) };
     for await (const value of jsonValues(this.#stream("GET", "/events", { what: "events", signal, query }))) {
-      const event = eventOf(value);
+      const event = parseEvent(value);
       if (event) yield event;
     }
     throw unreachable(this.#address, new Error("it ended the stream of events"));
   }
 
-  async #awaitRemoval(id: string, refusal: SwarmError, signal: AbortSignal): Promise<void> {
+  async #awaitRemoval(id: string, conflict: SwarmError, signal: AbortSignal): Promise<void> {
     const endMs = this.#clock.monotonic() + bounds.workMs;
     while (await this.inspect(id, signal)) {
-      if (this.#clock.monotonic() > endMs) throw refusal;
+      if (this.#clock.monotonic() > endMs) throw conflict;
       await sleep(this.#clock, bounds.removalPollMs, signal);
     }
   }
 
-  async #send(method: string, to: string, request: Request): Promise<Answer> {
+  async #send(method: string, to: string, request: Request): Promise<EngineResponse> {
     const call = { quick: false, ...(request.quick ? { boundMs: bounds.answerMs } : {}), ...request };
     try {
       return await this.#http.send(method, await this.#versioned(to, call.signal), call);
     } catch (error) {
-      if (!this.#forgets(error)) throw error;
+      if (!this.#resetVersionAfter(error)) throw error;
       return await this.#http.send(method, await this.#versioned(to, call.signal), call);
     }
   }
@@ -346,24 +348,24 @@ export class DockerEngine implements Engine {
     try {
       yield* this.#http.stream(method, await this.#versioned(to, request.signal), { quick: false, ...request });
     } catch (error) {
-      this.#forgets(error);
+      this.#resetVersionAfter(error);
       throw error;
     }
   }
 
   /** Whether the engine was replaced by one of another version, and did not carry out the call. */
-  #forgets(error: unknown): boolean {
-    const isOther = error instanceof UnsupportedVersion;
-    if (isOther || isKind(error, "Unavailable")) this.#version = undefined;
-    return isOther;
+  #resetVersionAfter(error: unknown): boolean {
+    const isVersionMismatch = error instanceof UnsupportedVersion;
+    if (isVersionMismatch || isKind(error, "Unavailable")) this.#version = undefined;
+    return isVersionMismatch;
   }
 
   async #versioned(to: string, signal: AbortSignal): Promise<string> {
-    return `/v${await this.#agree(signal)}${to}`;
+    return `/v${await this.#negotiateVersion(signal)}${to}`;
   }
 
-  async #agree(signal: AbortSignal): Promise<string> {
-    this.#version ??= negotiated(await this.#ping(signal));
+  async #negotiateVersion(signal: AbortSignal): Promise<string> {
+    this.#version ??= negotiateApiVersion(await this.#ping(signal));
     return this.#version;
   }
 
@@ -375,9 +377,9 @@ export class DockerEngine implements Engine {
 }
 
 /** The kinds of failures in which the engine repeats an error of the registry. */
-const pullRefusals: ReadonlySet<string> = new Set(["NotFound", "Unknown", "PermissionDenied", "Unauthenticated"]);
+const registryErrorKinds: ReadonlySet<string> = new Set(["NotFound", "Unknown", "PermissionDenied", "Unauthenticated"]);
 
-async function absentIsUndefined<T>(answer: Promise<T>): Promise<T | undefined> {
+async function ignoreNotFound<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer;
   } catch (error) {

@@ -21,14 +21,14 @@ export class RemovalInProgress extends SwarmError {}
 export class UnsupportedVersion extends SwarmError {}
 
 /** An answer of 400 and above, with the engine's own text. Only that text tells two of its errors apart. */
-export function refusal(status: number, body: string, what: string): SwarmError {
-  const [kind, message] = [kindOfStatus[status] ?? "Unknown", wordsOf(status, body, what)];
+export function statusError(status: number, body: string, what: string): SwarmError {
+  const [kind, message] = [kindOfStatus[status] ?? "Unknown", errorMessageFromBody(status, body, what)];
   if (status === 409 && /already in progress/.test(message)) return new RemovalInProgress(kind, message);
   if (status === 400 && /is too (new|old)\./.test(message)) return new UnsupportedVersion(kind, message);
   return new SwarmError(kind, message);
 }
 
-function wordsOf(status: number, body: string, what: string): string {
+function errorMessageFromBody(status: number, body: string, what: string): string {
   const message = text(object(tryParseJson(body))["message"]).trim();
   return message || body.trim().slice(0, 500) || `${what}: the engine answered ${status}`;
 }
@@ -47,13 +47,13 @@ export function unreachable(address: SocketAddress, error: unknown): SwarmError 
 }
 
 /** The engine accepted the connection and does not answer. */
-export function silent(address: SocketAddress, what: string, waitedMs: number): SwarmError {
+export function noResponseError(address: SocketAddress, what: string, waitedMs: number): SwarmError {
   const where = engineAddressText(address);
   return new SwarmError("Unavailable", `the Docker daemon at ${where} did not answer in ${waitedMs} ms (${what})`);
 }
 
 /** The engine works, but this call does not end. */
-export function tooLong(what: string, boundMs: number): SwarmError {
+export function deadlineError(what: string, boundMs: number): SwarmError {
   return new SwarmError("DeadlineExceeded", `${what}: the engine did not finish it in ${boundMs / 1000} s`);
 }
 

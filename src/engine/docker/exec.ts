@@ -4,18 +4,18 @@ import type { Socket } from "node:net";
 import { type Clock, SwarmError, sleep, tryParseJson, Wake } from "../../base/index.js";
 import { bounds } from "../bounds.js";
 import type { ExecConfig, ExecProcess } from "../exec.js";
-import { tooLong } from "./errors.js";
-import { type Answer, type Call, path, type RawConnection } from "./http.js";
+import { deadlineError } from "./errors.js";
+import { type Call, type EngineResponse, path, type RawConnection } from "./http.js";
 import { object, text } from "./json.js";
 import { frames } from "./logs.js";
 
 /** The engine may end the output a moment before it knows the exit code. */
-const exitMs = 30_000;
+const exitTimeoutMs = 30_000;
 const exitPollMs = 20;
 
 export interface ExecCalls {
   readonly clock: Clock;
-  send(method: string, to: string, call: Call): Promise<Answer>;
+  send(method: string, to: string, call: Call): Promise<EngineResponse>;
   upgrade(to: string, call: Call): Promise<RawConnection>;
 }
 
@@ -27,7 +27,7 @@ export async function startExec(config: ExecConfig, calls: ExecCalls, signal: Ab
   const created = await calls.send("POST", path`/containers/${containerId}/exec`, { ...call, body });
   const id = text(object(tryParseJson(created.body))["Id"]);
   const { socket, ended } = await calls.upgrade(path`/exec/${id}/start`, { ...call, body: { ...tty } });
-  const chunks = chunksOf(socket, ended);
+  const chunks = readChunks(socket, ended);
   return {
     output: terminal ? asStdout(chunks) : frames(chunks),
     write: (bytes) => new Promise((resolve) => (socket.writable ? socket.write(bytes, () => resolve()) : resolve())),
@@ -35,12 +35,12 @@ export async function startExec(config: ExecConfig, calls: ExecCalls, signal: Ab
     resize: async ({ rows: h, columns: w }) => {
       await calls.send("POST", path`/exec/${id}/resize`, { ...call, query: { h, w } });
     },
-    exitCode: () => exitCodeOf(id, calls, call),
+    exitCode: () => waitForExitCode(id, calls, call),
   };
 }
 
 /** The engine resets the connection if the process left input unread. Node's own iterator would then drop output. */
-async function* chunksOf(socket: Socket, ended: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
+async function* readChunks(socket: Socket, ended: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
   const wake = new Wake();
   for (const event of ["readable", "end", "close"]) socket.on(event, () => wake.notify());
   for (;;) {
@@ -56,9 +56,9 @@ async function* asStdout(chunks: AsyncIterable<Uint8Array>): ExecProcess["output
   for await (const payload of chunks) yield { stream: "stdout", payload };
 }
 
-async function exitCodeOf(id: string, calls: ExecCalls, call: Call): Promise<number> {
+async function waitForExitCode(id: string, calls: ExecCalls, call: Call): Promise<number> {
   const { clock } = calls;
-  const untilMs = clock.monotonic() + exitMs;
+  const untilMs = clock.monotonic() + exitTimeoutMs;
   while (clock.monotonic() < untilMs) {
     const { body } = await calls.send("GET", path`/exec/${id}/json`, call).catch((error: unknown) => {
       const isGone = error instanceof SwarmError && error.kind === "NotFound";
@@ -68,5 +68,5 @@ async function exitCodeOf(id: string, calls: ExecCalls, call: Call): Promise<num
     if (Running === false && typeof ExitCode === "number") return ExitCode;
     await sleep(clock, exitPollMs, call.signal);
   }
-  throw tooLong(call.what, exitMs);
+  throw deadlineError(call.what, exitTimeoutMs);
 }

@@ -6,8 +6,8 @@ import type { Socket } from "node:net";
 import { type Clock, onAbort, readAll, SwarmError } from "../../base/index.js";
 import type { SocketAddress } from "../address.js";
 import { answerBytesMax } from "../bounds.js";
-import { refusal, silent, tooLong, unreachable } from "./errors.js";
-import { connectPatiently } from "./patient-socket.js";
+import { connectDraining } from "./draining-socket.js";
+import { deadlineError, noResponseError, statusError, unreachable } from "./errors.js";
 
 export type Query = Readonly<Record<string, string | number | undefined>>;
 
@@ -27,7 +27,7 @@ export interface Call {
   readonly quick: boolean;
 }
 
-export interface Answer {
+export interface EngineResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly body: string;
@@ -44,38 +44,38 @@ export interface RawConnection {
 const connectionsMax = 1024;
 
 /** Ends calls when the engine falls silent. `watch` protects a call until the returned function is called. */
-export interface SilenceWatch {
+export interface LivenessWatch {
   watch(end: AbortController): () => void;
 }
 
 export class EngineHttp {
   readonly #address: SocketAddress;
   readonly #clock: Clock;
-  readonly #watch: SilenceWatch;
+  readonly #watch: LivenessWatch;
   /**
    * Each call has its own connection. Engines before 25 still answer on open connections while they shut down, and tasks
    * would count the end of their containers as their own failure.
    */
   readonly #agent = new Agent({ keepAlive: false, maxSockets: connectionsMax });
 
-  constructor(address: SocketAddress, modules: { readonly clock: Clock; readonly watch: SilenceWatch }) {
+  constructor(address: SocketAddress, modules: { readonly clock: Clock; readonly watch: LivenessWatch }) {
     this.#address = address;
     this.#clock = modules.clock;
     this.#watch = modules.watch;
   }
 
   /** Sends a request and reads the whole answer; fails on 400 and above. */
-  async send(method: string, path: string, call: Call): Promise<Answer> {
+  async send(method: string, path: string, call: Call): Promise<EngineResponse> {
     const exchange = this.#begin(method, path, call);
     try {
       const response = await exchange.response;
       const answer = { status: response.statusCode ?? 0, headers: response.headers, body: await readText(response) };
       // An abort drops the unread part of the body.
       call.signal.throwIfAborted();
-      if (answer.status >= 400) throw refusal(answer.status, answer.body, call.what);
+      if (answer.status >= 400) throw statusError(answer.status, answer.body, call.what);
       return answer;
     } catch (error) {
-      throw exchange.reasonOf(error);
+      throw exchange.errorFor(error);
     } finally {
       exchange.close();
     }
@@ -87,10 +87,10 @@ export class EngineHttp {
     try {
       const response = await exchange.response;
       const status = response.statusCode ?? 0;
-      if (status >= 400) throw refusal(status, await readText(response), call.what);
+      if (status >= 400) throw statusError(status, await readText(response), call.what);
       for await (const chunk of response) yield chunk as Uint8Array;
     } catch (error) {
-      throw exchange.reasonOf(error);
+      throw exchange.errorFor(error);
     } finally {
       exchange.close();
     }
@@ -102,12 +102,12 @@ export class EngineHttp {
     try {
       const response = await exchange.response;
       const { statusCode = 0, socket } = response;
-      if (statusCode !== 101) throw refusal(statusCode, await readText(response), call.what);
-      exchange.liftBound();
+      if (statusCode !== 101) throw statusError(statusCode, await readText(response), call.what);
+      exchange.clearDeadline();
       return { socket: socket.once("close", () => exchange.close()), ended: exchange.ended };
     } catch (error) {
       exchange.close();
-      throw exchange.reasonOf(error);
+      throw exchange.errorFor(error);
     }
   }
 
@@ -117,17 +117,17 @@ export class EngineHttp {
 
   #begin(method: string, path: string, call: Call): Exchange {
     call.signal.throwIfAborted();
-    const wire = exchangeOf(this.#address, this.#agent, method, path, call);
+    const wire = sendRequest(this.#address, this.#agent, method, path, call);
     const end = new AbortController();
     onAbort(end.signal, wire.destroy);
-    const liftBound = this.#deadline(end, call);
+    const clearDeadline = this.#deadline(end, call);
     const unlisten = onAbort(call.signal, (reason) => end.abort(reason));
-    const closers = [unlisten, liftBound, call.quick ? nothing : this.#watch.watch(end), wire.destroy];
+    const closers = [unlisten, clearDeadline, call.quick ? noop : this.#watch.watch(end), wire.destroy];
     return {
       response: wire.response,
       ended: end.signal,
-      liftBound,
-      reasonOf: (error) => (end.signal.aborted ? end.signal.reason : this.#failureOf(error)),
+      clearDeadline,
+      errorFor: (error) => (end.signal.aborted ? end.signal.reason : this.#toSwarmError(error)),
       close: () => {
         for (const close of closers) close();
       },
@@ -136,14 +136,14 @@ export class EngineHttp {
 
   #deadline(end: AbortController, call: Call): () => void {
     const boundMs = call.boundMs;
-    if (boundMs === undefined) return nothing;
-    const late = (): void =>
-      end.abort(call.quick ? silent(this.#address, call.what, boundMs) : tooLong(call.what, boundMs));
-    const timer = this.#clock.after(boundMs, late);
+    if (boundMs === undefined) return noop;
+    const onTimeout = (): void =>
+      end.abort(call.quick ? noResponseError(this.#address, call.what, boundMs) : deadlineError(call.what, boundMs));
+    const timer = this.#clock.after(boundMs, onTimeout);
     return () => timer.cancel();
   }
 
-  #failureOf(error: unknown): SwarmError {
+  #toSwarmError(error: unknown): SwarmError {
     return error instanceof SwarmError ? error : unreachable(this.#address, error);
   }
 }
@@ -151,15 +151,15 @@ export class EngineHttp {
 interface Exchange {
   readonly response: Promise<IncomingMessage>;
   readonly ended: AbortSignal;
-  liftBound(): void;
+  clearDeadline(): void;
   /** The reason for the end: the signal, the bound, the engine's refusal, or a broken connection. */
-  reasonOf(error: unknown): unknown;
+  errorFor(error: unknown): unknown;
   close(): void;
 }
 
-function nothing(): void {}
+function noop(): void {}
 
-function exchangeOf(
+function sendRequest(
   address: SocketAddress,
   agent: Agent,
   method: string,
@@ -168,7 +168,7 @@ function exchangeOf(
 ): { readonly response: Promise<IncomingMessage>; readonly destroy: () => void } {
   const body = call.body === undefined ? undefined : Buffer.from(JSON.stringify(call.body));
   const target = address.kind === "unix" ? { socketPath: address.path } : { host: address.host, port: address.port };
-  const raw = call.headers?.["Upgrade"] === undefined ? undefined : connectPatiently(target).on("error", nothing);
+  const raw = call.headers?.["Upgrade"] === undefined ? undefined : connectDraining(target).on("error", noop);
   const outgoing = request({
     ...target,
     ...(raw ? { createConnection: () => raw } : { agent }),
@@ -193,7 +193,7 @@ function exchangeOf(
     });
   });
   // If the caller is aborted before it awaits this promise, its rejection must not count as unhandled.
-  response.catch(nothing);
+  response.catch(noop);
   outgoing.end(body);
   return { response, destroy };
 }

@@ -3,7 +3,7 @@
 import type { EngineInfo } from "../engine.js";
 import { count, items, object, text } from "./json.js";
 
-export function infoOf(value: unknown, apiVersion: string): EngineInfo {
+export function parseInfo(value: unknown, apiVersion: string): EngineInfo {
   const json = object(value);
   return {
     id: text(json["ID"]),
@@ -14,15 +14,15 @@ export function infoOf(value: unknown, apiVersion: string): EngineInfo {
     os: text(json["OSType"]),
     nanoCpus: count(json["NCPU"]) * 1e9,
     memoryBytes: count(json["MemTotal"]),
-    labels: labelsOf(json["Labels"]),
-    plugins: pluginsOf(json["Plugins"]),
-    genericResources: items(json["GenericResources"]).flatMap(resourceOf),
+    labels: parseLabels(json["Labels"]),
+    plugins: parsePlugins(json["Plugins"]),
+    genericResources: items(json["GenericResources"]).flatMap(parseGenericResource),
     inSwarm: inSwarm(json["Swarm"]),
   };
 }
 
 /** `["key=value", "flag"]`. */
-function labelsOf(value: unknown): Record<string, string> {
+function parseLabels(value: unknown): Record<string, string> {
   const out: Record<string, string> = {};
   for (const label of items(value).map(text)) {
     const at = label.indexOf("=");
@@ -33,13 +33,13 @@ function labelsOf(value: unknown): Record<string, string> {
 }
 
 /** `{Volume: ["local"], Network: […], Authorization: null, Log: […]}`. */
-function pluginsOf(value: unknown): { type: string; name: string }[] {
+function parsePlugins(value: unknown): { type: string; name: string }[] {
   return Object.entries(object(value)).flatMap(([type, names]) =>
     [...new Set(items(names).map(text))].filter((name) => name !== "").map((name) => ({ type, name })),
   );
 }
 
-function resourceOf(value: unknown): EngineInfo["genericResources"] {
+function parseGenericResource(value: unknown): EngineInfo["genericResources"] {
   const named = object(object(value)["NamedResourceSpec"]);
   const discrete = object(object(value)["DiscreteResourceSpec"]);
   if (text(named["Kind"]) !== "") return [{ kind: text(named["Kind"]), named: text(named["Value"]) }];

@@ -10,20 +10,20 @@ export async function* jsonValues(chunks: AsyncIterable<Uint8Array>): AsyncGener
   for await (const chunk of chunks) {
     const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
     rest = lines.pop() ?? "";
-    if (rest.length > streamValueBytesMax) throw broken(`a value longer than ${streamValueBytesMax} bytes`);
-    for (const line of lines) if (line.trim() !== "") yield valueOf(line);
+    if (rest.length > streamValueBytesMax) throw brokenStreamError(`a value longer than ${streamValueBytesMax} bytes`);
+    for (const line of lines) if (line.trim() !== "") yield parseLine(line);
   }
-  if (rest.trim() !== "") yield valueOf(rest);
+  if (rest.trim() !== "") yield parseLine(rest);
 }
 
-function valueOf(line: string): unknown {
+function parseLine(line: string): unknown {
   try {
     return JSON.parse(line) as unknown;
   } catch {
-    throw broken(`no JSON: ${line.slice(0, 100)}`);
+    throw brokenStreamError(`no JSON: ${line.slice(0, 100)}`);
   }
 }
 
-function broken(why: string): SwarmError {
+function brokenStreamError(why: string): SwarmError {
   return new SwarmError("Unavailable", `the engine's stream is broken: ${why}`);
 }

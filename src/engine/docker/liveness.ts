@@ -3,9 +3,9 @@
 
 import type { Clock, Timer } from "../../base/index.js";
 import { bounds } from "../bounds.js";
-import type { SilenceWatch } from "./http.js";
+import type { LivenessWatch } from "./http.js";
 
-export class Liveness implements SilenceWatch {
+export class Liveness implements LivenessWatch {
   readonly #clock: Clock;
   readonly #ping: () => Promise<void>;
   readonly #watched = new Set<AbortController>();
@@ -34,13 +34,13 @@ export class Liveness implements SilenceWatch {
   #arm(): void {
     this.#disarm();
     this.#timer = this.#clock.after(bounds.livenessPeriodMs, () => {
-      const asked = [...this.#watched];
+      const watchedCalls = [...this.#watched];
       this.#ping().then(
         () => {
           if (this.#watched.size > 0) this.#arm();
         },
         (error: unknown) => {
-          for (const end of asked) end.abort(error);
+          for (const end of watchedCalls) end.abort(error);
           if (this.#watched.size > 0) this.#arm();
         },
       );

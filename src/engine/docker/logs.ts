@@ -14,14 +14,14 @@ const errorStream = 3;
 /**
  * The beginning of that error. Without frames only this distinguishes it from a line, which begins with a timestamp.
  */
-const errorWords = "Error grabbing logs: ";
+const errorPrefix = "Error grabbing logs: ";
 
 /** The lines of a stream with frames. Pieces of a long line are joined per stream. */
 export async function* framedLines(
   chunks: AsyncIterable<Uint8Array>,
   hasDetails = false,
 ): AsyncGenerator<LogLine, void, undefined> {
-  const open = { stdout: new OpenLine("stdout", { hasDetails }), stderr: new OpenLine("stderr", { hasDetails }) };
+  const open = { stdout: new PartialLine("stdout", { hasDetails }), stderr: new PartialLine("stderr", { hasDetails }) };
   for await (const frame of frames(chunks)) yield* open[frame.stream].add(frame.payload);
   for (const line of Object.values(open)) yield* line.end();
 }
@@ -31,12 +31,12 @@ export async function* rawLines(
   chunks: AsyncIterable<Uint8Array>,
   hasDetails = false,
 ): AsyncGenerator<LogLine, void, undefined> {
-  const line = new OpenLine("stdout", { hasDetails, isTerminal: true });
+  const line = new PartialLine("stdout", { hasDetails, isTerminal: true });
   let rest: Uint8Array = new Uint8Array();
   for await (const chunk of chunks) {
-    rest = joined(rest, chunk);
+    rest = concatBytes(rest, chunk);
     for (let end = rest.indexOf(newline); end >= 0; end = rest.indexOf(newline)) {
-      if (isTrouble(rest)) throw trouble(rest.subarray(0, end));
+      if (isEngineError(rest)) throw engineError(rest.subarray(0, end));
       yield* line.add(rest.subarray(0, end + 1));
       rest = rest.subarray(end + 1);
     }
@@ -44,18 +44,18 @@ export async function* rawLines(
     yield* line.add(rest);
     rest = new Uint8Array();
   }
-  if (isTrouble(rest)) throw trouble(rest);
+  if (isEngineError(rest)) throw engineError(rest);
   if (rest.length > 0) yield* line.add(rest);
   yield* line.end();
 }
 
-function isTrouble(bytes: Uint8Array): boolean {
-  return textOf(bytes.subarray(0, errorWords.length)) === errorWords;
+function isEngineError(bytes: Uint8Array): boolean {
+  return decodeUtf8(bytes.subarray(0, errorPrefix.length)) === errorPrefix;
 }
 
 /** A second try would give the same error: the log itself cannot be read. */
-function trouble(bytes: Uint8Array): SwarmError {
-  return new SwarmError("Unknown", textOf(bytes).trim().replace(errorWords, ""));
+function engineError(bytes: Uint8Array): SwarmError {
+  return new SwarmError("Unknown", decodeUtf8(bytes).trim().replace(errorPrefix, ""));
 }
 
 interface Frame {
@@ -65,7 +65,7 @@ interface Frame {
 
 export async function* frames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame, void, undefined> {
   for await (const { kind, payload } of readFrames(chunks, checkHeader)) {
-    if (kind === errorStream) throw trouble(payload);
+    if (kind === errorStream) throw engineError(payload);
     yield { stream: kind === 2 ? "stderr" : "stdout", payload };
   }
 }
@@ -76,7 +76,7 @@ function checkHeader(kind: number, length: number): void {
 }
 
 /** The incomplete line of a stream. */
-class OpenLine {
+class PartialLine {
   readonly #stream: LogLine["stream"];
   readonly #hasDetails: boolean;
   /** A terminal adds a carriage return at the end of each line. */
@@ -84,7 +84,7 @@ class OpenLine {
   #timestamp = "";
   #details = "";
   #bytes: Uint8Array = new Uint8Array();
-  #begun = false;
+  #hasData = false;
 
   constructor(stream: LogLine["stream"], of: { readonly hasDetails: boolean; readonly isTerminal?: boolean }) {
     this.#stream = stream;
@@ -96,32 +96,32 @@ class OpenLine {
   *add(piece: Uint8Array): Generator<LogLine, void, undefined> {
     const cut = piece.indexOf(space);
     const detailsEnd = this.#hasDetails ? piece.indexOf(space, cut + 1) : cut;
-    if (!this.#begun) {
-      this.#timestamp = textOf(piece.subarray(0, Math.max(cut, 0)));
-      this.#details = textOf(piece.subarray(cut + 1, Math.max(detailsEnd, cut + 1)));
+    if (!this.#hasData) {
+      this.#timestamp = decodeUtf8(piece.subarray(0, Math.max(cut, 0)));
+      this.#details = decodeUtf8(piece.subarray(cut + 1, Math.max(detailsEnd, cut + 1)));
     }
-    this.#begun = true;
+    this.#hasData = true;
     const ended = piece.at(-1) === newline;
-    this.#bytes = joined(this.#bytes, piece.subarray(detailsEnd + 1, ended ? -1 : undefined));
+    this.#bytes = concatBytes(this.#bytes, piece.subarray(detailsEnd + 1, ended ? -1 : undefined));
     if (ended || this.#bytes.length > logLineBytesMax) yield* this.end();
   }
 
   *end(): Generator<LogLine, void, undefined> {
-    if (!this.#begun) return;
-    const isReturned = this.#isTerminal && this.#bytes.at(-1) === carriageReturn;
-    const bytes = isReturned ? this.#bytes.subarray(0, -1) : this.#bytes;
+    if (!this.#hasData) return;
+    const endsWithCarriageReturn = this.#isTerminal && this.#bytes.at(-1) === carriageReturn;
+    const bytes = endsWithCarriageReturn ? this.#bytes.subarray(0, -1) : this.#bytes;
     const details = this.#hasDetails ? { details: this.#details } : {};
     yield { stream: this.#stream, timestamp: this.#timestamp, line: bytes.slice(), ...details };
-    this.#begun = false;
+    this.#hasData = false;
     this.#bytes = new Uint8Array();
   }
 }
 
-function textOf(bytes: Uint8Array): string {
+function decodeUtf8(bytes: Uint8Array): string {
   return bytes.length === 0 ? "" : new TextDecoder().decode(bytes);
 }
 
-function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
+function concatBytes(a: Uint8Array, b: Uint8Array): Uint8Array {
   if (a.length === 0) return b;
   const out = new Uint8Array(a.length + b.length);
   out.set(a);

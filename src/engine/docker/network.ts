@@ -8,7 +8,7 @@ import { object, text, textMap } from "./json.js";
 const allAtOnceSince = "1.44";
 
 /** An element of `GET /networks`. */
-export function networkOf(value: unknown): EngineNetwork {
+export function parseNetwork(value: unknown): EngineNetwork {
   const json = object(value);
   const id = text(json["Id"]);
   const device = textMap(json["Options"])["com.docker.network.bridge.name"] || `br-${id.slice(0, 12)}`;
@@ -21,17 +21,17 @@ export function networkOf(value: unknown): EngineNetwork {
 }
 
 /** The fields that a configuration network passes on; undefined: it is an ordinary network. */
-export function configOnlyOf(value: unknown): object | undefined {
+export function parseConfigOnlyNetwork(value: unknown): object | undefined {
   const { ConfigOnly, EnableIPv6, IPAM, Options } = object(value);
   return ConfigOnly === true ? { EnableIPv6, IPAM, Options } : undefined;
 }
 
 /** One event of `GET /events`: the id of the removed network. */
-export function removedNetworkOf(value: unknown): string {
+export function networkIdOfEvent(value: unknown): string {
   return text(object(object(value)["Actor"])["ID"]);
 }
 
-export interface Joining {
+export interface NetworkJoinPlan {
   readonly config: CreateContainer;
   /** Networks to connect after the creation. */
   readonly later: readonly (readonly [networkId: string, endpoint: EndpointConfig])[];
@@ -41,7 +41,7 @@ export interface Joining {
  * Divides the networks into those for the creation and those to connect afterwards, according to the engine's API
  * version.
  */
-export function joiningOf(config: CreateContainer, apiVersion: string): Joining {
+export function planNetworkJoins(config: CreateContainer, apiVersion: string): NetworkJoinPlan {
   const all = Object.entries(config.NetworkingConfig?.EndpointsConfig ?? {});
   if (all.length < 2 || compareVersions(apiVersion, allAtOnceSince) >= 0) return { config, later: [] };
   const first = all.filter(([id]) => id === config.HostConfig.NetworkMode);

@@ -7,10 +7,10 @@ import { object, text } from "./json.js";
 /** The number of events an engine keeps. If it returns so many, older ones may be missing. */
 const eventsKept = 256;
 
-export function outageFrom(events: readonly unknown[], containerId: string): Outage | undefined {
+export function outageFromEvents(events: readonly unknown[], containerId: string): Outage | undefined {
   const own = events.map(object).filter((event) => text(object(event["Actor"])["ID"]) === containerId);
-  const did = (action: string): boolean => own.some((event) => text(event["Action"]) === action);
+  const hasEvent = (action: string): boolean => own.some((event) => text(event["Action"]) === action);
   // An engine without live restore kills containers that still run when it comes back.
-  if (did("die")) return did("kill") ? "crashed" : "none";
+  if (hasEvent("die")) return hasEvent("kill") ? "crashed" : "none";
   return events.length < eventsKept ? "stopped" : undefined;
 }

@@ -5,14 +5,14 @@ import type { PullProgress } from "../engine.js";
 import { pullFailure } from "./errors.js";
 import { count, object, text } from "./json.js";
 import { jsonValues } from "./json-stream.js";
-import { PullGuard } from "./pull-guard.js";
+import { PullWatchdog } from "./pull-watchdog.js";
 
 type PullStep =
   | { readonly kind: "progress"; readonly layer: string; readonly progress: PullProgress }
   | { readonly kind: "failed"; readonly message: string };
 
 /** One line of the stream. */
-function pullStepOf(value: unknown): PullStep {
+function parsePullStep(value: unknown): PullStep {
   const json = object(value);
   const message = text(object(json["errorDetail"])["message"]) || text(json["error"]);
   if (message !== "") return { kind: "failed", message };
@@ -34,21 +34,21 @@ export async function followPull(
   open: (end: AbortSignal) => AsyncIterable<Uint8Array>,
   onProgress: (progress: PullProgress) => void,
 ): Promise<void> {
-  const sums = new PullSums();
-  const guard = new PullGuard(image, clock, onProgress);
+  const totals = new PullTotals();
+  const watchdog = new PullWatchdog(image, clock, onProgress);
   try {
-    for await (const value of jsonValues(open(guard.signal))) {
-      const step = pullStepOf(value);
+    for await (const value of jsonValues(open(watchdog.signal))) {
+      const step = parsePullStep(value);
       if (step.kind === "failed") throw pullFailure(step.message);
-      if (guard.isNews(step.layer, step.progress)) onProgress(sums.add(step.layer, step.progress));
+      if (watchdog.isNewMessage(step.layer, step.progress)) onProgress(totals.add(step.layer, step.progress));
     }
   } finally {
-    guard.stop();
+    watchdog.stop();
   }
 }
 
 /** Adds up the layers. The engine reports each one by itself, but users wait for all of them. */
-class PullSums {
+class PullTotals {
   /** Layers by the current action: their last amounts. */
   readonly #layers = new Map<string, Map<string, PullProgress>>();
 

@@ -7,17 +7,17 @@ import { splitTag } from "../../base/index.js";
  * precedence over a tag.
  */
 export function pullParts(image: string): { readonly fromImage: string; readonly tag: string } {
-  const { name, tag, digest } = cut(image);
+  const { name, tag, digest } = splitReference(image);
   return { fromImage: name, tag: digest ?? tag ?? "latest" };
 }
 
 /** The name by which the engine finds an image: with a digest it ignores the tag. */
 export function lookupName(image: string): string {
-  const { name, digest } = cut(image);
+  const { name, digest } = splitReference(image);
   return digest === undefined ? image : `${name}@${digest}`;
 }
 
-function cut(image: string): { name: string; tag: string | undefined; digest: string | undefined } {
+function splitReference(image: string): { name: string; tag: string | undefined; digest: string | undefined } {
   const [named = "", digest] = image.split("@", 2);
   return { ...splitTag(named), digest };
 }

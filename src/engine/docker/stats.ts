@@ -4,7 +4,7 @@ import type { ContainerStats } from "../engine.js";
 import { count, object, text } from "./json.js";
 
 /** Undefined for a container that does not run. The engine then answers with the year 1, or with nothing. */
-export function statsOf(json: unknown): ContainerStats | undefined {
+export function parseStats(json: unknown): ContainerStats | undefined {
   const stats = object(json);
   const readMs = Date.parse(text(stats["read"]));
   if (!(readMs > 0)) return undefined;
@@ -13,14 +13,14 @@ export function statsOf(json: unknown): ContainerStats | undefined {
   return {
     readMs,
     cpuNanos: count(object(object(stats["cpu_stats"])["cpu_usage"])["total_usage"]),
-    memoryBytes: memoryOf(stats["memory_stats"]),
+    memoryBytes: parseMemoryUsage(stats["memory_stats"]),
     rxBytes: total("rx_bytes"),
     txBytes: total("tx_bytes"),
   };
 }
 
 /** Leaves out the inactive file cache, as `docker stats` does. Its name differs between cgroup v1 and v2. */
-function memoryOf(json: unknown): number {
+function parseMemoryUsage(json: unknown): number {
   const usage = count(object(json)["usage"]);
   const details = object(object(json)["stats"]);
   const cache = count(details["total_inactive_file"] ?? details["inactive_file"]);

@@ -4,7 +4,7 @@ import { compareVersions, SwarmError } from "../../base/index.js";
 import { apiVersionMax, apiVersionMin } from "../bounds.js";
 
 /** The lower of the two sides' newest versions. Throws FailedPrecondition when the engine is too old. */
-export function negotiated(engines: string): string {
+export function negotiateApiVersion(engines: string): string {
   if (!/^\d+\.\d+$/.test(engines) || compareVersions(engines, apiVersionMin) < 0) {
     throw new SwarmError(
       "FailedPrecondition",

@@ -2,11 +2,11 @@
 
 import { humanDuration } from "../../base/index.js";
 import { apiVersionMax } from "../bounds.js";
+import { type EmbeddedContainer, publishedPorts } from "./container.js";
 import type { EmbeddedEngine } from "./engine.js";
 import type { EngineEvent } from "./events.js";
 import { type Image } from "./images.js";
 import { embeddedVersion } from "./info.js";
-import { type Machine, portsOf } from "./machine.js";
 import { rfc3339 } from "./times.js";
 
 const zeroTime = "0001-01-01T00:00:00Z";
@@ -85,24 +85,24 @@ export function imageJson(image: Image): object {
 }
 
 /** An element of `GET /containers/json`. */
-export function summaryJson(machine: Machine, imageId: string, nowMs: number): object {
-  const { config } = machine;
+export function summaryJson(container: EmbeddedContainer, imageId: string, nowMs: number): object {
+  const { config } = container;
   return {
-    Id: machine.id,
-    Names: [`/${machine.name}`],
+    Id: container.id,
+    Names: [`/${container.name}`],
     Image: config.Image,
     ImageID: imageId,
     Command: [...(config.Entrypoint ?? []), ...(config.Cmd ?? [])].join(" "),
-    Created: Math.floor(machine.createdWallMs / 1000),
-    Ports: portsOf(machine).map(({ protocol, targetPort, publishedPort }) => ({
+    Created: Math.floor(container.createdWallMs / 1000),
+    Ports: publishedPorts(container).map(({ protocol, targetPort, publishedPort }) => ({
       IP: "0.0.0.0",
       PrivatePort: targetPort,
       PublicPort: publishedPort,
       Type: protocol,
     })),
     Labels: config.Labels,
-    State: machine.phase.kind,
-    Status: statusText(machine, nowMs),
+    State: container.phase.kind,
+    Status: statusText(container, nowMs),
     HostConfig: { NetworkMode: config.HostConfig.NetworkMode ?? "default" },
     NetworkSettings: { Networks: {} },
     Mounts: [],
@@ -110,7 +110,7 @@ export function summaryJson(machine: Machine, imageId: string, nowMs: number): o
 }
 
 /** Docker's column STATUS. */
-function statusText({ phase }: Machine, nowMs: number): string {
+function statusText({ phase }: EmbeddedContainer, nowMs: number): string {
   switch (phase.kind) {
     case "created":
       return "Created";
@@ -128,29 +128,29 @@ function statusText({ phase }: Machine, nowMs: number): string {
 }
 
 /** `GET /containers/{id}/json`. */
-export function containerJson(machine: Machine, imageId: string): object {
-  const { config } = machine;
+export function containerJson(container: EmbeddedContainer, imageId: string): object {
+  const { config } = container;
   const argv = [...(config.Entrypoint ?? []), ...(config.Cmd ?? [])];
   const { HostConfig, NetworkingConfig: _, ...rest } = config;
   return {
-    Id: machine.id,
-    Created: rfc3339(machine.createdWallMs),
+    Id: container.id,
+    Created: rfc3339(container.createdWallMs),
     Path: argv[0] ?? "",
     Args: argv.slice(1),
-    State: stateJson(machine),
+    State: stateJson(container),
     Image: imageId,
-    Name: `/${machine.name}`,
+    Name: `/${container.name}`,
     RestartCount: 0,
     Driver: "memory",
     Platform: "linux",
     HostConfig,
     Mounts: [],
     Config: { Tty: false, OpenStdin: false, Env: null, Cmd: null, Entrypoint: null, ...rest },
-    NetworkSettings: { Ports: portsJson(machine), Networks: {} },
+    NetworkSettings: { Ports: portsJson(container), Networks: {} },
   };
 }
 
-function stateJson({ phase }: Machine): object {
+function stateJson({ phase }: EmbeddedContainer): object {
   const isRunning = phase.kind === "running";
   return {
     Status: phase.kind,
@@ -170,25 +170,25 @@ function stateJson({ phase }: Machine): object {
   };
 }
 
-function portsJson(machine: Machine): Record<string, { HostIp: string; HostPort: string }[]> {
+function portsJson(container: EmbeddedContainer): Record<string, { HostIp: string; HostPort: string }[]> {
   const ports: Record<string, { HostIp: string; HostPort: string }[]> = {};
-  for (const { protocol, targetPort, publishedPort } of portsOf(machine)) {
+  for (const { protocol, targetPort, publishedPort } of publishedPorts(container)) {
     (ports[`${targetPort}/${protocol}`] ??= []).push({ HostIp: "0.0.0.0", HostPort: String(publishedPort) });
   }
   return ports;
 }
 
 /** One line of `GET /events`, with its line break. */
-export function eventJson({ machine, action, attributes, wallMs }: EngineEvent): string {
+export function eventJson({ container, action, attributes, wallMs }: EngineEvent): string {
   const message = {
     status: action,
-    id: machine.id,
-    from: machine.config.Image,
+    id: container.id,
+    from: container.config.Image,
     Type: "container",
     Action: action,
     Actor: {
-      ID: machine.id,
-      Attributes: { ...machine.config.Labels, ...attributes, image: machine.config.Image, name: machine.name },
+      ID: container.id,
+      Attributes: { ...container.config.Labels, ...attributes, image: container.config.Image, name: container.name },
     },
     scope: "local",
     time: Math.floor(wallMs / 1000),

@@ -1,39 +1,45 @@
 // The embedded engine's events about containers, with Docker's names.
 
 import type { ContainerEvent } from "../engine.js";
-import type { Happening, Machine } from "./machine.js";
+import type { ContainerChange, EmbeddedContainer } from "./container.js";
 
 export interface EngineEvent {
   readonly wallMs: number;
   /** The container at the time of the event. */
-  readonly machine: Machine;
+  readonly container: EmbeddedContainer;
   /** Docker's names: `die`, `health_status: healthy` … */
   readonly action: string;
   readonly attributes: Readonly<Record<string, string>>;
 }
 
-export function eventOfHappening(
-  happening: Exclude<Happening, { kind: "wrote" }>,
+export function eventForChange(
+  change: Exclude<ContainerChange, { kind: "wrote" }>,
 ): [action: string, attributes?: Readonly<Record<string, string>>] {
-  switch (happening.kind) {
+  switch (change.kind) {
     case "health":
-      return [`health_status: ${happening.status}`];
+      return [`health_status: ${change.status}`];
     case "oom":
       return ["oom"];
     case "died":
-      return ["die", { exitCode: String(happening.code) }];
+      return ["die", { exitCode: String(change.code) }];
     default:
-      return happening satisfies never;
+      return change satisfies never;
   }
 }
 
-const plain: readonly string[] = ["create", "start", "die", "destroy", "oom"] satisfies ContainerEvent["action"][];
+const passthroughActions: readonly string[] = [
+  "create",
+  "start",
+  "die",
+  "destroy",
+  "oom",
+] satisfies ContainerEvent["action"][];
 
-export function hintOf({ machine, action }: EngineEvent): ContainerEvent {
-  const known = plain.includes(action) ? (action as ContainerEvent["action"]) : undefined;
-  const labels = machine.config.Labels;
+export function toContainerEvent({ container, action }: EngineEvent): ContainerEvent {
+  const known = passthroughActions.includes(action) ? (action as ContainerEvent["action"]) : undefined;
+  const labels = container.config.Labels;
   return {
-    containerId: machine.id,
+    containerId: container.id,
     action: action.startsWith("health_status") ? "health" : (known ?? "other"),
     labels,
   };

@@ -1,8 +1,8 @@
 // The filters of Docker's lists and streams, as far as the embedded engine supports them.
 
 import { SwarmError, tryParseJson } from "../../base/index.js";
+import type { EmbeddedContainer } from "./container.js";
 import type { EngineEvent } from "./events.js";
-import type { Machine } from "./machine.js";
 
 export type Filters = ReadonlyMap<string, readonly string[]>;
 
@@ -10,8 +10,8 @@ export type Filters = ReadonlyMap<string, readonly string[]>;
 export function parseFilters(text: string | null): Filters {
   if (!text) return new Map();
   const filters = new Map<string, readonly string[]>();
-  for (const [key, values] of Object.entries(parsed(text))) {
-    if (typeof values !== "object" || values === null) throw invalid();
+  for (const [key, values] of Object.entries(parseFilterJson(text))) {
+    if (typeof values !== "object" || values === null) throw invalidFilterError();
     filters.set(key, Array.isArray(values) ? values.map(String) : Object.keys(values));
   }
   return filters;
@@ -23,20 +23,20 @@ export interface Network {
   readonly id: string;
 }
 
-type Test<T> = (item: T, values: readonly string[]) => boolean;
+type Predicate<T> = (item: T, values: readonly string[]) => boolean;
 
-export function containerFilter(filters: Filters): (machine: Machine) => boolean {
-  return filterOf(filters, {
-    id: (machine, values) => values.some((value) => machine.id.startsWith(value)),
-    name: (machine, values) => values.some((value) => machine.name.includes(value.replace(/^\//, ""))),
-    label: (machine, values) => values.every((value) => hasLabel(machine, value)),
-    status: (machine, values) => values.includes(machine.phase.kind),
-    ancestor: (machine, values) => values.includes(machine.config.Image),
+export function containerFilter(filters: Filters): (container: EmbeddedContainer) => boolean {
+  return buildFilter(filters, {
+    id: (container, values) => values.some((value) => container.id.startsWith(value)),
+    name: (container, values) => values.some((value) => container.name.includes(value.replace(/^\//, ""))),
+    label: (container, values) => values.every((value) => hasLabel(container, value)),
+    status: (container, values) => values.includes(container.phase.kind),
+    ancestor: (container, values) => values.includes(container.config.Image),
   });
 }
 
 export function networkFilter(filters: Filters): (network: Network) => boolean {
-  return filterOf(filters, {
+  return buildFilter(filters, {
     id: ({ id }, values) => values.some((value) => id.startsWith(value)),
     name: ({ name }, values) => values.some((value) => name.includes(value)),
     driver: ({ driver }, values) => values.includes(driver),
@@ -48,17 +48,18 @@ export function networkFilter(filters: Filters): (network: Network) => boolean {
 }
 
 export function eventFilter(filters: Filters): (event: EngineEvent) => boolean {
-  return filterOf(filters, {
+  return buildFilter(filters, {
     type: (_, values) => values.includes("container"),
     scope: (_, values) => values.includes("local"),
     event: ({ action }, values) => values.some((value) => action === value || action.startsWith(`${value}:`)),
-    container: ({ machine }, values) => values.some((value) => machine.id.startsWith(value) || machine.name === value),
-    image: ({ machine }, values) => values.includes(machine.config.Image),
-    label: ({ machine }, values) => values.every((value) => hasLabel(machine, value)),
+    container: ({ container }, values) =>
+      values.some((value) => container.id.startsWith(value) || container.name === value),
+    image: ({ container }, values) => values.includes(container.config.Image),
+    label: ({ container }, values) => values.every((value) => hasLabel(container, value)),
   });
 }
 
-function filterOf<T>(filters: Filters, tests: Readonly<Record<string, Test<T>>>): (item: T) => boolean {
+function buildFilter<T>(filters: Filters, tests: Readonly<Record<string, Predicate<T>>>): (item: T) => boolean {
   const chosen = [...filters].map(([key, values]) => {
     const test = Object.hasOwn(tests, key) ? tests[key] : undefined;
     if (!test) throw new SwarmError("InvalidArgument", `invalid filter '${key}'`);
@@ -68,18 +69,18 @@ function filterOf<T>(filters: Filters, tests: Readonly<Record<string, Test<T>>>)
 }
 
 /** `key` or `key=value`. */
-function hasLabel({ config }: Machine, wanted: string): boolean {
+function hasLabel({ config }: EmbeddedContainer, wanted: string): boolean {
   const at = wanted.indexOf("=");
   const key = at < 0 ? wanted : wanted.slice(0, at);
   return Object.hasOwn(config.Labels, key) && (at < 0 || config.Labels[key] === wanted.slice(at + 1));
 }
 
-function parsed(text: string): object {
+function parseFilterJson(text: string): object {
   const value = tryParseJson(text);
   if (typeof value === "object" && value !== null) return value;
-  throw invalid();
+  throw invalidFilterError();
 }
 
-function invalid(): SwarmError {
+function invalidFilterError(): SwarmError {
   return new SwarmError("InvalidArgument", "invalid filter");
 }

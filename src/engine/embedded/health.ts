@@ -2,15 +2,21 @@
 // `retries` of them in a row make the container unhealthy. One success makes it healthy.
 
 import type { CreateContainer, Health } from "../engine.js";
-import type { Script } from "./label.js";
-import { programOf } from "./program.js";
+import type { SimScript } from "./label.js";
+import { simulateCommand } from "./program.js";
 
 /** Docker's defaults: milliseconds, and the number of tries. */
 const defaults = { intervalMs: 30_000, timeoutMs: 30_000, startIntervalMs: 5_000, retries: 3 } as const;
 /** The healthcheck of a container that has none, but has the label `health=`. */
-const scripted: HealthPlan = { intervalMs: 1_000, startPeriodMs: 0, startIntervalMs: 1_000, retries: 3, passes: true };
+const labelHealthcheck: HealthcheckConfig = {
+  intervalMs: 1_000,
+  startPeriodMs: 0,
+  startIntervalMs: 1_000,
+  retries: 3,
+  passes: true,
+};
 
-export interface HealthPlan {
+export interface HealthcheckConfig {
   readonly intervalMs: number;
   readonly startPeriodMs: number;
   readonly startIntervalMs: number;
@@ -19,7 +25,7 @@ export interface HealthPlan {
   readonly passes: boolean;
 }
 
-export interface HealthRun {
+export interface HealthState {
   readonly status: Exclude<Health, "none">;
   readonly failures: number;
   /** Monotonic. */
@@ -27,10 +33,13 @@ export interface HealthRun {
 }
 
 /** undefined: the container has no healthcheck. */
-export function healthPlanOf(check: CreateContainer["Healthcheck"], script: Script): HealthPlan | undefined {
+export function resolveHealthcheck(
+  check: CreateContainer["Healthcheck"],
+  script: SimScript,
+): HealthcheckConfig | undefined {
   const test = check?.Test ?? [];
   if (test[0] === "NONE") return undefined;
-  if (test.length === 0) return script.health && scripted;
+  if (test.length === 0) return script.health && labelHealthcheck;
   const timeoutMs = orDefault(check?.Timeout, defaults.timeoutMs);
   return {
     intervalMs: orDefault(check?.Interval, defaults.intervalMs),
@@ -41,12 +50,17 @@ export function healthPlanOf(check: CreateContainer["Healthcheck"], script: Scri
   };
 }
 
-export function healthStarted(plan: HealthPlan, nowMs: number): HealthRun {
+export function initialHealth(plan: HealthcheckConfig, nowMs: number): HealthState {
   return { status: "starting", failures: 0, probeAtMs: nowMs + waitMs(plan, "starting", 0) };
 }
 
 /** The state after the probe at `run.probeAtMs`, `sinceStartMs` after the start. */
-export function healthProbed(plan: HealthPlan, run: HealthRun, script: Script, sinceStartMs: number): HealthRun {
+export function healthAfterProbe(
+  plan: HealthcheckConfig,
+  run: HealthState,
+  script: SimScript,
+  sinceStartMs: number,
+): HealthState {
   const passed = script.health ? script.health.good === sinceStartMs >= script.health.afterMs : plan.passes;
   const counts = run.status !== "starting" || sinceStartMs >= plan.startPeriodMs;
   const failures = passed ? 0 : run.failures + (counts ? 1 : 0);
@@ -54,7 +68,7 @@ export function healthProbed(plan: HealthPlan, run: HealthRun, script: Script, s
   return { status, failures, probeAtMs: run.probeAtMs + waitMs(plan, status, sinceStartMs) };
 }
 
-function waitMs(plan: HealthPlan, status: HealthRun["status"], sinceStartMs: number): number {
+function waitMs(plan: HealthcheckConfig, status: HealthState["status"], sinceStartMs: number): number {
   const inStartPeriod = status === "starting" && sinceStartMs < plan.startPeriodMs;
   return Math.max(1, inStartPeriod ? plan.startIntervalMs : plan.intervalMs);
 }
@@ -62,7 +76,7 @@ function waitMs(plan: HealthPlan, status: HealthRun["status"], sinceStartMs: num
 /** An unknown probe command succeeds. One that takes longer than its timeout fails. */
 function probePasses(test: readonly string[], timeoutMs: number): boolean {
   const argv = test[0] === "CMD-SHELL" ? ["sh", "-c", test[1] ?? ""] : test.slice(1);
-  const program = programOf(argv, false);
+  const program = simulateCommand(argv, false);
   if (program.isServer) return true;
   return program.exit !== undefined && program.exit.code === 0 && program.exit.afterMs <= timeoutMs;
 }

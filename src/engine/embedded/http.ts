@@ -4,14 +4,14 @@
 
 import { frameOf, httpStatusOf, messageOf, onAbort, SwarmError } from "../../base/index.js";
 import { apiVersionMax } from "../bounds.js";
-import { absentLists } from "./absent.js";
+import type { EmbeddedContainer } from "./container.js";
 import { containerJson, eventJson, imageJson, infoJson, summaryJson, versionJson } from "./encode.js";
 import type { EmbeddedEngine } from "./engine.js";
 import type { EngineEvent } from "./events.js";
 import { containerFilter, eventFilter, parseFilters } from "./filters.js";
 import { familiarName } from "./images.js";
 import { embeddedVersion } from "./info.js";
-import type { Machine } from "./machine.js";
+import { stubRoutes } from "./stub-routes.js";
 
 export interface EmbeddedRequest {
   readonly method: string;
@@ -29,7 +29,7 @@ export interface EmbeddedResponse {
   readonly body: string | AsyncIterable<Uint8Array>;
 }
 
-interface Asked {
+interface RouteContext {
   readonly engine: EmbeddedEngine;
   readonly query: URLSearchParams;
   readonly signal: AbortSignal;
@@ -37,11 +37,11 @@ interface Asked {
   readonly name: string;
 }
 
-type Handler = (asked: Asked) => EmbeddedResponse | Promise<EmbeddedResponse>;
+type Handler = (context: RouteContext) => EmbeddedResponse | Promise<EmbeddedResponse>;
 
 const routes: readonly (readonly [method: string, path: RegExp, handler: Handler])[] = [
-  ["HEAD", /^\/_ping$/, () => answer(200, "", "text/plain; charset=utf-8")],
-  ["GET", /^\/_ping$/, () => answer(200, "OK", "text/plain; charset=utf-8")],
+  ["HEAD", /^\/_ping$/, () => respond(200, "", "text/plain; charset=utf-8")],
+  ["GET", /^\/_ping$/, () => respond(200, "OK", "text/plain; charset=utf-8")],
   ["GET", /^\/version$/, () => json(versionJson())],
   ["GET", /^\/info$/, async ({ engine, signal }) => json(infoJson(engine, await engine.info(signal)))],
   ["GET", /^\/images\/json$/, ({ engine }) => json(engine.images.map(imageJson))],
@@ -54,8 +54,8 @@ const routes: readonly (readonly [method: string, path: RegExp, handler: Handler
   // All its networks belong to services, so none is removed.
   ["POST", /^\/networks\/prune$/, () => json({ NetworksDeleted: null })],
   ["GET", /^\/images\/(.+)\/json$/, inspectImage],
-  ...absentLists.map(([path, of]) => {
-    const handler: Handler = ({ name, query }) => json(of(name, query.get("filters")));
+  ...stubRoutes.map(([path, buildBody]) => {
+    const handler: Handler = ({ name, query }) => json(buildBody(name, query.get("filters")));
     return ["GET", path, handler] as const;
   }),
 ];
@@ -67,47 +67,47 @@ export async function handleEmbedded(engine: EmbeddedEngine, request: EmbeddedRe
     for (const [method, pattern, handler] of routes) {
       const match = method === request.method ? pattern.exec(path) : null;
       if (!match) continue;
-      await engine.answering(request.signal);
+      await engine.untilResponsive(request.signal);
       const name = decodeURIComponent(match[1] ?? "");
       return await handler({ engine, query: new URLSearchParams(request.query), signal: request.signal, name });
     }
     const why = `${request.method} ${path} is not supported by the embedded engine; it needs a Docker Engine (--engine)`;
     throw new SwarmError("Unimplemented", why);
   } catch (error) {
-    return failure(error);
+    return responseForError(error);
   }
 }
 
-function listContainers({ engine, query }: Asked): EmbeddedResponse {
+function listContainers({ engine, query }: RouteContext): EmbeddedResponse {
   const filters = parseFilters(query.get("filters"));
   const all = isTrue(query.get("all")) || filters.has("status");
   const matches = containerFilter(filters);
-  const shown = engine.containers.filter((each) => (all || each.phase.kind === "running") && matches(each));
+  const matching = engine.containers.filter((each) => (all || each.phase.kind === "running") && matches(each));
   const limit = Number(query.get("limit") ?? 0);
   const nowMs = engine.clock.now();
-  const rows = (limit > 0 ? shown.slice(0, limit) : shown).map((each) =>
+  const rows = (limit > 0 ? matching.slice(0, limit) : matching).map((each) =>
     summaryJson(each, imageId(engine, each), nowMs),
   );
   return json(rows);
 }
 
-function inspectContainer({ engine, name }: Asked): EmbeddedResponse {
-  const machine = find(engine, name);
-  return json(containerJson(machine, imageId(engine, machine)));
+function inspectContainer({ engine, name }: RouteContext): EmbeddedResponse {
+  const container = findContainer(engine, name);
+  return json(containerJson(container, imageId(engine, container)));
 }
 
-function containerLogs({ engine, query, name, signal }: Asked): EmbeddedResponse {
-  const machine = find(engine, name);
+function containerLogs({ engine, query, name, signal }: RouteContext): EmbeddedResponse {
+  const container = findContainer(engine, name);
   const wanted = new Set((["stdout", "stderr"] as const).filter((stream) => isTrue(query.get(stream))));
   if (wanted.size === 0) {
     throw new SwarmError("InvalidArgument", "Bad parameters: you must choose at least one stream");
   }
-  const isRaw = machine.config.Tty === true;
-  const body = logBytes(engine, machine, query, wanted, isRaw, signal);
-  return answer(200, body, `application/vnd.docker.${isRaw ? "raw" : "multiplexed"}-stream`);
+  const isRaw = container.config.Tty === true;
+  const body = logBytes(engine, container, query, wanted, isRaw, signal);
+  return respond(200, body, `application/vnd.docker.${isRaw ? "raw" : "multiplexed"}-stream`);
 }
 
-function inspectImage({ engine, name }: Asked): EmbeddedResponse {
+function inspectImage({ engine, name }: RouteContext): EmbeddedResponse {
   const image = engine.images.find((each) => each.name === familiarName(name) || each.id === name);
   if (image === undefined) throw new SwarmError("NotFound", `No such image: ${name}`);
   const created = new Date(image.pulledWallMs).toISOString();
@@ -116,7 +116,7 @@ function inspectImage({ engine, name }: Asked): EmbeddedResponse {
 
 async function* logBytes(
   engine: EmbeddedEngine,
-  machine: Machine,
+  container: EmbeddedContainer,
   query: URLSearchParams,
   wanted: ReadonlySet<string>,
   isRaw: boolean,
@@ -124,7 +124,7 @@ async function* logBytes(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const tail = /^\d+$/.test(query.get("tail") ?? "") ? { tail: Number(query.get("tail")) } : {};
   const options = { follow: isTrue(query.get("follow")), since: query.get("since") ?? "0", ...tail };
-  for await (const { stream, timestamp, line } of engine.logs(machine.id, options, signal)) {
+  for await (const { stream, timestamp, line } of engine.logs(container.id, options, signal)) {
     if (!wanted.has(stream)) continue;
     const text = `${isTrue(query.get("timestamps")) ? `${timestamp} ` : ""}${new TextDecoder().decode(line)}\n`;
     const payload = new TextEncoder().encode(text);
@@ -132,26 +132,26 @@ async function* logBytes(
   }
 }
 
-async function stopContainer({ engine, query, name, signal }: Asked): Promise<EmbeddedResponse> {
-  const machine = find(engine, name);
-  if (machine.phase.kind !== "running") return answer(304, "");
+async function stopContainer({ engine, query, name, signal }: RouteContext): Promise<EmbeddedResponse> {
+  const container = findContainer(engine, name);
+  if (container.phase.kind !== "running") return respond(304, "");
   const t = query.get("t");
   if (t !== null && !/^-?\d+$/.test(t))
     throw new SwarmError("InvalidArgument", `invalid stop timeout ${JSON.stringify(t)}`);
-  await engine.stop(machine.id, t === null ? undefined : Number(t), signal);
-  return answer(204, "");
+  await engine.stop(container.id, t === null ? undefined : Number(t), signal);
+  return respond(204, "");
 }
 
-async function killContainer({ engine, query, name, signal }: Asked): Promise<EmbeddedResponse> {
-  const machine = find(engine, name);
-  if (machine.phase.kind !== "running") {
-    return problem(409, `Cannot kill container: ${name}: Container ${machine.id} is not running`);
+async function killContainer({ engine, query, name, signal }: RouteContext): Promise<EmbeddedResponse> {
+  const container = findContainer(engine, name);
+  if (container.phase.kind !== "running") {
+    return errorResponse(409, `Cannot kill container: ${name}: Container ${container.id} is not running`);
   }
-  await engine.kill(machine.id, query.get("signal") ?? "SIGKILL", signal);
-  return answer(204, "");
+  await engine.kill(container.id, query.get("signal") ?? "SIGKILL", signal);
+  return respond(204, "");
 }
 
-function streamEvents({ engine, query, signal }: Asked): EmbeddedResponse {
+function streamEvents({ engine, query, signal }: RouteContext): EmbeddedResponse {
   const matches = eventFilter(parseFilters(query.get("filters")));
   const since = query.get("since");
   const until = query.get("until");
@@ -160,7 +160,7 @@ function streamEvents({ engine, query, signal }: Asked): EmbeddedResponse {
   if (Number.isNaN(sinceMs ?? 0) || Number.isNaN(untilMs)) {
     throw new SwarmError("InvalidArgument", "since and until must be seconds since 1970");
   }
-  return answer(200, eventBytes(engine, sinceMs, untilMs, matches, signal));
+  return respond(200, eventBytes(engine, sinceMs, untilMs, matches, signal));
 }
 
 async function* eventBytes(
@@ -189,7 +189,7 @@ async function* eventBytes(
 }
 
 /** Docker's order: the full id, then the name, then the only id with this start. */
-function find(engine: EmbeddedEngine, name: string): Machine {
+function findContainer(engine: EmbeddedEngine, name: string): EmbeddedContainer {
   const { containers } = engine;
   const exact =
     containers.find(({ id }) => id === name) ?? containers.find((each) => each.name === name.replace(/^\//, ""));
@@ -200,8 +200,8 @@ function find(engine: EmbeddedEngine, name: string): Machine {
   return first;
 }
 
-function imageId(engine: EmbeddedEngine, machine: Machine): string {
-  const name = familiarName(machine.config.Image);
+function imageId(engine: EmbeddedEngine, container: EmbeddedContainer): string {
+  const name = familiarName(container.config.Image);
   return engine.images.find((image) => image.name === name)?.id ?? "";
 }
 
@@ -215,19 +215,19 @@ function encoded(text: string): Uint8Array {
 }
 
 function json(value: object): EmbeddedResponse {
-  return answer(200, `${JSON.stringify(value)}\n`);
+  return respond(200, `${JSON.stringify(value)}\n`);
 }
 
-function failure(error: unknown): EmbeddedResponse {
+function responseForError(error: unknown): EmbeddedResponse {
   const status = error instanceof URIError ? 400 : error instanceof SwarmError ? httpStatusOf[error.kind] : 500;
-  return problem(status, messageOf(error));
+  return errorResponse(status, messageOf(error));
 }
 
-function problem(status: number, message: string): EmbeddedResponse {
-  return answer(status, `${JSON.stringify({ message })}\n`);
+function errorResponse(status: number, message: string): EmbeddedResponse {
+  return respond(status, `${JSON.stringify({ message })}\n`);
 }
 
-function answer(status: number, body: EmbeddedResponse["body"], contentType = "application/json"): EmbeddedResponse {
+function respond(status: number, body: EmbeddedResponse["body"], contentType = "application/json"): EmbeddedResponse {
   const headers = {
     "Api-Version": apiVersionMax,
     "Docker-Experimental": "false",

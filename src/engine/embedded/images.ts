@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import { bounds } from "../bounds.js";
 import type { PullProgress } from "../engine.js";
-import type { Life } from "./power.js";
+import type { EngineRun } from "./process.js";
 
 export interface Image {
   /** As `docker images` shows it: `nginx:latest`, `host/team/app:2`. */
@@ -44,28 +44,28 @@ export class Images {
     image: string,
     takesMs: number,
     onProgress: (progress: PullProgress) => void,
-    life: Life,
+    engineRun: EngineRun,
     signal: AbortSignal,
   ): Promise<void> {
     const name = familiarName(image);
     const fault = this.#faults.get(name);
     onProgress({ status: `Pulling from ${name}`, currentBytes: 0, totalBytes: 0 });
-    if (fault && "hangs" in fault) await stall(image, life, signal);
+    if (fault && "hangs" in fault) await stall(image, engineRun, signal);
     for (let step = 1; step <= pullSteps; step++) {
-      await life.sleep(takesMs / pullSteps, signal);
-      await life.answering(signal);
+      await engineRun.sleep(takesMs / pullSteps, signal);
+      await engineRun.untilResponsive(signal);
       onProgress({ status: "Downloading", currentBytes: step, totalBytes: pullSteps });
     }
     if (fault && "message" in fault) throw new SwarmError("Unknown", fault.message);
-    const refusal = registryRefusal(name);
+    const refusal = registryError(name);
     if (refusal) throw refusal;
   }
 }
 
 const pullSteps = 4;
 
-async function stall(image: string, life: Life, signal: AbortSignal): Promise<never> {
-  await life.sleep(bounds.pullStallMs, signal);
+async function stall(image: string, engineRun: EngineRun, signal: AbortSignal): Promise<never> {
+  await engineRun.sleep(bounds.pullStallMs, signal);
   const text = `pulling ${image} made no progress for ${bounds.pullStallMs / 1000} s`;
   throw new SwarmError("DeadlineExceeded", text);
 }
@@ -94,7 +94,7 @@ export function familiarName(image: string): string {
  * The registry's refusal of an image; undefined if it has the image. With `missing` in its path, an image does not
  * exist; with `denied`, it belongs to somebody else. So both cases can be tried without a real registry.
  */
-function registryRefusal(name: string): SwarmError | undefined {
+function registryError(name: string): SwarmError | undefined {
   const parts = name
     .replace(/@.*$/, "")
     .replace(/:[^/]*$/, "")

@@ -13,7 +13,7 @@ import { parseDurationMs } from "./duration.js";
 
 export const simLabel = "skep.sim";
 
-export interface Script {
+export interface SimScript {
   readonly pullMs?: number;
   readonly startMs?: number;
   readonly exit?: { readonly code: number; readonly oom: boolean; readonly afterMs: number };
@@ -24,22 +24,22 @@ export interface Script {
   readonly fail?: "create" | "start";
 }
 
-const readers: Readonly<Record<string, (value: string) => Script>> = {
+const parsers: Readonly<Record<string, (value: string) => SimScript>> = {
   pull: (value) => ({ pullMs: parseDurationMs(value) }),
   start: (value) => ({ startMs: parseDurationMs(value) }),
   exit(value) {
-    const { word, afterMs } = timed(value);
+    const { word, afterMs } = parseTimedValue(value);
     const code = word === "oom" ? 137 : Number(word);
-    if (!/^(oom|\d{1,3})$/.test(word) || code > 255) throw bad(`exit=${value}`);
+    if (!/^(oom|\d{1,3})$/.test(word) || code > 255) throw invalidLabelError(`exit=${value}`);
     return { exit: { code, oom: word === "oom", afterMs } };
   },
   health(value) {
-    const { word, afterMs } = timed(value);
+    const { word, afterMs } = parseTimedValue(value);
     return { health: { good: oneOf("health", word, ["good", "bad"]) === "good", afterMs } };
   },
   use(value) {
     const [, cpus, memory] = /^(\d{1,3}(?:\.\d{1,3})?),(\d{1,6}[kmg]?)$/.exec(value) ?? [];
-    if (cpus === undefined || memory === undefined) throw bad(`use=${value}`);
+    if (cpus === undefined || memory === undefined) throw invalidLabelError(`use=${value}`);
     return { use: { nanoCpus: parseNanoCpus(cpus), memoryBytes: parseBytes(memory) } };
   },
   hang: (value) => ({ hang: oneOf("hang", value, ["start", "stop"]) }),
@@ -47,28 +47,28 @@ const readers: Readonly<Record<string, (value: string) => Script>> = {
 };
 
 /** Fails with InvalidArgument at the first word it does not know. */
-export function parseScript(label: string): Script {
-  let script: Script = {};
+export function parseScript(label: string): SimScript {
+  let script: SimScript = {};
   for (const word of label.split(/\s+/).filter((each) => each !== "")) {
     const [key = "", value = ""] = word.split("=", 2);
-    const reader = Object.hasOwn(readers, key) ? readers[key] : undefined;
-    if (!reader) throw bad(word);
-    script = { ...script, ...reader(value) };
+    const parser = Object.hasOwn(parsers, key) ? parsers[key] : undefined;
+    if (!parser) throw invalidLabelError(word);
+    script = { ...script, ...parser(value) };
   }
   return script;
 }
 
-function timed(value: string): { word: string; afterMs: number } {
+function parseTimedValue(value: string): { word: string; afterMs: number } {
   const [word = "", after] = value.split("@", 2);
   return { word, afterMs: after === undefined ? 0 : parseDurationMs(after) };
 }
 
 function oneOf<T extends string>(key: string, value: string, allowed: readonly T[]): T {
   const found = allowed.find((each) => each === value);
-  if (found === undefined) throw bad(`${key}=${value}`);
+  if (found === undefined) throw invalidLabelError(`${key}=${value}`);
   return found;
 }
 
-function bad(word: string): SwarmError {
+function invalidLabelError(word: string): SwarmError {
   return new SwarmError("InvalidArgument", `invalid label ${simLabel}: ${word}`);
 }

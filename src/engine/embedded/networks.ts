@@ -2,8 +2,8 @@
 
 import { SwarmError } from "../../base/index.js";
 import type { CreateNetwork, EngineNetwork } from "../engine.js";
-import { Feed } from "./feed.js";
-import type { Machine } from "./machine.js";
+import type { EmbeddedContainer } from "./container.js";
+import { EventBuffer } from "./event-buffer.js";
 
 const removalsKept = 256;
 
@@ -12,7 +12,7 @@ export interface LocalNetwork extends EngineNetwork {
 }
 
 export class LocalNetworks {
-  readonly removals = new Feed<string>(removalsKept);
+  readonly removals = new EventBuffer<string>(removalsKept);
   readonly #all = new Map<string, LocalNetwork>();
 
   get all(): readonly LocalNetwork[] {
@@ -28,10 +28,10 @@ export class LocalNetworks {
   }
 
   /** Removing a missing network is not an error. */
-  remove(id: string, containers: readonly Machine[]): void {
+  remove(id: string, containers: readonly EmbeddedContainer[]): void {
     const network = this.#all.get(id);
     if (!network) return;
-    if (containers.some((machine) => machine.phase.kind === "running" && joins(machine, id))) {
+    if (containers.some((container) => container.phase.kind === "running" && isAttachedTo(container, id))) {
       const why = `error while removing network: network ${network.name} id ${id} has active endpoints`;
       throw new SwarmError("PermissionDenied", why);
     }
@@ -40,17 +40,17 @@ export class LocalNetworks {
   }
 
   /** Refuses a container that names a missing network. */
-  check(machine: Machine): void {
-    for (const id of networkIds(machine)) {
+  check(container: EmbeddedContainer): void {
+    for (const id of networkIds(container)) {
       if (!this.#all.has(id)) throw new SwarmError("NotFound", `network ${id} not found`);
     }
   }
 }
 
-function joins(machine: Machine, id: string): boolean {
-  return networkIds(machine).includes(id);
+function isAttachedTo(container: EmbeddedContainer, id: string): boolean {
+  return networkIds(container).includes(id);
 }
 
-function networkIds({ config }: Machine): readonly string[] {
+function networkIds({ config }: EmbeddedContainer): readonly string[] {
   return Object.keys(config.NetworkingConfig?.EndpointsConfig ?? {});
 }

@@ -21,16 +21,16 @@ export interface EmbeddedOptions {
   readonly genericResources?: EngineInfo["genericResources"];
 }
 
-type Reader = (value: string) => EmbeddedOptions;
+type OptionParser = (value: string) => EmbeddedOptions;
 
-const readers: Readonly<Record<string, Reader>> = {
+const parsers: Readonly<Record<string, OptionParser>> = {
   pull: (value) => ({ pullMs: parseDurationMs(value) }),
   create: (value) => ({ createMs: parseDurationMs(value) }),
   start: (value) => ({ startMs: parseDurationMs(value) }),
   stop: (value) => ({ stopMs: parseDurationMs(value) }),
-  rate: (value) => ({ startsPerSecond: positive(value) }),
-  cpus: (value) => ({ cpus: positive(value) }),
-  memory: (value) => ({ memoryBytes: positive(value) }),
+  rate: (value) => ({ startsPerSecond: parsePositive(value) }),
+  cpus: (value) => ({ cpus: parsePositive(value) }),
+  memory: (value) => ({ memoryBytes: parsePositive(value) }),
   name: (value) => ({ hostname: value }),
 };
 
@@ -38,19 +38,19 @@ const readers: Readonly<Record<string, Reader>> = {
 export function parseEmbeddedOptions(query: string): EmbeddedOptions {
   let options: EmbeddedOptions = {};
   for (const [key, value] of new URLSearchParams(query)) {
-    const reader = Object.hasOwn(readers, key) ? readers[key] : undefined;
-    if (!reader) throw bad(`unknown key ${key}; valid keys are ${Object.keys(readers).join(", ")}`);
-    options = { ...options, ...reader(value) };
+    const parser = Object.hasOwn(parsers, key) ? parsers[key] : undefined;
+    if (!parser) throw invalidOptionsError(`unknown key ${key}; valid keys are ${Object.keys(parsers).join(", ")}`);
+    options = { ...options, ...parser(value) };
   }
   return options;
 }
 
-function positive(value: string): number {
+function parsePositive(value: string): number {
   const number = value === "" ? Number.NaN : Number(value);
-  if (!(number > 0 && Number.isFinite(number))) throw bad(`${value} is not a number above 0`);
+  if (!(number > 0 && Number.isFinite(number))) throw invalidOptionsError(`${value} is not a number above 0`);
   return number;
 }
 
-function bad(why: string): SwarmError {
+function invalidOptionsError(why: string): SwarmError {
   return new SwarmError("InvalidArgument", `invalid options of the embedded engine: ${why}`);
 }

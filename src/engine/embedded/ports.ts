@@ -15,7 +15,7 @@ export function portKey(port: Pick<PublishedPort, "protocol" | "publishedPort">)
  * The published ports of a container. Free ones are chosen from `nextFree` on, because engines count upwards. A port in
  * use is refused with Docker's text.
  */
-export function grantPorts(
+export function allocatePorts(
   name: string,
   config: CreateContainer,
   isTaken: (key: string) => boolean,
@@ -30,7 +30,7 @@ export function grantPorts(
         !isTaken(portKey({ protocol, publishedPort: port })) && !ports.some((each) => each.publishedPort === port);
       if (HostPort === "" || HostPort === "0") next = firstFree(next, isFree);
       const publishedPort = Number(HostPort) || next;
-      if (!isFree(publishedPort)) throw allocated(name, publishedPort);
+      if (!isFree(publishedPort)) throw portInUseError(name, publishedPort);
       ports.push({ protocol, targetPort, publishedPort, ...(HostIp && { hostIp: HostIp }) });
     }
   }
@@ -53,7 +53,7 @@ function firstFree(from: number, isFree: (port: number) => boolean): number {
   throw new SwarmError("Unknown", "all ports are allocated");
 }
 
-function allocated(name: string, port: number): SwarmError {
+function portInUseError(name: string, port: number): SwarmError {
   const why = `Bind for 0.0.0.0:${port} failed: port is already allocated`;
   return new SwarmError("Unknown", `driver failed programming external connectivity on endpoint ${name}: ${why}`);
 }

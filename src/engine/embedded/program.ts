@@ -2,7 +2,7 @@
 // that the acceptance suite runs on busybox: sleep, true, false, echo, exit, httpd, and sh -c with these. Any other
 // command is a server, and so is the image's own. A server runs forever, and ends with 0 when told to stop.
 
-import { type Command, commandsOf } from "./shell.js";
+import { type Command, parseShellCommands } from "./shell.js";
 import { signalNumber } from "./signals.js";
 
 export interface Program {
@@ -19,61 +19,61 @@ export interface Program {
 
 const server: Program = { output: [], traps: new Map(), isServer: true };
 /** A known command that never ends by itself. */
-const endless: Program = { ...server, isServer: false };
+const runsForever: Program = { ...server, isServer: false };
 
 /** `interactive`: the input stays open, so a shell waits for it. */
-export function programOf(argv: readonly string[], interactive: boolean): Program {
+export function simulateCommand(argv: readonly string[], interactive: boolean): Program {
   const [path, ...rest] = argv;
   if (path === undefined || path === "") return server;
   const name = path.split("/").at(-1) ?? "";
-  if (name === "busybox" && rest.length > 0) return programOf(rest, interactive);
+  if (name === "busybox" && rest.length > 0) return simulateCommand(rest, interactive);
   if (name === "sh" || name === "ash") return shellProgram(rest, interactive);
-  return simple(name, rest) ?? server;
+  return builtinCommand(name, rest) ?? server;
 }
 
-function simple(name: string, rest: readonly string[]): Program | undefined {
+function builtinCommand(name: string, rest: readonly string[]): Program | undefined {
   switch (name) {
     case "true":
-      return ending(0, 0);
+      return exitsAfter(0, 0);
     case "false":
-      return ending(0, 1);
+      return exitsAfter(0, 1);
     case "echo":
-      return { ...ending(0, 0), output: [{ afterMs: 0, ...echoed(rest) }] };
+      return { ...exitsAfter(0, 0), output: [{ afterMs: 0, ...echoOutput(rest) }] };
     case "sleep":
-      return sleeping(rest);
+      return sleepCommand(rest);
     case "httpd":
       // Without -f httpd goes into the background, and the container ends.
-      return rest.some((word) => /^-[a-z]*f/.test(word)) ? endless : ending(0, 0);
+      return rest.some((word) => /^-[a-z]*f/.test(word)) ? runsForever : exitsAfter(0, 0);
     default:
       return undefined;
   }
 }
 
-function ending(afterMs: number, code: number): Program {
-  return { ...endless, exit: { afterMs, code } };
+function exitsAfter(afterMs: number, code: number): Program {
+  return { ...runsForever, exit: { afterMs, code } };
 }
 
 const sleepUnits: Readonly<Record<string, number>> = { "": 1, s: 1, m: 60, h: 3600, d: 86_400 };
 
-function sleeping(words: readonly string[]): Program {
-  if (words[0] === "infinity") return endless;
+function sleepCommand(words: readonly string[]): Program {
+  if (words[0] === "infinity") return runsForever;
   const match = /^(\d+(?:\.\d+)?)([smhd]?)$/.exec(words[0] ?? "");
   if (!match)
     return {
-      ...ending(0, 1),
+      ...exitsAfter(0, 1),
       output: [{ afterMs: 0, stream: "stderr", text: `sleep: invalid number '${words[0] ?? ""}'` }],
     };
-  return ending(Number(match[1]) * (sleepUnits[match[2] ?? ""] ?? 1) * 1000, 0);
+  return exitsAfter(Number(match[1]) * (sleepUnits[match[2] ?? ""] ?? 1) * 1000, 0);
 }
 
-function echoed(words: readonly string[]): { stream: "stdout" | "stderr"; text: string } {
+function echoOutput(words: readonly string[]): { stream: "stdout" | "stderr"; text: string } {
   const isError = words.at(-1) === ">&2";
   return { stream: isError ? "stderr" : "stdout", text: (isError ? words.slice(0, -1) : words).join(" ") };
 }
 
 function shellProgram(rest: readonly string[], interactive: boolean): Program {
-  if (rest[0] !== "-c") return interactive ? endless : ending(0, 0);
-  const commands = commandsOf(rest[1] ?? "");
+  if (rest[0] !== "-c") return interactive ? runsForever : exitsAfter(0, 0);
+  const commands = parseShellCommands(rest[1] ?? "");
   return commands ? new Shell().run(commands) : server;
 }
 
@@ -92,17 +92,17 @@ class Shell {
       const end = this.#step(command);
       if (end) return end;
     }
-    return this.#ended(this.#status);
+    return this.#exitWith(this.#status);
   }
 
   /** The whole program, if this command is its last one. */
   #step(command: Command): Program | undefined {
     const [name = "", ...rest] = command.words;
-    if (name === "exec") return this.#step({ ...command, words: rest }) ?? this.#ended(this.#status);
-    if (name === "exit") return this.#ended(Number(rest[0] ?? this.#status) & 255);
+    if (name === "exec") return this.#step({ ...command, words: rest }) ?? this.#exitWith(this.#status);
+    if (name === "exit") return this.#exitWith(Number(rest[0] ?? this.#status) & 255);
     if (name === "trap") return this.#trap(rest);
-    if (name === "wait") return this.#await();
-    const program = simple(name, rest);
+    if (name === "wait") return this.#waitForBackground();
+    const program = builtinCommand(name, rest);
     if (!program) return { ...server, output: this.#output, traps: this.#traps };
     if (command.background) return void this.#background.push(program);
     return this.#foreground(program);
@@ -110,15 +110,15 @@ class Shell {
 
   #foreground(program: Program): Program | undefined {
     for (const each of program.output) this.#output.push({ ...each, afterMs: this.#nowMs + each.afterMs });
-    if (!program.exit) return this.#endless();
+    if (!program.exit) return this.#runForever();
     this.#nowMs += program.exit.afterMs;
     this.#status = program.exit.code;
     return undefined;
   }
 
-  #await(): Program | undefined {
+  #waitForBackground(): Program | undefined {
     for (const program of this.#background) {
-      if (!program.exit) return this.#endless();
+      if (!program.exit) return this.#runForever();
       this.#nowMs = Math.max(this.#nowMs, program.exit.afterMs);
     }
     this.#background = [];
@@ -132,11 +132,11 @@ class Shell {
     for (const name of words.slice(1)) if (code) this.#traps.set(signalNumber(name), Number(code[1] ?? 0));
   }
 
-  #ended(code: number): Program {
-    return { ...this.#endless(), exit: { afterMs: this.#nowMs, code } };
+  #exitWith(code: number): Program {
+    return { ...this.#runForever(), exit: { afterMs: this.#nowMs, code } };
   }
 
-  #endless(): Program {
+  #runForever(): Program {
     return { output: this.#output, traps: this.#traps, isServer: false };
   }
 }

@@ -10,7 +10,7 @@ export interface Command {
 const token = /[^\S\n]*(?:(&&|\|\||;|\n|&(?!\d))|((?:'[^']*'|"[^"]*"|>&\d|\\.|[^\s;&|'"\\])+))/y;
 
 /** The commands of a script, in order; undefined when it uses unsupported syntax. */
-export function commandsOf(script: string): readonly Command[] | undefined {
+export function parseShellCommands(script: string): readonly Command[] | undefined {
   const commands: Command[] = [];
   let words: string[] = [];
   let after: Command["after"] = ";";

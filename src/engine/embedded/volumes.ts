@@ -3,14 +3,14 @@
 import { SwarmError } from "../../base/index.js";
 import type { CreateContainer, EngineMount } from "../engine.js";
 import type { EngineVolume } from "../volumes.js";
-import { type Machine, summaryOf } from "./machine.js";
+import { containerSummary, type EmbeddedContainer } from "./container.js";
 import { rfc3339Nano } from "./times.js";
 
-type Texts = Readonly<Record<string, string>>;
+type StringMap = Readonly<Record<string, string>>;
 
 interface VolumeOptions {
-  readonly Labels?: Texts;
-  readonly DriverConfig?: { readonly Name?: string; readonly Options?: Texts };
+  readonly Labels?: StringMap;
+  readonly DriverConfig?: { readonly Name?: string; readonly Options?: StringMap };
 }
 
 export class NamedVolumes {
@@ -34,22 +34,22 @@ export class NamedVolumes {
     });
   }
 
-  describe(containers: readonly Machine[]): readonly EngineVolume[] {
+  describe(containers: readonly EmbeddedContainer[]): readonly EngineVolume[] {
     return [...this.#volumes.values()].map((volume) => ({
       ...volume,
-      containers: usersOf(volume.name, containers).map(summaryOf),
+      containers: containersUsingVolume(volume.name, containers).map(containerSummary),
     }));
   }
 
-  remove(name: string, containers: readonly Machine[]): void {
-    const ids = usersOf(name, containers).map(({ id }) => id);
+  remove(name: string, containers: readonly EmbeddedContainer[]): void {
+    const ids = containersUsingVolume(name, containers).map(({ id }) => id);
     if (ids.length > 0)
       throw new SwarmError("FailedPrecondition", `remove ${name}: volume is in use - [${ids.join(", ")}]`);
     this.#volumes.delete(name);
   }
 }
 
-function usersOf(name: string, containers: readonly Machine[]): readonly Machine[] {
+function containersUsingVolume(name: string, containers: readonly EmbeddedContainer[]): readonly EmbeddedContainer[] {
   return containers.filter(({ config }) => namedMounts(config).some(({ Source }) => Source === name));
 }
 

@@ -2,7 +2,7 @@
 
 import type { ConfChange, Membership } from "../../gen/skep/raft/v1/raft.js";
 import {
-  type ConfRefusal,
+  type ConfChangeRejection,
   NotLeaderError,
   type ProgressStatus,
   type RaftStatus,
@@ -17,7 +17,7 @@ export interface Consensus {
   /** What the leader knows of the other members. */
   readonly peers: readonly ProgressStatus[];
   /** Resolves once the change is applied here, or with the reason why it cannot be made now. */
-  proposeConfChange(change: ConfChange, term: number): Promise<ConfRefusal | undefined>;
+  proposeConfChange(change: ConfChange, term: number): Promise<ConfChangeRejection | undefined>;
   /** True once this member no longer leads. */
   handOver(to?: number): Promise<boolean>;
 }

@@ -1,6 +1,6 @@
 // The settings of the consensus in the cluster's spec.
 
-import type { SnapshotWish } from "../../raft/index.js";
+import type { SnapshotPolicy } from "../../raft/index.js";
 import type { View } from "../../store/index.js";
 
 /** Docker's ElectionTick and HeartbeatTick, as a user set them. They take effect at a manager's next start. */
@@ -12,7 +12,7 @@ export function ticksOf({
 }
 
 /** The snapshot settings of `swarm update`, the same on every manager. They take effect at the next snapshot. */
-export function snapshotsOf({ cluster }: View): SnapshotWish | undefined {
+export function snapshotsOf({ cluster }: View): SnapshotPolicy | undefined {
   const raft = cluster?.spec?.raft;
   if (raft === undefined) return undefined;
   const { snapshotInterval: entries = 0, keepOldSnapshots: kept = 0, logEntriesForSlowFollowers: trailing = 0 } = raft;

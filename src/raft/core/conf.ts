@@ -8,7 +8,7 @@
 
 import { type ConfChange, ConfChangeKind, type Membership } from "../../gen/skep/raft/v1/raft.js";
 
-export const nobody: Membership = { voters: [], learners: [] };
+export const emptyMembership: Membership = { voters: [], learners: [] };
 
 export function changedMembership(membership: Membership, change: ConfChange): Membership {
   const { member } = change;
@@ -26,7 +26,7 @@ export function changedMembership(membership: Membership, change: ConfChange): M
   }
 }
 
-export type ConfRefusal =
+export type ConfChangeRejection =
   | "not the leader"
   | "leadership is being handed over"
   | "no entry of this term is applied yet"
@@ -36,7 +36,7 @@ export type ConfRefusal =
   | "it has not caught up";
 
 /** The reason why a change is wrong in itself. */
-export function refusalOf(membership: Membership, change: ConfChange): ConfRefusal | undefined {
+export function checkConfChange(membership: Membership, change: ConfChange): ConfChangeRejection | undefined {
   const changed = changedMembership(membership, change);
   if (changed.voters.length === 0) return "no voter would be left";
   const isSame = String(changed.voters) === String(membership.voters);

@@ -7,15 +7,16 @@ import { invariant, type Random } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Entry, Membership, SnapshotMeta } from "../../gen/skep/raft/v1/raft.js";
 import { ConfChange, EntryKind } from "../../gen/skep/raft/v1/raft.js";
-import { type ConfRefusal, changedMembership, nobody } from "./conf.js";
+import { type ConfChangeRejection, changedMembership, emptyMembership } from "./conf.js";
 import type { Follower } from "./follower.js";
-import { Installation } from "./installation.js";
 import { MemoryLog } from "./memory-log.js";
 import { Outbox } from "./outbox.js";
-import { Persisting } from "./persisting.js";
-import { isFromLeader, Roles } from "./roles.js";
+import { PersistTracker } from "./persist-tracker.js";
+import { isLeaderMessage, Roles } from "./roles.js";
+import { SnapshotInstall } from "./snapshot-install.js";
 import { TermState } from "./term-state.js";
 import {
+  type AdvanceEvent,
   type Body,
   type CoreOptions,
   type CoreState,
@@ -23,7 +24,6 @@ import {
   none,
   type Persist,
   type ProbeOutcome,
-  type Progressed,
   type ProgressStatus,
   type Read,
   type Ready,
@@ -37,10 +37,10 @@ export class RaftCore {
   readonly #state: TermState;
   readonly #outbox: Outbox;
   readonly #roles: Roles;
-  readonly #installation = new Installation();
+  readonly #snapshotInstall = new SnapshotInstall();
   #membership: Membership;
   #snapshot: SnapshotMeta | undefined;
-  readonly #persisting: Persisting;
+  readonly #persistTracker: PersistTracker;
   readonly #reads: Read[] = [];
 
   constructor(options: CoreOptions, random: Random, { hardState, base, entries, applied, ...state }: CoreState) {
@@ -50,7 +50,7 @@ export class RaftCore {
     this.#membership = state.membership;
     this.#snapshot = state.snapshot;
     this.#state = new TermState(hardState);
-    this.#persisting = new Persisting(hardState.commit);
+    this.#persistTracker = new PersistTracker(hardState.commit);
     invariant(this.#log.last.term <= hardState.term, "no entry is of a later term than the member", { ...hardState });
     this.#outbox = new Outbox(options.id, this.#state);
     this.#roles = new Roles(options, {
@@ -60,8 +60,8 @@ export class RaftCore {
       outbox: this.#outbox,
       membership: () => this.#membership,
       snapshot: () => this.#snapshot,
-      isFit: () => this.#installation.isIdle && this.#persisting.ticks < this.#options.electionTicks,
-      writeTicks: () => this.#persisting.ticks,
+      canLead: () => this.#snapshotInstall.isIdle && this.#persistTracker.ticks < this.#options.electionTicks,
+      writeTicks: () => this.#persistTracker.ticks,
     });
   }
 
@@ -129,7 +129,7 @@ export class RaftCore {
 
   /** Whether a restart would find the same members. Only then may a removed member be switched off. */
   get isMembershipDurable(): boolean {
-    return this.#persisting.isMembershipDurable;
+    return this.#persistTracker.isMembershipDurable;
   }
 
   /** Whether this is the only voter, and there is no learner either. */
@@ -153,7 +153,7 @@ export class RaftCore {
   }
 
   tick(): void {
-    this.#persisting.tick();
+    this.#persistTracker.tick();
     this.#roles.tick();
   }
 
@@ -169,12 +169,12 @@ export class RaftCore {
   step(message: Message): void {
     const { body, from, to, term } = message;
     invariant(to === this.#options.id, "a message for this member", { to });
-    if (!body || from === to || this.#roles.isDeafTo(message)) return;
-    if (this.#installation.isIdle) this.#roles.learnCommit(from, body);
-    if (term > this.#state.term && !this.#roles.admitsLater(message, body)) return;
-    if (term < this.#state.term) return this.#roles.answerEarlier(message, body);
-    if (isFromLeader(body)) this.#follow(from, body);
-    else this.#stepInTerm(message, body);
+    if (!body || from === to || this.#roles.shouldIgnore(message)) return;
+    if (this.#snapshotInstall.isIdle) this.#roles.learnCommit(from, body);
+    if (term > this.#state.term && !this.#roles.handleHigherTerm(message, body)) return;
+    if (term < this.#state.term) return this.#roles.rejectLowerTerm(message, body);
+    if (isLeaderMessage(body)) this.#stepFollower(from, body);
+    else this.#stepCurrentTerm(message, body);
   }
 
   /**
@@ -184,16 +184,16 @@ export class RaftCore {
   propose(data: Buffer): number | undefined {
     const { leading } = this.#roles;
     if (!leading || leading.transferee !== none || leading.isLeaving) return undefined;
-    return this.#appendOwn(EntryKind.NORMAL, data);
+    return this.#appendAsLeader(EntryKind.NORMAL, data);
   }
 
   /** Proposes a change of the membership (RC1). Returns its index, or the reason why it cannot be made now. */
-  proposeConfChange(change: ConfChange): number | ConfRefusal {
+  proposeConfChange(change: ConfChange): number | ConfChangeRejection {
     const { leading } = this.#roles;
     if (!leading) return "not the leader";
-    const refusal = leading.refusalOf(change);
-    if (refusal) return refusal;
-    const index = this.#appendOwn(EntryKind.CONF_CHANGE, Buffer.from(ConfChange.encode(change).finish()));
+    const rejection = leading.checkConfChange(change);
+    if (rejection) return rejection;
+    const index = this.#appendAsLeader(EntryKind.CONF_CHANGE, Buffer.from(ConfChange.encode(change).finish()));
     leading.changeProposed(index, changedMembership(this.#membership, change));
     return index;
   }
@@ -205,7 +205,7 @@ export class RaftCore {
   readIndex(context: number): boolean {
     const { leading, leader } = this.#roles;
     if (leading) leading.readIndex(this.#options.id, context);
-    else if (leader !== none) this.#outbox.promise(leader, { $case: "readIndex", value: { context } });
+    else if (leader !== none) this.#outbox.sendWhenDurable(leader, { $case: "readIndex", value: { context } });
     return leader !== none;
   }
 
@@ -226,12 +226,12 @@ export class RaftCore {
 
   /** The voters that should be probed because they have become silent. Read it after each tick. */
   get newlySilent(): readonly number[] {
-    return this.#membership.voters.filter((id) => this.#roles.silenceOf(id)?.needsProbe(this.#options.electionTicks));
+    return this.#membership.voters.filter((id) => this.#roles.activityFor(id)?.needsProbe(this.#options.electionTicks));
   }
 
   /** The process of a silent member exists and can be reached. */
   reportAlive(member: number): void {
-    this.#roles.silenceOf(member)?.foundAlive(this.#options.electionTicks);
+    this.#roles.activityFor(member)?.markAlive(this.#options.electionTicks);
   }
 
   /** Forgets who leads, so that this member may vote for another one at once. */
@@ -256,23 +256,23 @@ export class RaftCore {
 
   /** The snapshot sent to this member was taken completely, or not. */
   reportSnapshot(member: number, isTaken: boolean): void {
-    this.#roles.leading?.snapshotReported(member, isTaken);
+    this.#roles.leading?.handleSnapshotStatus(member, isTaken);
   }
 
   /** Whether this snapshot would be installed. Ask before its chunks are fetched. */
   wantsSnapshot(meta: SnapshotMeta): boolean {
     const { index, term } = meta.position ?? { index: 0, term: 0 };
-    return this.#installation.isIdle && index > this.#log.committed && !this.#log.matches(index, term);
+    return this.#snapshotInstall.isIdle && index > this.#log.committed && !this.#log.matches(index, term);
   }
 
   /** The work that is due now; undefined when there is none. */
   ready(): Ready | undefined {
     this.#flush();
     const install = this.#takeInstall();
-    const persist = this.#installation.isRunning ? undefined : this.#takePersist();
+    const persist = this.#snapshotInstall.isRunning ? undefined : this.#takePersist();
     const { applyBytesMax, applyEntriesMax } = this.#options;
-    const committed = this.#installation.isRunning ? [] : this.#log.takeToApply(applyBytesMax, applyEntriesMax);
-    const sendAfterPersist = !this.#persisting.isRunning || persist ? this.#outbox.takeAfterPersist() : [];
+    const committed = this.#snapshotInstall.isRunning ? [] : this.#log.takeToApply(applyBytesMax, applyEntriesMax);
+    const sendAfterPersist = !this.#persistTracker.isRunning || persist ? this.#outbox.takeAfterPersist() : [];
     const send = this.#outbox.take();
     const reads = this.#reads.splice(0);
     const probe = this.#roles.takeProbe();
@@ -281,17 +281,17 @@ export class RaftCore {
     return { persist, send, sendAfterPersist, committed, install, reads, probe };
   }
 
-  advance(progressed: Progressed): void {
-    switch (progressed.kind) {
+  advance(event: AdvanceEvent): void {
+    switch (event.kind) {
       case "persisted":
-        return this.#persisted();
+        return this.#onPersisted();
       case "applied":
-        for (const entry of this.#log.markApplied(progressed.index)) this.#applied(entry);
+        for (const entry of this.#log.markApplied(event.index)) this.#onApplied(entry);
         return;
       case "installed":
-        return this.#installed();
+        return this.#onInstalled();
       default:
-        return progressed satisfies never;
+        return event satisfies never;
     }
   }
 
@@ -311,19 +311,19 @@ export class RaftCore {
   }
 
   /** Handles a message of this term's leader. While a snapshot comes in, such messages are treated as lost. */
-  #follow(from: number, body: Body): void {
-    const follower = this.#roles.followerOf(from);
+  #stepFollower(from: number, body: Body): void {
+    const follower = this.#roles.followLeader(from);
     if (body.$case === "heartbeat") {
-      if (this.#installation.isIdle) follower.commitThrough(body.value.commit);
-      this.#outbox.promise(from, { $case: "heartbeatAnswer", value: { round: body.value.round } });
+      if (this.#snapshotInstall.isIdle) follower.commitThrough(body.value.commit);
+      this.#outbox.sendWhenDurable(from, { $case: "heartbeatAnswer", value: { round: body.value.round } });
     }
-    if (!this.#installation.isIdle) return;
-    if (body.$case === "snapshot") this.#offered(follower, body.value.meta);
+    if (!this.#snapshotInstall.isIdle) return;
+    if (body.$case === "snapshot") this.#offeredSnapshot(follower, body.value.meta);
     const answer = body.$case === "append" ? follower.append(body.value) : undefined;
-    if (answer) this.#outbox.promise(from, { $case: "appendAnswer", value: answer });
+    if (answer) this.#outbox.sendWhenDurable(from, { $case: "appendAnswer", value: answer });
   }
 
-  #stepInTerm({ from, term }: Message, body: Body): void {
+  #stepCurrentTerm({ from, term }: Message, body: Body): void {
     const { leading, kind } = this.#roles;
     switch (body.$case) {
       case "vote":
@@ -337,11 +337,11 @@ export class RaftCore {
         return isCurrent && kind === "pre-candidate" ? this.#roles.countVote(from, body.value.isGranted) : undefined;
       }
       case "timeoutNow":
-        return this.#roles.campaignAsked();
+        return this.#roles.campaignForTransfer();
       case "appendAnswer":
-        return leading?.answered(from, body.value);
+        return leading?.handleAppendResponse(from, body.value);
       case "heartbeatAnswer":
-        return leading?.heartbeatAnswered(from, body.value.round);
+        return leading?.handleHeartbeatResponse(from, body.value.round);
       case "readIndex":
         return leading?.readIndex(from, body.value.context);
       case "readIndexAnswer":
@@ -357,29 +357,29 @@ export class RaftCore {
   }
 
   /** §7: a snapshot with nothing new is only acknowledged. If the log has its last entry, it only commits. */
-  #offered(follower: Follower, meta: SnapshotMeta | undefined): void {
+  #offeredSnapshot(follower: Follower, meta: SnapshotMeta | undefined): void {
     if (!meta?.position) return;
-    if (this.wantsSnapshot(meta)) return this.#installation.offer(meta);
+    if (this.wantsSnapshot(meta)) return this.#snapshotInstall.offer(meta);
     this.#log.commit(Math.max(this.#log.committed, meta.position.index));
-    follower.agreesUpTo(this.#log.committed);
+    follower.markMatched(this.#log.committed);
   }
 
   #takeInstall(): SnapshotMeta | undefined {
     // The member's term must be on disk before the log gets an entry of that term. And nothing else may be under way.
-    const isReady = !this.#persisting.isRunning && this.#state.isDurable && this.#log.isApplySettled;
-    return isReady ? this.#installation.begin() : undefined;
+    const isReady = !this.#persistTracker.isRunning && this.#state.isDurable && this.#log.isApplySettled;
+    return isReady ? this.#snapshotInstall.begin() : undefined;
   }
 
-  #installed(): void {
-    const meta = this.#installation.end();
+  #onInstalled(): void {
+    const meta = this.#snapshotInstall.end();
     this.#log.restore(meta.position);
-    this.#membership = meta.membership ?? nobody;
+    this.#membership = meta.membership ?? emptyMembership;
     this.#snapshot = meta;
-    this.#persisting.membershipInstalled();
-    this.#roles.following?.agreesUpTo(meta.position.index);
+    this.#persistTracker.membershipInstalled();
+    this.#roles.following?.markMatched(meta.position.index);
   }
 
-  #appendOwn(kind: EntryKind, data: Buffer): number {
+  #appendAsLeader(kind: EntryKind, data: Buffer): number {
     const index = this.#log.lastIndex + 1;
     this.#log.append({ term: this.#state.term, index, kind, data });
     return index;
@@ -399,19 +399,19 @@ export class RaftCore {
   }
 
   #takePersist(): Persist | undefined {
-    const isAllTaken = this.#state.isTaken && !this.#log.hasToPersist && !this.#persisting.owesCommit;
-    if (this.#persisting.isRunning || isAllTaken) return undefined;
+    const isAllTaken = this.#state.isTaken && !this.#log.hasToPersist && !this.#persistTracker.hasUnpersistedCommit;
+    if (this.#persistTracker.isRunning || isAllTaken) return undefined;
     const entries = this.#log.hasToPersist ? this.#log.takeToPersist(this.#options.persistBytesMax) : [];
     // A restarted member then need not wait for the commit index. RC1 also needs this: an entry that is announced as
     // committed is on disk with the commit index.
     const commit = Math.min(this.#log.committed, this.#log.persisting);
-    this.#persisting.begin(commit);
+    this.#persistTracker.begin(commit);
     const { term, vote } = this.#state.take();
     return { hardState: { term, vote, commit }, entries };
   }
 
-  #persisted(): void {
-    this.#persisting.end();
+  #onPersisted(): void {
+    this.#persistTracker.end();
     this.#state.markDurable();
     this.#log.markPersisted();
     const isOwnVoteDurable = this.#state.isDurable && this.#state.vote === this.#options.id;
@@ -419,15 +419,16 @@ export class RaftCore {
     this.#roles.leading?.commit();
   }
 
-  #applied(entry: Entry): void {
+  #onApplied(entry: Entry): void {
     if (entry.kind !== EntryKind.CONF_CHANGE) return;
     const change = ConfChange.decode(entry.data);
-    this.#persisting.membershipChanged(entry.index);
+    this.#persistTracker.membershipChanged(entry.index);
     this.#membership = changedMembership(this.#membership, change);
-    this.#roles.leading?.become(this.#membership);
+    this.#roles.leading?.setMembership(this.#membership);
     const { voters } = this.#membership;
     const { leader } = this.#roles;
-    if (change.member === leader && leader !== this.#options.id && !voters.includes(leader)) this.#roles.leaderLeaves();
+    if (change.member === leader && leader !== this.#options.id && !voters.includes(leader))
+      this.#roles.onLeaderRemoved();
     // Its last appends, which announce the commit of the change, are being sent (thesis §4.2.2).
     if (this.#roles.kind !== "follower" && !voters.includes(this.#options.id)) this.#roles.becomeFollower(none);
   }

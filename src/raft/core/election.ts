@@ -17,7 +17,7 @@ export interface Ballot {
 /** After a member promised its vote in a quick election, it waits this many ticks before it stands itself. */
 const yieldTicks = 2;
 /** The maximum number of requests that wait for one probe: there are hardly more voters. */
-const heldMax = 16;
+const deferredMax = 16;
 
 export class Election {
   #electionTicks: number;
@@ -26,7 +26,7 @@ export class Election {
   #timeout = 0;
   #isYielding = false;
   /** The newest request of each candidate. */
-  readonly #held = new Map<number, Message>();
+  readonly #deferred = new Map<number, Message>();
   /** The leader to probe, and the one whose probe has no answer yet. */
   #probe: number | undefined;
   #isProbing = false;
@@ -71,13 +71,13 @@ export class Election {
   }
 
   /** Another member stands at once and goes first. If it fails, this one follows soon. */
-  yieldTurn(): void {
+  yieldToCandidate(): void {
     this.#ticks = 0;
     this.#timeout = yieldTicks;
     this.#isYielding = true;
   }
 
-  askProbe(member: number): void {
+  requestProbe(member: number): void {
     if (!this.#isProbing) this.#probe = member;
     this.#isProbing = true;
   }
@@ -89,17 +89,17 @@ export class Election {
   }
 
   /** Keeps a request until the probe of `leader` has an answer. */
-  hold(request: Message, leader: number): void {
-    if (this.#held.size < heldMax) this.#held.set(request.from, request);
-    this.askProbe(leader);
+  deferRequest(request: Message, leader: number): void {
+    if (this.#deferred.size < deferredMax) this.#deferred.set(request.from, request);
+    this.requestProbe(leader);
   }
 
   /** Returns the requests that waited for the probe. */
-  takeHeld(): readonly Message[] {
+  takeDeferred(): readonly Message[] {
     this.#isProbing = false;
     this.#probe = undefined;
-    const held = [...this.#held.values()];
-    this.#held.clear();
+    const held = [...this.#deferred.values()];
+    this.#deferred.clear();
     return held;
   }
 }

@@ -14,7 +14,7 @@ export class Follower {
   /** Up to here the log agrees with the leader's. These entries are never replaced in this term. */
   #matched = 0;
   #acknowledged = 0;
-  #owes = false;
+  #isAckPending = false;
 
   constructor(leader: number, log: MemoryLog) {
     this.leader = leader;
@@ -26,18 +26,18 @@ export class Follower {
     const { prevIndex, prevTerm, entries, commit } = append;
     const log = this.#log;
     // Committed entries are the same in the log of every future leader, so they need no comparison (raft-bugs 15, 21).
-    if (prevIndex < log.committed) return this.#matches(log.committed);
+    if (prevIndex < log.committed) return this.#advanceMatch(log.committed);
     if (!log.matches(prevIndex, prevTerm)) return this.#rejection(prevIndex, prevTerm);
     for (const [at, { index }] of entries.entries()) {
       invariant(index === prevIndex + 1 + at, "entries of an append are consecutive", { index, prevIndex });
     }
     const last = prevIndex + entries.length;
     const firstConflict = entries.find(({ index, term }) => !log.matches(index, term))?.index;
-    const isKept = firstConflict === undefined || firstConflict > this.#matched;
-    invariant(isKept, "what a leader sent stays in its term", { firstConflict, matched: this.#matched });
+    const keepsMatchedEntries = firstConflict === undefined || firstConflict > this.#matched;
+    invariant(keepsMatchedEntries, "what a leader sent stays in its term", { firstConflict, matched: this.#matched });
     log.merge(entries);
     log.commit(Math.max(log.committed, Math.min(commit, last)));
-    return this.#matches(last);
+    return this.#advanceMatch(last);
   }
 
   /** A heartbeat names no later entry than this member acknowledged to this leader. */
@@ -48,24 +48,24 @@ export class Follower {
   }
 
   /** The log agrees up to `index`: an append or a snapshot showed it, or the entry is committed. */
-  #matches(index: number): undefined {
+  #advanceMatch(index: number): undefined {
     this.#matched = Math.max(this.#matched, index);
     // Entries that were on disk before are acknowledged already. The next acknowledgement comes after a sync of new
     // ones.
-    if (!this.#owes) this.#acknowledged = Math.max(this.#acknowledged, Math.min(index, this.#log.persisted));
-    this.#owes = true;
+    if (!this.#isAckPending) this.#acknowledged = Math.max(this.#acknowledged, Math.min(index, this.#log.persisted));
+    this.#isAckPending = true;
   }
 
-  agreesUpTo(index: number): void {
-    this.#matches(index);
+  markMatched(index: number): void {
+    this.#advanceMatch(index);
   }
 
   /** The acknowledgement to send now. Undefined if none is due, or it would say nothing new. */
   takeAnswer(): AppendAnswer | undefined {
     const index = Math.min(this.#matched, this.#log.persisted);
-    if (!this.#owes || (index < this.#matched && index <= this.#acknowledged)) return undefined;
+    if (!this.#isAckPending || (index < this.#matched && index <= this.#acknowledged)) return undefined;
     this.#acknowledged = index;
-    this.#owes = index < this.#matched;
+    this.#isAckPending = index < this.#matched;
     return { index, isRejected: false, hintIndex: 0, hintTerm: 0 };
   }
 

@@ -3,17 +3,17 @@
 
 import { invariant } from "../../base/index.js";
 
-export interface FlightLimits {
+export interface InflightLimits {
   readonly inFlightMessagesMax: number;
   /** The message that reaches the limit is still sent. */
   readonly inFlightBytesMax: number;
 }
 
 export class Inflights {
-  readonly #limits: FlightLimits;
+  readonly #limits: InflightLimits;
   readonly #sent: { readonly last: number; readonly bytes: number }[] = [];
 
-  constructor(limits: FlightLimits) {
+  constructor(limits: InflightLimits) {
     this.#limits = limits;
   }
 

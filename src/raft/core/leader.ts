@@ -4,17 +4,17 @@
 import { invariant } from "../../base/index.js";
 import type { AppendAnswer } from "../../gen/skep/raft/v1/messages.js";
 import { type ConfChange, ConfChangeKind, type Membership, type SnapshotMeta } from "../../gen/skep/raft/v1/raft.js";
-import { type ConfRefusal, others, refusalOf } from "./conf.js";
+import { type ConfChangeRejection, checkConfChange, others } from "./conf.js";
 import type { MemoryLog } from "./memory-log.js";
+import type { PeerActivity } from "./peer-activity.js";
 import { Progress } from "./progress.js";
 import { majority, quorumIndex } from "./quorum.js";
-import { type OpenRead, Reads } from "./reads.js";
-import type { Silence } from "./silence.js";
+import { type PendingRead, Reads } from "./reads.js";
 import { type Body, type CoreOptions, none, type ProgressStatus } from "./types.js";
 
 /** The maximum number of reads that wait for a majority. Further ones are dropped, and their callers ask again. */
-const openReadsMax = 10_000;
-const noReads: readonly OpenRead[] = [];
+const pendingReadsMax = 10_000;
+const noReads: readonly PendingRead[] = [];
 
 export interface LeaderModules {
   readonly log: MemoryLog;
@@ -34,7 +34,7 @@ export class Leader {
   #progress = new Map<number, Progress>();
   /** The last change of the membership in the log. Until it is applied, no other one is proposed. */
   #lastChange: number;
-  #transfer: { readonly to: number; ticks: number; isAsked: boolean } | undefined;
+  #transfer: { readonly to: number; ticks: number; isTimeoutNowSent: boolean } | undefined;
   #isLeaving = false;
   #heartbeatTicks = 0;
 
@@ -71,12 +71,12 @@ export class Leader {
   }
 
   /** Why this change may not be proposed now (RC1); undefined when it may. */
-  refusalOf(change: ConfChange): ConfRefusal | undefined {
+  checkConfChange(change: ConfChange): ConfChangeRejection | undefined {
     if (this.#transfer) return "leadership is being handed over";
     if (this.#modules.log.applied < this.termStart) return "no entry of this term is applied yet";
     if (!this.#mayChangeMembership) return "another change is under way";
-    const refusal = refusalOf(this.#membership, change);
-    if (refusal) return refusal;
+    const rejection = checkConfChange(this.#membership, change);
+    if (rejection) return rejection;
     return change.kind === ConfChangeKind.ADD_VOTER && !this.#hasCaughtUp(change.member)
       ? "it has not caught up"
       : undefined;
@@ -97,17 +97,19 @@ export class Leader {
 
   /** The reachable voter with the most entries. */
   get successor(): number | undefined {
-    const able = this.progress.filter(({ member, isActive }) => isActive && this.#membership.voters.includes(member));
-    return able.sort((a, b) => b.match - a.match)[0]?.member;
+    const candidates = this.progress.filter(
+      ({ member, isActive }) => isActive && this.#membership.voters.includes(member),
+    );
+    return candidates.sort((a, b) => b.match - a.match)[0]?.member;
   }
 
   /** False: a majority was silent for too long, so the others may follow another leader (thesis §6.2). */
   tick(): boolean {
-    for (const progress of this.#progress.values()) progress.silence.tick();
+    for (const progress of this.#progress.values()) progress.activity.tick();
     if (this.#transfer && ++this.#transfer.ticks >= this.#options.electionTicks) this.#transfer = undefined;
     if (++this.#heartbeatTicks >= this.#options.heartbeatTicks) {
-      this.beat();
-      this.#askAgain();
+      this.broadcastHeartbeat();
+      this.#resendTimeoutNow();
     }
     return this.#hasMajority(({ isLost }) => !isLost);
   }
@@ -126,11 +128,11 @@ export class Leader {
     return counted.length >= majority(voters.length);
   }
 
-  silenceOf(member: number): Silence | undefined {
-    return this.#progress.get(member)?.silence;
+  activityFor(member: number): PeerActivity | undefined {
+    return this.#progress.get(member)?.activity;
   }
 
-  beat(): void {
+  broadcastHeartbeat(): void {
     this.#heartbeatTicks = 0;
     const { committed } = this.#modules.log;
     for (const [to, progress] of this.#progress) {
@@ -143,14 +145,14 @@ export class Leader {
   /** Sends what is due: at most one append per member and call, if only the commit index is new. */
   flush(): void {
     if (this.#modules.log.committed >= this.termStart && this.#reads.beginRound(this.#modules.log.committed))
-      this.beat();
+      this.broadcastHeartbeat();
     for (const [to, progress] of this.#progress) this.#replicate(to, progress);
   }
 
-  answered(from: number, answer: AppendAnswer): void {
+  handleAppendResponse(from: number, answer: AppendAnswer): void {
     const progress = this.#progress.get(from);
     if (!progress) return;
-    progress.heard();
+    progress.markActive();
     if (answer.isRejected) {
       // Skips whole terms instead of going back entry by entry. Up to the hint the follower has nothing later than
       // hintTerm.
@@ -160,17 +162,17 @@ export class Leader {
     }
     // No member has more of this log than its leader. The answer was meant for an earlier leader (raft-bugs 23).
     if (answer.index > this.#modules.log.lastIndex) return;
-    const isNews = progress.acknowledged(answer.index);
+    const hasAdvanced = progress.acknowledged(answer.index);
     if (progress.kind === "probe" && answer.index >= progress.match) progress.becomeReplicate();
     if (progress.kind === "snapshot" && progress.match + 1 >= this.#modules.log.firstIndex) progress.becomeReplicate();
-    if (isNews) this.commit();
-    this.#askToStand();
+    if (hasAdvanced) this.commit();
+    this.#maybeSendTimeoutNow();
   }
 
-  heartbeatAnswered(from: number, round: number): void {
+  handleHeartbeatResponse(from: number, round: number): void {
     const progress = this.#progress.get(from);
     if (!progress) return;
-    progress.heard();
+    progress.markActive();
     progress.round = Math.max(progress.round, round);
     progress.resume();
     // If the last appends were lost, nobody would notice. An empty append after them is then rejected.
@@ -180,28 +182,28 @@ export class Leader {
   /** Only entries of this term commit by counting; earlier ones commit with them (§5.4.2). */
   commit(): void {
     const { log, term } = this.#modules;
-    const agreed = quorumIndex(this.#membership.voters, (id) =>
+    const quorumMatch = quorumIndex(this.#membership.voters, (id) =>
       id === this.#options.id ? log.persisted : (this.#progress.get(id)?.match ?? 0),
     );
-    if (agreed > log.committed && log.termOf(agreed) === term) log.commit(agreed);
+    if (quorumMatch > log.committed && log.termOf(quorumMatch) === term) log.commit(quorumMatch);
   }
 
   /** Follows an applied change: the new, smaller majority may be reached already. */
-  become(membership: Membership): void {
+  setMembership(membership: Membership): void {
     this.#membership = membership;
-    const now = others(membership, this.#options.id);
-    for (const member of [...this.#progress.keys()]) if (!now.includes(member)) this.#progress.delete(member);
-    for (const member of now) if (!this.#progress.has(member)) this.#add(member, true);
+    const peers = others(membership, this.#options.id);
+    for (const member of [...this.#progress.keys()]) if (!peers.includes(member)) this.#progress.delete(member);
+    for (const member of peers) if (!this.#progress.has(member)) this.#add(member, true);
     if (this.#transfer && !membership.voters.includes(this.#transfer.to)) this.#transfer = undefined;
     this.commit();
   }
 
   readIndex(from: number, context: number): void {
-    if (this.#reads.open < openReadsMax) this.#reads.ask(from, context);
+    if (this.#reads.open < pendingReadsMax) this.#reads.ask(from, context);
   }
 
   /** The reads that can be answered now. */
-  takeReads(): readonly OpenRead[] {
+  takeReads(): readonly PendingRead[] {
     const { id } = this.#options;
     const { voters } = this.#membership;
     const { round, open } = this.#reads;
@@ -218,8 +220,8 @@ export class Leader {
   transferTo(to: number): boolean {
     if (to === this.#options.id || !this.#membership.voters.includes(to)) return false;
     if (this.#transfer?.to === to) return true;
-    this.#transfer = { to, ticks: 0, isAsked: false };
-    this.#askToStand();
+    this.#transfer = { to, ticks: 0, isTimeoutNowSent: false };
+    this.#maybeSendTimeoutNow();
     return true;
   }
 
@@ -234,7 +236,7 @@ export class Leader {
     if (progress?.kind === "replicate") progress.becomeProbe();
   }
 
-  snapshotReported(member: number, isTaken: boolean): void {
+  handleSnapshotStatus(member: number, isTaken: boolean): void {
     const progress = this.#progress.get(member);
     if (progress?.kind !== "snapshot") return;
     if (isTaken) progress.becomeProbe();
@@ -250,7 +252,7 @@ export class Leader {
 
   #add(member: number, isActive: boolean): void {
     const progress = new Progress(this.#options, this.#modules.log.lastIndex + 1);
-    if (isActive) progress.heard();
+    if (isActive) progress.markActive();
     this.#progress.set(member, progress);
   }
 
@@ -263,8 +265,8 @@ export class Leader {
     }
     // The commit index waits for the next append or heartbeat. A message of its own, with its answer, took a seventh of
     // the cost of a write. But a leader that removes itself has no later chance to send it.
-    const isUntold = progress.kind === "replicate" && progress.toldCommit < log.committed;
-    if (isUntold && log.hasUnappliedChange) this.#sendEmpty(to, progress);
+    const isCommitUnsent = progress.kind === "replicate" && progress.sentCommit < log.committed;
+    if (isCommitUnsent && log.hasUnappliedChange) this.#sendEmpty(to, progress);
   }
 
   #sendEntries(to: number, progress: Progress, prevTerm: number): void {
@@ -275,7 +277,7 @@ export class Leader {
       prevIndex + entries.length,
       entries.reduce((sum, { data }) => sum + data.length, 0),
     );
-    progress.toldCommit = log.committed;
+    progress.sentCommit = log.committed;
     this.#modules.send(to, { $case: "append", value: { prevIndex, prevTerm, entries, commit: log.committed } });
   }
 
@@ -285,7 +287,7 @@ export class Leader {
     const prevTerm = log.termOf(prevIndex);
     // The entry was dropped from the log while it was on its way. So this leader cannot check whether it arrived.
     if (prevTerm === undefined) return progress.becomeProbe();
-    progress.toldCommit = log.committed;
+    progress.sentCommit = log.committed;
     this.#modules.send(to, { $case: "append", value: { prevIndex, prevTerm, entries: [], commit: log.committed } });
   }
 
@@ -299,16 +301,16 @@ export class Leader {
   }
 
   /** The request may have been lost. Or it came before the successor had applied the change that lets it stand. */
-  #askAgain(): void {
-    if (this.#transfer) this.#transfer.isAsked = false;
-    this.#askToStand();
+  #resendTimeoutNow(): void {
+    if (this.#transfer) this.#transfer.isTimeoutNowSent = false;
+    this.#maybeSendTimeoutNow();
   }
 
-  #askToStand(): void {
-    if (!this.#transfer || this.#transfer.isAsked) return;
+  #maybeSendTimeoutNow(): void {
+    if (!this.#transfer || this.#transfer.isTimeoutNowSent) return;
     const { to } = this.#transfer;
     if (this.#progress.get(to)?.match !== this.#modules.log.lastIndex) return;
-    this.#transfer.isAsked = true;
+    this.#transfer.isTimeoutNowSent = true;
     this.#modules.send(to, { $case: "timeoutNow", value: {} });
   }
 }

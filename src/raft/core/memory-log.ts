@@ -3,7 +3,7 @@
 
 import { invariant } from "../../base/index.js";
 import { type Entry, EntryKind, type Position } from "../../gen/skep/raft/v1/raft.js";
-import { Packed } from "./packed.js";
+import { EntryArena } from "./entry-arena.js";
 
 export class MemoryLog {
   #base: Position;
@@ -13,12 +13,12 @@ export class MemoryLog {
   #committed: number;
   #applying: number;
   #applied: number;
-  readonly #packed = new Packed();
+  readonly #arena = new EntryArena();
 
   /** `entries` are on disk; `applied` is at least `base`. */
   constructor(base: Position, entries: readonly Entry[], committed: number, applied: number) {
     this.#base = base;
-    this.#entries = entries.map((entry) => this.#kept(entry));
+    this.#entries = entries.map((entry) => this.#copyToArena(entry));
     this.#persisted = this.#persisting = this.lastIndex;
     this.#committed = committed;
     this.#applied = this.#applying = applied;
@@ -67,7 +67,7 @@ export class MemoryLog {
   append(entry: Entry): void {
     invariant(entry.index === this.lastIndex + 1, "entries are consecutive", { index: entry.index });
     invariant(entry.term >= this.last.term, "terms never go back", { index: entry.index, term: entry.term });
-    this.#entries.push(this.#kept(entry));
+    this.#entries.push(this.#copyToArena(entry));
   }
 
   /**
@@ -194,8 +194,8 @@ export class MemoryLog {
     this.#persisting = Math.min(this.#persisting, index - 1);
   }
 
-  #kept(entry: Entry): Entry {
-    const data = this.#packed.keep(entry.data);
+  #copyToArena(entry: Entry): Entry {
+    const data = this.#arena.keep(entry.data);
     return data === entry.data ? entry : { ...entry, data };
   }
 

@@ -8,7 +8,7 @@ import type { Body } from "./types.js";
 export class Outbox {
   readonly #id: number;
   readonly #state: TermState;
-  #now: Message[] = [];
+  #immediate: Message[] = [];
   #afterPersist: Message[] = [];
 
   constructor(id: number, state: TermState) {
@@ -19,23 +19,23 @@ export class Outbox {
   /** A message of the current term, which is on disk already. */
   send(to: number, body: Body): void {
     invariant(this.#state.isTermDurable, "nobody hears of a term that could be forgotten", { term: this.#state.term });
-    this.#now.push(this.#message(to, body, this.#state.term));
+    this.#immediate.push(this.#message(to, body, this.#state.term));
   }
 
   /** A message that promises to keep the current term and vote. It is sent once they are on disk. */
-  promise(to: number, body: Body, term = this.#state.term): void {
+  sendWhenDurable(to: number, body: Body, term = this.#state.term): void {
     const message = this.#message(to, body, term);
-    if (this.#state.isDurable) this.#now.push(message);
+    if (this.#state.isDurable) this.#immediate.push(message);
     else this.#afterPersist.push(message);
   }
 
   /** A question about a future term. It promises nothing. */
-  ask(to: number, body: Body, term: number): void {
-    this.#now.push(this.#message(to, body, term));
+  sendPreVote(to: number, body: Body, term: number): void {
+    this.#immediate.push(this.#message(to, body, term));
   }
 
   take(): readonly Message[] {
-    return this.#now.splice(0);
+    return this.#immediate.splice(0);
   }
 
   /** The waiting messages, if the write under way contains the current term and vote. */

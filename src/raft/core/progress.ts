@@ -4,8 +4,8 @@
 //   snapshot   the entries it needs are gone: only heartbeats until the snapshot was taken or lost
 
 import { invariant } from "../../base/index.js";
-import { type FlightLimits, Inflights } from "./inflights.js";
-import { Silence } from "./silence.js";
+import { type InflightLimits, Inflights } from "./inflights.js";
+import { PeerActivity } from "./peer-activity.js";
 import type { ProgressStatus } from "./types.js";
 
 type State =
@@ -13,7 +13,7 @@ type State =
   | { readonly kind: "replicate"; readonly inFlight: Inflights }
   | { readonly kind: "snapshot"; readonly index: number };
 
-export interface ProgressLimits extends FlightLimits {
+export interface ProgressLimits extends InflightLimits {
   readonly electionTicks: number;
 }
 
@@ -22,10 +22,10 @@ export class Progress {
   #state: State = { kind: "probe", isWaiting: false };
   #match = 0;
   #next: number;
-  #isHeardOf = false;
-  readonly silence = new Silence();
+  #hasResponded = false;
+  readonly activity = new PeerActivity();
   /** The last commit index that the member was told. */
-  toldCommit = 0;
+  sentCommit = 0;
   /** The last round of heartbeats that it answered. */
   round = 0;
 
@@ -51,7 +51,7 @@ export class Progress {
 
   /** Whether it was heard within the last election timeout. */
   get isActive(): boolean {
-    return this.#isHeardOf && !this.isSilent;
+    return this.#hasResponded && !this.isSilent;
   }
 
   /**
@@ -59,23 +59,23 @@ export class Progress {
    * first message.
    */
   get isSilent(): boolean {
-    return this.silence.ticks >= this.#limits.electionTicks;
+    return this.activity.ticks >= this.#limits.electionTicks;
   }
 
   /** Whether it is silent, and has used up the additional time for a busy member. */
   get isLost(): boolean {
     const { electionTicks } = this.#limits;
-    return this.silence.ticks >= electionTicks + this.silence.graceTicks(electionTicks);
+    return this.activity.ticks >= electionTicks + this.activity.graceTicks(electionTicks);
   }
 
-  heard(): void {
-    this.#isHeardOf = true;
-    this.silence.heard();
+  markActive(): void {
+    this.#hasResponded = true;
+    this.activity.markActive();
   }
 
   status(member: number): ProgressStatus {
     const { kind: state, isActive } = this;
-    return { member, state, match: this.#match, next: this.#next, isActive, lastHeardTicks: this.silence.ticks };
+    return { member, state, match: this.#match, next: this.#next, isActive, lastHeardTicks: this.activity.ticks };
   }
 
   /** Whether no entries may be sent to it now. */
@@ -109,10 +109,10 @@ export class Progress {
   /** The member has everything up to `index`. Returns whether that is new. */
   acknowledged(index: number): boolean {
     if (this.#state.kind === "replicate") this.#state.inFlight.freeThrough(index);
-    const isNews = index > this.#match;
+    const hasAdvanced = index > this.#match;
     this.#match = Math.max(this.#match, index);
     this.#next = Math.max(this.#next, index + 1);
-    return isNews;
+    return hasAdvanced;
   }
 
   /**

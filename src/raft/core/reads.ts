@@ -3,19 +3,19 @@
 
 import type { Read } from "./types.js";
 
-export interface OpenRead extends Read {
+export interface PendingRead extends Read {
   /** The member that asked. */
   readonly from: number;
 }
 
-interface Asked {
+interface ReadRequest {
   readonly from: number;
   readonly context: number;
 }
 
 export class Reads {
-  #asked: Asked[] = [];
-  #waiting: (OpenRead & { readonly round: number })[] = [];
+  #requests: ReadRequest[] = [];
+  #waiting: (PendingRead & { readonly round: number })[] = [];
   #round = 0;
 
   /** The last round begun. Every heartbeat carries it, so the next heartbeat makes up for a lost one. */
@@ -24,23 +24,24 @@ export class Reads {
   }
 
   get open(): number {
-    return this.#asked.length + this.#waiting.length;
+    return this.#requests.length + this.#waiting.length;
   }
 
   ask(from: number, context: number): void {
-    this.#asked.push({ from, context });
+    this.#requests.push({ from, context });
   }
 
   /** Gives all new reads the current index and one common round. Returns whether there were any. */
   beginRound(commit: number): boolean {
-    if (this.#asked.length === 0) return false;
+    if (this.#requests.length === 0) return false;
     this.#round += 1;
-    for (const asked of this.#asked.splice(0)) this.#waiting.push({ ...asked, index: commit, round: this.#round });
+    for (const request of this.#requests.splice(0))
+      this.#waiting.push({ ...request, index: commit, round: this.#round });
     return true;
   }
 
   /** A majority answered `round`: returns the reads that can be answered now. */
-  take(round: number): readonly OpenRead[] {
+  take(round: number): readonly PendingRead[] {
     const ready = this.#waiting.filter((read) => read.round <= round);
     if (ready.length > 0) this.#waiting = this.#waiting.filter((read) => read.round > round);
     return ready;

@@ -9,11 +9,11 @@ import { Follower } from "./follower.js";
 import { Leader } from "./leader.js";
 import type { MemoryLog } from "./memory-log.js";
 import type { Outbox } from "./outbox.js";
+import { graceTimeouts, PeerActivity } from "./peer-activity.js";
 import { voteResult } from "./quorum.js";
-import { graceTimeouts, Silence } from "./silence.js";
 import type { TermState } from "./term-state.js";
 import { type Body, type CoreOptions, none, type ProbeOutcome, type RoleName, type Ticks } from "./types.js";
-import { compareLogs, lastOf, yieldsTo } from "./votes.js";
+import { compareLogs, lastLogPosition, yieldsTo } from "./votes.js";
 
 type Role =
   | { readonly kind: "follower"; readonly follower: Follower }
@@ -28,7 +28,7 @@ export interface RolesModules {
   readonly membership: () => Membership;
   readonly snapshot: () => SnapshotMeta | undefined;
   /** Whether this member could lead: its disk works, and its state is not being replaced. */
-  readonly isFit: () => boolean;
+  readonly canLead: () => boolean;
   /** Ticks since the current write to disk began; 0 when there is none. */
   readonly writeTicks: () => number;
 }
@@ -42,7 +42,7 @@ export class Roles {
   readonly #election: Election;
   #role: Role;
   /** The time since a leader was last heard. */
-  readonly #silence = new Silence();
+  readonly #leaderActivity = new PeerActivity();
 
   constructor(options: CoreOptions, modules: RolesModules) {
     this.#options = options;
@@ -80,7 +80,7 @@ export class Roles {
 
   /** Ticks since a leader was last heard; 0 while one is known. */
   get noLeaderTicks(): number {
-    return this.leader === none ? this.#silence.ticks : 0;
+    return this.leader === none ? this.#leaderActivity.ticks : 0;
   }
 
   /**
@@ -89,11 +89,11 @@ export class Roles {
    * that it was removed. In a forced new cluster all other members were removed (raft-bugs 38). And a member that
    * stands because its leader's process is gone ignores that leader's earlier messages.
    */
-  isDeafTo({ from, term, body }: Message): boolean {
+  shouldIgnore({ from, term, body }: Message): boolean {
     const { voters, learners } = this.#modules.membership();
     if (voters.length === 1 && voters[0] === this.#options.id && !learners.includes(from)) return true;
-    const isOfGone = this.#role.kind === "pre-candidate" && this.#role.ballot.gone === from;
-    return isOfGone && term === this.#state.term && body !== undefined && isFromLeader(body);
+    const isFromDeadLeader = this.#role.kind === "pre-candidate" && this.#role.ballot.gone === from;
+    return isFromDeadLeader && term === this.#state.term && body !== undefined && isLeaderMessage(body);
   }
 
   setTicks(ticks: Ticks): void {
@@ -104,12 +104,12 @@ export class Roles {
 
   tick(): void {
     if (this.#role.kind !== "leader") {
-      this.#silence.tick();
-      const graceTicks = this.leader === none ? 0 : this.#silence.graceTicks(this.#options.electionTicks);
+      this.#leaderActivity.tick();
+      const graceTicks = this.leader === none ? 0 : this.#leaderActivity.graceTicks(this.#options.electionTicks);
       if (this.#election.tick(graceTicks)) this.campaign();
       return;
     }
-    this.#silence.heard();
+    this.#leaderActivity.markActive();
     const hasQuorum = this.#role.leader.tick();
     if (!hasQuorum) this.becomeFollower(none);
     else if (this.#isDiskTooSlow) this.#resign();
@@ -127,8 +127,8 @@ export class Roles {
   }
 
   /** Undefined if this member expects no messages from `member`. */
-  silenceOf(member: number): Silence | undefined {
-    return this.following?.leader === member ? this.#silence : this.leading?.silenceOf(member);
+  activityFor(member: number): PeerActivity | undefined {
+    return this.following?.leader === member ? this.#leaderActivity : this.leading?.activityFor(member);
   }
 
   /** leader → follower, if others could lead. They are told, and the best of them stands at once. */
@@ -146,7 +146,7 @@ export class Roles {
   }
 
   /** The leader hands over: this member stands at once, without a pre-vote. */
-  campaignAsked(): void {
+  campaignForTransfer(): void {
     if (this.#role.kind !== "leader" && this.#isPromotable) this.#becomeCandidate(newBallot({ isTransfer: true }));
   }
 
@@ -155,13 +155,13 @@ export class Roles {
   }
 
   /** The leader is no longer a voter and leaves. So nobody waits for its silence. */
-  leaderLeaves(): void {
+  onLeaderRemoved(): void {
     this.forgetLeader();
-    this.#election.yieldTurn();
+    this.#election.yieldToCandidate();
   }
 
   suspect(member: number): void {
-    if (this.#role.kind === "follower" && this.leader === member) this.#election.askProbe(member);
+    if (this.#role.kind === "follower" && this.leader === member) this.#election.requestProbe(member);
   }
 
   takeProbe(): number | undefined {
@@ -170,9 +170,9 @@ export class Roles {
 
   /** Requests that waited for the probe are passed to `step` again, once they can be answered. */
   reportProbe(member: number, outcome: ProbeOutcome, step: (message: Message) => void): void {
-    const held = this.#election.takeHeld();
+    const held = this.#election.takeDeferred();
     const isFollowing = this.#role.kind === "follower" && this.leader === member;
-    if (isFollowing && outcome !== "gone") return this.#refuseAll(held);
+    if (isFollowing && outcome !== "gone") return this.#rejectPreVotes(held);
     if (isFollowing) this.forgetLeader();
     for (const message of held) step(message);
     // A candidate to which this member promised its vote goes first. Otherwise this member stands, if nobody leads yet.
@@ -181,16 +181,16 @@ export class Roles {
   }
 
   /** Whether a message of a later term counts. Most messages also bring this member into that term. */
-  admitsLater(message: Message, body: Body): boolean {
+  handleHigherTerm(message: Message, body: Body): boolean {
     const isRequest = body.$case === "vote" || body.$case === "preVote";
-    if (isRequest && !body.value.isTransfer && this.#clingsToLeader(message.from)) {
-      const isHeld = this.#role.kind === "follower" && body.value.gone === this.leader;
-      if (isHeld) this.#election.hold(message, this.leader);
-      else this.#refuseAll([message]);
+    if (isRequest && !body.value.isTransfer && this.#isInLeaderLease(message.from)) {
+      const isDeferred = this.#role.kind === "follower" && body.value.gone === this.leader;
+      if (isDeferred) this.#election.deferRequest(message, this.leader);
+      else this.#rejectPreVotes([message]);
       return false;
     }
     if (body.$case === "preVote" || (body.$case === "preVoteAnswer" && body.value.isGranted)) return true;
-    this.#enterTerm(message.term, isFromLeader(body) ? message.from : none);
+    this.#enterTerm(message.term, isLeaderMessage(body) ? message.from : none);
     return true;
   }
 
@@ -198,7 +198,7 @@ export class Roles {
    * A removed or cut-off member must not disturb a working leader (§6, thesis §4.2.3). But the leader itself may say
    * that it no longer leads.
    */
-  #clingsToLeader(candidate: number): boolean {
+  #isInLeaderLease(candidate: number): boolean {
     if (this.#role.kind === "leader") return true;
     return this.leader !== none && this.leader !== candidate && this.#election.isLeaderFresh;
   }
@@ -207,28 +207,28 @@ export class Roles {
    * Refuses pre-votes, so that the candidates need not wait. A vote gets no answer, because it would contain nothing
    * new.
    */
-  #refuseAll(requests: readonly Message[]): void {
+  #rejectPreVotes(requests: readonly Message[]): void {
     for (const { from, body } of requests) {
-      if (body?.$case === "preVote") this.#outbox.promise(from, this.#preVoteAnswer(false));
+      if (body?.$case === "preVote") this.#outbox.sendWhenDurable(from, this.#preVoteAnswer(false));
     }
   }
 
   /** Tells an old leader or an old candidate that its term is over. With pre-votes, no later term would tell them. */
-  answerEarlier({ from }: Message, body: Body): void {
-    const refusal = { isGranted: false };
-    if (body.$case === "preVote") this.#outbox.promise(from, this.#preVoteAnswer(false));
-    else if (body.$case === "vote") this.#outbox.promise(from, { $case: "voteAnswer", value: refusal });
-    else if (isFromLeader(body)) {
+  rejectLowerTerm({ from }: Message, body: Body): void {
+    const rejection = { isGranted: false };
+    if (body.$case === "preVote") this.#outbox.sendWhenDurable(from, this.#preVoteAnswer(false));
+    else if (body.$case === "vote") this.#outbox.sendWhenDurable(from, { $case: "voteAnswer", value: rejection });
+    else if (isLeaderMessage(body)) {
       const value = { index: 0, isRejected: true, hintIndex: 0, hintTerm: 0 };
-      this.#outbox.promise(from, { $case: "appendAnswer", value });
+      this.#outbox.sendWhenDurable(from, { $case: "appendAnswer", value });
     }
   }
 
   /** The leader of this term sent a message: this member follows it, if it does not already (§5.2). */
-  followerOf(leader: number): Follower {
+  followLeader(leader: number): Follower {
     invariant(this.#role.kind !== "leader", "one leader in a term (§5.2)", { term: this.#state.term, other: leader });
     this.#election.restartTimer();
-    this.#silence.heard();
+    this.#leaderActivity.markActive();
     if (this.#role.kind !== "follower" || this.leader === none) return this.#follow(leader);
     invariant(this.leader === leader, "one leader in a term (§5.2)", {
       term: this.#state.term,
@@ -240,12 +240,12 @@ export class Roles {
   /** §5.2 and §5.4.1: one vote per term, for the first candidate whose log is at least as complete. */
   answerVote(from: number, request: Vote): void {
     const isFree = this.#state.vote === from || (this.#state.vote === none && this.leader === none);
-    const isGranted = isFree && !this.#isBlank && compareLogs(lastOf(request), this.#last.last) >= 0;
+    const isGranted = isFree && !this.#hasEmptyState && compareLogs(lastLogPosition(request), this.#last.last) >= 0;
     if (isGranted) {
       this.#state.voteFor(from);
       if (this.leader === none) this.becomeFollower(none);
     }
-    this.#outbox.promise(from, { $case: "voteAnswer", value: { isGranted } });
+    this.#outbox.sendWhenDurable(from, { $case: "voteAnswer", value: { isGranted } });
   }
 
   /**
@@ -253,13 +253,15 @@ export class Roles {
    * them yields.
    */
   answerPreVote(from: number, term: number, request: Vote): void {
-    const last = lastOf(request);
-    const isRival = this.#role.kind === "pre-candidate" && term === this.#state.term + 1;
-    const isWorthy = isRival ? yieldsTo(this.#last, { id: from, last }) : compareLogs(last, this.#last.last) >= 0;
-    const isGranted = term > this.#state.term && isWorthy && !this.#isBlank;
-    if (isGranted && isRival) this.becomeFollower(none);
-    if (isGranted && (isRival || request.gone !== none)) this.#election.yieldTurn();
-    this.#outbox.promise(from, this.#preVoteAnswer(isGranted), isGranted ? term : this.#state.term);
+    const last = lastLogPosition(request);
+    const isCompetingCandidate = this.#role.kind === "pre-candidate" && term === this.#state.term + 1;
+    const isLogUpToDate = isCompetingCandidate
+      ? yieldsTo(this.#last, { id: from, last })
+      : compareLogs(last, this.#last.last) >= 0;
+    const isGranted = term > this.#state.term && isLogUpToDate && !this.#hasEmptyState;
+    if (isGranted && isCompetingCandidate) this.becomeFollower(none);
+    if (isGranted && (isCompetingCandidate || request.gone !== none)) this.#election.yieldToCandidate();
+    this.#outbox.sendWhenDurable(from, this.#preVoteAnswer(isGranted), isGranted ? term : this.#state.term);
   }
 
   #preVoteAnswer(isGranted: boolean): Body {
@@ -297,7 +299,7 @@ export class Roles {
    * Whether this member knows of no members at all. A new member is asked for its vote only after it has caught up. So
    * this one lost its log, and may have made promises that it does not know (raft-bugs 38).
    */
-  get #isBlank(): boolean {
+  get #hasEmptyState(): boolean {
     return this.#log.lastIndex === 0 && this.#modules.membership().voters.length === 0;
   }
 
@@ -307,7 +309,7 @@ export class Roles {
    */
   get #isPromotable(): boolean {
     const isVoter = this.#modules.membership().voters.includes(this.#options.id);
-    return isVoter && this.#modules.isFit() && !this.#log.hasUnappliedChange;
+    return isVoter && this.#modules.canLead() && !this.#log.hasUnappliedChange;
   }
 
   /** Follows a leader in the current term, or nobody for now. */
@@ -331,7 +333,7 @@ export class Roles {
     this.#election.restartTimer();
     this.#role = { kind: "pre-candidate", ballot };
     const value = this.#voteRequest(ballot);
-    for (const to of this.#otherVoters) this.#outbox.ask(to, { $case: "preVote", value }, this.#state.term + 1);
+    for (const to of this.#otherVoters) this.#outbox.sendPreVote(to, { $case: "preVote", value }, this.#state.term + 1);
     this.countVote(this.#options.id, true);
   }
 
@@ -344,7 +346,7 @@ export class Roles {
     this.#role = { kind: "candidate", ballot: newBallot(ballot) };
     // Its own vote counts once it is on disk. The others are asked then, too.
     const value = this.#voteRequest(ballot);
-    for (const to of this.#otherVoters) this.#outbox.promise(to, { $case: "vote", value });
+    for (const to of this.#otherVoters) this.#outbox.sendWhenDurable(to, { $case: "vote", value });
   }
 
   /** candidate → leader, with a majority. Its empty entry commits the entries of earlier terms (§5.4.2, §8). */
@@ -386,6 +388,6 @@ export class Roles {
   }
 }
 
-export function isFromLeader(body: Body): boolean {
+export function isLeaderMessage(body: Body): boolean {
   return body.$case === "append" || body.$case === "heartbeat" || body.$case === "snapshot";
 }

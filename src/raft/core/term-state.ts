@@ -10,33 +10,33 @@ interface TermAndVote {
 }
 
 export class TermState {
-  #now: TermAndVote;
-  #taken: TermAndVote;
+  #current: TermAndVote;
+  #persisting: TermAndVote;
   #durable: TermAndVote;
 
   constructor(durable: TermAndVote) {
-    this.#now = this.#taken = this.#durable = { term: durable.term, vote: durable.vote };
+    this.#current = this.#persisting = this.#durable = { term: durable.term, vote: durable.vote };
   }
 
   get term(): number {
-    return this.#now.term;
+    return this.#current.term;
   }
 
   /** The candidate that got this member's vote in this term; 0 for none. */
   get vote(): number {
-    return this.#now.vote;
+    return this.#current.vote;
   }
 
   /** Terms only rise, and a later one begins without a vote (§5.1). */
   enter(term: number): void {
     invariant(term > this.term, "terms rise", { from: this.term, to: term });
-    this.#now = { term, vote: none };
+    this.#current = { term, vote: none };
   }
 
   /** One vote a term (§5.2). */
   voteFor(candidate: number): void {
     invariant(this.vote === none || this.vote === candidate, "one vote a term", { term: this.term, vote: this.vote });
-    this.#now = { term: this.term, vote: candidate };
+    this.#current = { term: this.term, vote: candidate };
   }
 
   get isTermDurable(): boolean {
@@ -49,17 +49,17 @@ export class TermState {
 
   /** Whether the last batch contains the current term and vote. */
   get isTaken(): boolean {
-    return this.#taken.term === this.term && this.#taken.vote === this.vote;
+    return this.#persisting.term === this.term && this.#persisting.vote === this.vote;
   }
 
   /** Returns term and vote for the next batch. */
   take(): TermAndVote {
-    this.#taken = this.#now;
-    return this.#taken;
+    this.#persisting = this.#current;
+    return this.#persisting;
   }
 
   /** The last batch is on disk. */
   markDurable(): void {
-    this.#durable = this.#taken;
+    this.#durable = this.#persisting;
   }
 }

@@ -41,7 +41,7 @@ export interface Ready {
   readonly probe: number | undefined;
 }
 
-export type Progressed =
+export type AdvanceEvent =
   /** The last `persist` is on disk. */
   | { readonly kind: "persisted" }
   /** Everything up to here has been applied. */

@@ -11,7 +11,7 @@ export function compareLogs(a: Position, b: Position): number {
   return a.term - b.term || a.index - b.index;
 }
 
-export function lastOf(vote: Vote): Position {
+export function lastLogPosition(vote: Vote): Position {
   return { index: vote.lastIndex, term: vote.lastTerm };
 }
 

@@ -30,7 +30,7 @@ export function aesSealer(...dataKeys: readonly Uint8Array[]): AesSealer {
   return new DataKeySealer(dataKeys);
 }
 
-interface Derived {
+interface DerivedKey {
   readonly dataKey: Uint8Array;
   readonly key: Buffer;
 }
@@ -39,32 +39,32 @@ class DataKeySealer implements AesSealer {
   #dataKeys: readonly Uint8Array[];
   #salt = randomBytes(saltBytes);
   #key: Buffer;
-  #sealed = 0;
+  #nonceCounter = 0;
   /** The derived keys by salt. */
-  readonly #derived = new Map<string, Derived>();
-  readonly #opened = new Set<Uint8Array>();
+  readonly #derived = new Map<string, DerivedKey>();
+  readonly #usedKeys = new Set<Uint8Array>();
 
   constructor(dataKeys: readonly Uint8Array[]) {
-    this.#dataKeys = dataKeys.map(checked);
-    this.#key = this.#newest(this.#salt);
+    this.#dataKeys = dataKeys.map(validateKey);
+    this.#key = this.#deriveCurrentKey(this.#salt);
   }
 
   get used(): readonly Uint8Array[] {
-    return this.#dataKeys.filter((dataKey, at) => at === 0 || this.#opened.has(dataKey));
+    return this.#dataKeys.filter((dataKey, at) => at === 0 || this.#usedKeys.has(dataKey));
   }
 
   sealWith(dataKey: Uint8Array): void {
-    this.#dataKeys = [checked(dataKey), ...this.#dataKeys];
+    this.#dataKeys = [validateKey(dataKey), ...this.#dataKeys];
     this.#salt = randomBytes(saltBytes);
-    this.#key = this.#newest(this.#salt);
-    this.#sealed = 0;
+    this.#key = this.#deriveCurrentKey(this.#salt);
+    this.#nonceCounter = 0;
   }
 
   seal(bytes: Uint8Array): Uint8Array {
-    this.#sealed += 1;
-    invariant(this.#sealed < nonceMax, "nonces are not used up", { sealed: this.#sealed });
+    this.#nonceCounter += 1;
+    invariant(this.#nonceCounter < nonceMax, "nonces are not used up", { sealed: this.#nonceCounter });
     const nonce = Buffer.alloc(nonceBytes);
-    nonce.writeUIntBE(this.#sealed, nonceBytes - 6, 6);
+    nonce.writeUIntBE(this.#nonceCounter, nonceBytes - 6, 6);
     const prefix = Buffer.concat([Buffer.of(version), this.#salt, nonce]);
     const cipher = createCipheriv("aes-256-gcm", this.#key, nonce).setAAD(prefix);
     return Buffer.concat([prefix, cipher.update(bytes), cipher.final(), cipher.getAuthTag()]);
@@ -86,7 +86,7 @@ class DataKeySealer implements AesSealer {
       const key = derivedKey(dataKey, salt);
       try {
         const opened = openWith(key, bytes);
-        this.#remember(name, { dataKey, key });
+        this.#cacheKey(name, { dataKey, key });
         return opened;
       } catch (error) {
         failure = error;
@@ -95,13 +95,13 @@ class DataKeySealer implements AesSealer {
     throw failure;
   }
 
-  #remember(name: string, derived: Derived): void {
-    this.#opened.add(derived.dataKey);
+  #cacheKey(name: string, derived: DerivedKey): void {
+    this.#usedKeys.add(derived.dataKey);
     if (this.#derived.size >= keysMax) this.#derived.clear();
     this.#derived.set(name, derived);
   }
 
-  #newest(salt: Uint8Array): Buffer {
+  #deriveCurrentKey(salt: Uint8Array): Buffer {
     const dataKey = this.#dataKeys[0];
     invariant(dataKey !== undefined, "there is a data key to seal with");
     return derivedKey(dataKey, salt);
@@ -116,7 +116,7 @@ function openWith(key: Buffer, bytes: Uint8Array): Uint8Array {
   return Buffer.concat([decipher.update(bytes.subarray(prefixBytes, tagAt)), decipher.final()]);
 }
 
-function checked(dataKey: Uint8Array): Uint8Array {
+function validateKey(dataKey: Uint8Array): Uint8Array {
   invariant(dataKey.length === dataKeyBytes, "a data key has 32 bytes", { length: dataKey.length });
   return dataKey;
 }

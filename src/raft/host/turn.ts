@@ -12,7 +12,7 @@ export function atOnce(fn: () => void): void {
 }
 
 /** Runs `fn` after everything that can run now, including finished I/O. So there is one write of the log per turn. */
-export const nextTurn = inTurns({ nowMs: () => performance.now(), soon: setImmediate });
+export const nextTurn = timeSliced({ nowMs: () => performance.now(), schedule: setImmediate });
 
 interface Loop {
   readonly nowMs: () => number;
@@ -20,25 +20,25 @@ interface Loop {
    * Calls `fn` later in this turn of the loop or, if called from within such a function, in the next one. The order is
    * kept.
    */
-  readonly soon: (fn: () => void) => void;
+  readonly schedule: (fn: () => void) => void;
 }
 
 /** Runs each function by itself and in order. A turn begins new ones only within `turnMs`. */
-export function inTurns({ nowMs, soon }: Loop): (fn: () => void) => void {
+export function timeSliced({ nowMs, schedule }: Loop): (fn: () => void) => void {
   const due: (() => void)[] = [];
-  let beganMs: number | undefined;
+  let turnStartMs: number | undefined;
   const endTurn = (): void => {
-    beganMs = undefined;
+    turnStartMs = undefined;
   };
   const run = (): void => {
-    if (beganMs === undefined) {
-      beganMs = nowMs();
-      soon(endTurn);
-    } else if (nowMs() - beganMs >= turnMs) return soon(run);
+    if (turnStartMs === undefined) {
+      turnStartMs = nowMs();
+      schedule(endTurn);
+    } else if (nowMs() - turnStartMs >= turnMs) return schedule(run);
     due.shift()?.();
   };
   return (fn) => {
     due.push(fn);
-    soon(run);
+    schedule(run);
   };
 }

@@ -8,12 +8,13 @@ const tables = makeTables();
 export function crc32c(bytes: Uint8Array, seed = 0): number {
   let crc = ~seed;
   let at = 0;
-  for (const end = bytes.length - (bytes.length % slices); at < end; at += slices) crc = eight(bytes, at, crc);
+  for (const end = bytes.length - (bytes.length % slices); at < end; at += slices)
+    crc = updateEightBytes(bytes, at, crc);
   for (; at < bytes.length; at++) crc = table(0, crc ^ byte(bytes, at)) ^ (crc >>> 8);
   return ~crc >>> 0;
 }
 
-function eight(bytes: Uint8Array, at: number, crc: number): number {
+function updateEightBytes(bytes: Uint8Array, at: number, crc: number): number {
   return (
     table(7, crc ^ byte(bytes, at)) ^
     table(6, (crc >>> 8) ^ byte(bytes, at + 1)) ^

@@ -56,7 +56,7 @@ export function frameBytes(payloadLength: number): number {
 /** The payload's length according to a frame's first bytes; undefined when these cannot belong to a frame. */
 export function announcedPayloadBytes(head: Uint8Array): number | undefined {
   if (head.length < frameHeaderBytes) return undefined;
-  const length = viewOf(head).getUint32(lengthAt, true);
+  const length = createView(head).getUint32(lengthAt, true);
   return length > 0 && length <= framePayloadBytesMax ? length : undefined;
 }
 
@@ -68,7 +68,7 @@ interface Head {
 
 function frameHead(bytes: Uint8Array, offset: number): Head | undefined {
   if (offset + frameHeaderBytes > bytes.length) return undefined;
-  const view = viewOf(bytes);
+  const view = createView(bytes);
   const length = view.getUint32(offset + lengthAt, true);
   if (length === 0 || offset + frameHeaderBytes + length > bytes.length) return undefined;
   // Read as two halves: a BigInt at each position would make the search slow.
@@ -83,6 +83,6 @@ function checksum(bytes: Uint8Array, offset: number, length: number): number {
   return crc32c(bytes.subarray(offset + sequenceAt, offset + frameHeaderBytes + length), crc32c(lengthOnly));
 }
 
-function viewOf(bytes: Uint8Array): DataView {
+function createView(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -44,8 +44,8 @@ export function encodeHeader(
 export function checkHeader(file: string, bytes: Uint8Array, kind: FileKind, number: number): void {
   if (bytes.length < fileHeaderBytes) throw new LogDamagedError(file, bytes.length, "the file ends within its header");
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const isWhole = view.getUint32(crcAt, true) === crc32c(bytes.subarray(0, crcAt));
-  if (!isWhole) throw new LogDamagedError(file, 0, "the header's checksum does not match");
+  const isChecksumValid = view.getUint32(crcAt, true) === crc32c(bytes.subarray(0, crcAt));
+  if (!isChecksumValid) throw new LogDamagedError(file, 0, "the header's checksum does not match");
   const format = view.getUint32(formatAt, true);
   if (text(bytes, 0, formatAt) !== magics[kind]) throw new LogDamagedError(file, 0, `this is not a ${kind}`);
   if (format > logFormat) throw new NewerFormatError(file, format, logFormat, text(bytes, versionAt, versionBytes));

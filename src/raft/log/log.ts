@@ -38,11 +38,11 @@ export class RaftLog {
   #sequence = 1;
   /** The hard state written last. Each segment begins with it, so that older ones can be dropped (S5). */
   #hardState: HardState | undefined;
-  #startsAnewAt: Position | undefined;
-  #preparing: Promise<void> | undefined;
+  #resetPosition: Position | undefined;
+  #preallocating: Promise<void> | undefined;
   #appending = false;
-  #broken: unknown;
-  readonly #noSegment: ProblemLog;
+  #failure: unknown;
+  readonly #preallocationLog: ProblemLog;
 
   constructor(options: LogOptions, modules: LogModules) {
     this.#options = options;
@@ -51,7 +51,7 @@ export class RaftLog {
       failureMessage: "preallocating a raft log segment failed",
       recoveryMessage: "preallocating raft log segments recovered",
     };
-    this.#noSegment = new ProblemLog(texts, modules.log);
+    this.#preallocationLog = new ProblemLog(texts, modules.log);
   }
 
   /** Reads the log. `snapshot`: the last entry of the newest snapshot, with index 0 when there is none. */
@@ -63,7 +63,7 @@ export class RaftLog {
     this.#current = opened.current;
     this.#sequence = opened.nextSequence;
     if (this.#sequence > 1) this.#hardState = opened.replayed.hardState;
-    if (opened.replayed.startsAnew) this.#startsAnewAt = opened.replayed.base;
+    if (opened.replayed.needsReset) this.#resetPosition = opened.replayed.base;
     return { ...opened.replayed, isNew: this.#sequence === 1 };
   }
 
@@ -74,12 +74,12 @@ export class RaftLog {
    */
   async append(batch: Batch): Promise<void> {
     invariant(!this.#appending, "one append at a time");
-    if (this.#broken !== undefined) throw this.#broken;
+    if (this.#failure !== undefined) throw this.#failure;
     this.#appending = true;
     try {
       await this.#write(batch);
     } catch (error) {
-      this.#broken = error;
+      this.#failure = error;
       throw error;
     } finally {
       this.#appending = false;
@@ -89,7 +89,7 @@ export class RaftLog {
   /** Another member's snapshot with this last entry is now the state. The next batch records that. */
   startAfter(position: Position): void {
     invariant(!this.#appending, "no append while the log starts anew");
-    this.#startsAnewAt = { index: position.index, term: position.term };
+    this.#resetPosition = { index: position.index, term: position.term };
   }
 
   /** Removes segments that have only entries up to `index`. A snapshot on disk must contain these. */
@@ -114,18 +114,18 @@ export class RaftLog {
    * is left as after a crash.
    */
   async close(): Promise<void> {
-    await this.#preparing;
-    if (this.#broken === undefined && this.#sequence > 1)
-      await this.append({ entries: [], closed: true }).catch(unlessBug);
+    await this.#preallocating;
+    if (this.#failure === undefined && this.#sequence > 1)
+      await this.append({ entries: [], closed: true }).catch(rethrowInvariantError);
     for (const segment of this.#segments.splice(0)) await segment.file.close();
-    this.#broken ??= new Error("the log is closed");
+    this.#failure ??= new Error("the log is closed");
   }
 
   async #write(batch: Batch): Promise<void> {
     let segment = this.#current;
     let frame = this.#encode(batch, segment === undefined);
     if (!segment || segment.end + frame.length > segment.bytes) {
-      segment = await this.#next();
+      segment = await this.#rollSegment();
       frame = this.#encode(batch, true);
     }
     await writeDurably(segment.file, frame, segment.end);
@@ -134,19 +134,19 @@ export class RaftLog {
     for (const entry of batch.entries) segment.lastIndex = Math.max(segment.lastIndex, entry.index);
     this.#sequence += 1;
     this.#hardState = batch.hardState ?? this.#hardState;
-    this.#startsAnewAt = undefined;
-    if (segment.end > segment.bytes / 2) this.#prepare();
+    this.#resetPosition = undefined;
+    if (segment.end > segment.bytes / 2) this.#preallocate();
   }
 
   #encode(batch: Batch, isFirst: boolean): Uint8Array {
     const hardState = batch.hardState ?? (isFirst ? this.#hardState : undefined);
-    const whole = { entries: batch.entries, closed: batch.closed ?? false, hardState, start: this.#startsAnewAt };
-    return encodeFrame(this.#sequence, this.#modules.sealer.seal(encodeBatch(whole)));
+    const fullBatch = { entries: batch.entries, closed: batch.closed ?? false, hardState, start: this.#resetPosition };
+    return encodeFrame(this.#sequence, this.#modules.sealer.seal(encodeBatch(fullBatch)));
   }
 
   /** Moves on to the prepared segment, or creates one now. */
-  async #next(): Promise<Segment> {
-    await this.#preparing;
+  async #rollSegment(): Promise<Segment> {
+    await this.#preallocating;
     const number = this.#current ? this.#current.number + 1 : 1;
     let next = this.#segments.find((segment) => segment.number === number);
     if (!next) {
@@ -161,19 +161,19 @@ export class RaftLog {
   /**
    * Creates the next segment while the current one still has room. A failure shows again when the segment is needed.
    */
-  #prepare(): void {
+  #preallocate(): void {
     const number = (this.#current?.number ?? 0) + 1;
-    if (this.#preparing || this.#segments.some((segment) => segment.number === number)) return;
-    this.#preparing = this.#create(number)
+    if (this.#preallocating || this.#segments.some((segment) => segment.number === number)) return;
+    this.#preallocating = this.#create(number)
       .then(
         (segment) => {
           this.#segments.push(segment);
-          this.#noSegment.recovered();
+          this.#preallocationLog.recovered();
         },
-        (error: unknown) => this.#noSegment.failed({ error: messageOf(error) }),
+        (error: unknown) => this.#preallocationLog.failed({ error: messageOf(error) }),
       )
       .finally(() => {
-        this.#preparing = undefined;
+        this.#preallocating = undefined;
       });
   }
 
@@ -183,6 +183,6 @@ export class RaftLog {
   }
 }
 
-function unlessBug(error: unknown): void {
+function rethrowInvariantError(error: unknown): void {
   if (error instanceof InvariantError) throw error;
 }

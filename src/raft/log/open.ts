@@ -10,7 +10,7 @@ import { checkHeader, fileHeaderBytes } from "./header.js";
 import { type Batch, decodeBatch } from "./records.js";
 import { Replay, type Replayed } from "./replay.js";
 import { type ScanEnd, scanFrames } from "./scan.js";
-import { fillWithZeros, type Segment, segmentNumber, segmentPath, unfinishedName, writeDurably } from "./segment.js";
+import { fillWithZeros, type Segment, segmentNumber, segmentPath, tempName, writeDurably } from "./segment.js";
 
 export interface OpenedSegments {
   /** Oldest first; empty when there is no log yet. */
@@ -30,10 +30,10 @@ export async function openSegments(
   snapshot: Position,
 ): Promise<OpenedSegments> {
   await disk.makeFolder(folder);
-  await disk.remove(`${folder}/${unfinishedName}`);
+  await disk.remove(`${folder}/${tempName}`);
   const segments: Segment[] = [];
   try {
-    return await readSegments(disk, folder, new Reader(sealer), segments, snapshot);
+    return await readSegments(disk, folder, new SegmentReader(sealer), segments, snapshot);
   } catch (error) {
     for (const segment of segments) await segment.file.close();
     throw error;
@@ -44,20 +44,20 @@ export async function openSegments(
 async function readSegments(
   disk: Disk,
   folder: string,
-  reader: Reader,
+  reader: SegmentReader,
   segments: Segment[],
   snapshot: Position,
 ): Promise<OpenedSegments> {
-  for (const number of await numbersOf(disk, folder)) {
+  for (const number of await listSegmentNumbers(disk, folder)) {
     const path = segmentPath(folder, number);
     const bytes = (await disk.readFile(path)) ?? new Uint8Array(0);
     checkHeader(path, bytes, "segment", number);
     const read = reader.read(path, bytes);
     segments.push({ number, path, file: await disk.open(path), bytes: bytes.length, ...read });
   }
-  const { tear } = reader;
+  const { tornWrite } = reader;
   const replayed = reader.finish(snapshot);
-  if (tear) await cut(segments, tear);
+  if (tornWrite) await cut(segments, tornWrite);
   const current = segments.findLast((segment) => segment.end > fileHeaderBytes) ?? segments[0];
   // After a kill or a failed sync, the last frame may exist only in the system's cache; by S2 no other can. After a
   // failed sync the system considers it written, and a new sync would not write it. So the frame is written again at
@@ -65,7 +65,13 @@ async function readSegments(
   if (current && reader.last) await writeDurably(current.file, reader.last.bytes, reader.last.offset);
   await disk.syncFolder(folder);
   const nextSequence = reader.nextSequence ?? 1;
-  return { segments, current, nextSequence, replayed, cut: tear && { file: tear.path, offset: tear.at } };
+  return {
+    segments,
+    current,
+    nextSequence,
+    replayed,
+    cut: tornWrite && { file: tornWrite.path, offset: tornWrite.at },
+  };
 }
 
 interface LastFrame {
@@ -74,18 +80,18 @@ interface LastFrame {
   readonly bytes: Uint8Array;
 }
 
-interface Tear {
+interface TornWrite {
   readonly path: string;
   readonly at: number;
   readonly until: number;
 }
 
 /** Reads the segments in order, and keeps what the next one must continue. */
-class Reader {
+class SegmentReader {
   readonly #sealer: Sealer;
   readonly #replay = new Replay();
   nextSequence: number | undefined;
-  tear: Tear | undefined;
+  tornWrite: TornWrite | undefined;
   last: LastFrame | undefined;
 
   constructor(sealer: Sealer) {
@@ -96,24 +102,24 @@ class Reader {
     const { frames, end } = scanFrames(bytes, fileHeaderBytes, this.nextSequence);
     let lastIndex = 0;
     for (const frame of frames) {
-      lastIndex = Math.max(lastIndex, this.#take(path, frame));
+      lastIndex = Math.max(lastIndex, this.#replayFrame(path, frame));
       this.last = { path, offset: frame.offset, bytes: bytes.subarray(frame.offset, frame.end) };
     }
     // The sequence continues here. So the earlier half-written end was only what follows the last frame of that
     // segment.
-    if (frames.length > 0) this.tear = undefined;
-    this.#judge(path, end);
+    if (frames.length > 0) this.tornWrite = undefined;
+    this.#checkSegmentEnd(path, end);
     return { end: end.at, lastIndex };
   }
 
   finish(snapshot: Position): Replayed {
-    return located(this.last ?? { path: "", offset: 0 }, () => this.#replay.finish(snapshot));
+    return withLocation(this.last ?? { path: "", offset: 0 }, () => this.#replay.finish(snapshot));
   }
 
-  #take(path: string, frame: Frame): number {
+  #replayFrame(path: string, frame: Frame): number {
     const at = { path, offset: frame.offset };
     const batch = this.#decode(path, frame);
-    located(at, () => this.#replay.add(batch));
+    withLocation(at, () => this.#replay.add(batch));
     this.nextSequence = frame.sequence + 1;
     return batch.entries.reduce((max, entry) => Math.max(max, entry.index), 0);
   }
@@ -125,16 +131,16 @@ class Reader {
     } catch (error) {
       throw new WrongKeyError(path, frame.offset, error);
     }
-    return located({ path, offset: frame.offset }, () => decodeBatch(opened));
+    return withLocation({ path, offset: frame.offset }, () => decodeBatch(opened));
   }
 
-  #judge(path: string, end: ScanEnd): void {
+  #checkSegmentEnd(path: string, end: ScanEnd): void {
     if (end.kind === "clean") return;
     if (end.kind === "torn") {
-      this.tear ??= { path, at: end.at, until: end.until };
+      this.tornWrite ??= { path, at: end.at, until: end.until };
       return;
     }
-    const bad = this.tear ?? { path, at: end.at };
+    const bad = this.tornWrite ?? { path, at: end.at };
     throw new LogDamagedError(
       bad.path,
       bad.at,
@@ -144,7 +150,7 @@ class Reader {
 }
 
 /** Reports failures of `read` as damage at this place. */
-function located<T>(at: { readonly path: string; readonly offset: number }, read: () => T): T {
+function withLocation<T>(at: { readonly path: string; readonly offset: number }, read: () => T): T {
   try {
     return read();
   } catch (error) {
@@ -152,7 +158,7 @@ function located<T>(at: { readonly path: string; readonly offset: number }, read
   }
 }
 
-async function numbersOf(disk: Disk, folder: string): Promise<readonly number[]> {
+async function listSegmentNumbers(disk: Disk, folder: string): Promise<readonly number[]> {
   const numbers = (await disk.list(folder)).flatMap((name) => segmentNumber(name) ?? []);
   numbers.forEach((number, at) => {
     const before = numbers[at - 1];
@@ -164,9 +170,9 @@ async function numbersOf(disk: Disk, folder: string): Promise<readonly number[]>
 }
 
 /** The remains of a half-written frame must never be read again, behind the frame that replaces it. */
-async function cut(segments: readonly Segment[], tear: Tear): Promise<void> {
-  const torn = segments.find((segment) => segment.path === tear.path);
+async function cut(segments: readonly Segment[], tornWrite: TornWrite): Promise<void> {
+  const torn = segments.find((segment) => segment.path === tornWrite.path);
   if (!torn) return;
-  await fillWithZeros(torn.file, tear.at, tear.until);
+  await fillWithZeros(torn.file, tornWrite.at, tornWrite.until);
   await torn.file.sync();
 }

@@ -41,7 +41,7 @@ export function decodeBatch(bytes: Uint8Array): Batch {
     at = from + view.getUint32(at + 1, true);
     if (at > bytes.length) throw new Error(`a record of kind ${kind} is longer than its batch`);
     const record = bytes.subarray(from, at);
-    if (kind === kinds.entry) entries.push(ownEntry(record));
+    if (kind === kinds.entry) entries.push(decodeEntryCopy(record));
     else if (kind === kinds.hardState) hardState = HardState.decode(record);
     else if (kind === kinds.start) start = Position.decode(record);
     else if (kind === kinds.closed) closed = true;
@@ -51,7 +51,7 @@ export function decodeBatch(bytes: Uint8Array): Batch {
 }
 
 /** A slice of the file would keep the whole segment in memory as long as one entry is used. */
-function ownEntry(record: Uint8Array): Entry {
+function decodeEntryCopy(record: Uint8Array): Entry {
   const entry = Entry.decode(record);
   return { ...entry, data: Buffer.from(entry.data) };
 }

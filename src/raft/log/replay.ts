@@ -14,7 +14,7 @@ export interface Replayed {
    * True when the log ends before the snapshot, so that the next batch must record where it starts again. This happens
    * after a crash between a snapshot's installation and that batch.
    */
-  readonly startsAnew: boolean;
+  readonly needsReset: boolean;
 }
 
 /** Thrown for batches that no member can have written in this order. The caller adds file and offset. */
@@ -29,7 +29,7 @@ export class Replay {
   add(batch: Batch): void {
     if (batch.start) this.#startAfter(batch.start);
     for (const entry of batch.entries) this.#append(entry);
-    if (batch.hardState) this.#become(batch.hardState);
+    if (batch.hardState) this.#setHardState(batch.hardState);
   }
 
   /** The state after the last batch, combined with the newest snapshot (index 0: none). */
@@ -37,14 +37,14 @@ export class Replay {
     const hardState = this.#committedAtLeast(snapshot.index);
     const known = this.#knownFromBase(snapshot);
     const last = known.entries.at(-1)?.index ?? known.base.index;
-    if (known.base.index > snapshot.index) throw new ReplayError(gap(known.base.index + 1, snapshot.index));
+    if (known.base.index > snapshot.index) throw new ReplayError(gapMessage(known.base.index + 1, snapshot.index));
     const atSnapshot = known.base.index === snapshot.index ? known.base : entryAt(known.entries, snapshot.index);
     // The snapshot was installed over a log that ends before it or contradicts it. The snapshot counts (raft-bugs 26).
-    if (atSnapshot?.term !== snapshot.term) return { hardState, base: snapshot, entries: [], startsAnew: true };
+    if (atSnapshot?.term !== snapshot.term) return { hardState, base: snapshot, entries: [], needsReset: true };
     if (hardState.commit > last) {
       throw new ReplayError(`entries up to ${hardState.commit} were committed, and the log ends at ${last}`);
     }
-    return { hardState, ...known, startsAnew: false };
+    return { hardState, ...known, needsReset: false };
   }
 
   #startAfter(start: Position): void {
@@ -72,7 +72,7 @@ export class Replay {
     this.#entries.push(entry);
   }
 
-  #become(next: HardState): void {
+  #setHardState(next: HardState): void {
     const now = this.#hardState;
     if (next.term < now.term || next.commit < now.commit) throw new ReplayError("the term or commit index decreases");
     if (next.term === now.term && now.vote !== 0 && next.vote !== now.vote) throw new ReplayError("the vote changes");
@@ -101,6 +101,6 @@ function entryAt(entries: readonly Entry[], index: number): Entry | undefined {
   return entry;
 }
 
-function gap(first: number, snapshot: number): string {
+function gapMessage(first: number, snapshot: number): string {
   return `the log begins at entry ${first}, and the snapshot ends at ${snapshot}`;
 }

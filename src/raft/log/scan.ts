@@ -33,10 +33,10 @@ export function scanFrames(bytes: Uint8Array, from: number, sequence: number | u
     at = frame.end;
     expected = frame.sequence + 1;
   }
-  return { frames, end: judgeRest(bytes, at) };
+  return { frames, end: classifyTail(bytes, at) };
 }
 
-function judgeRest(bytes: Uint8Array, at: number): ScanEnd {
+function classifyTail(bytes: Uint8Array, at: number): ScanEnd {
   const until = endOfContent(bytes, at);
   if (until <= at) return { kind: "clean", at };
   for (let goodAt = at; goodAt < until; goodAt += frameAlignBytes) {

@@ -7,7 +7,7 @@ import { encodeHeader, fileHeaderBytes } from "./header.js";
 const prefix = "segment-";
 const numberDigits = 10;
 /** The name of a segment that is being made. If a crash leaves it behind, the next start removes it. */
-export const unfinishedName = "segment.tmp";
+export const tempName = "segment.tmp";
 /** Zeros are written in slices of this size, so that no single write takes long. */
 const fillBytes = 1024 * 1024;
 
@@ -34,21 +34,21 @@ export function segmentNumber(name: string): number | undefined {
 
 /** Makes a new segment, which is on disk under its name once this resolves. A crash leaves a complete one or none. */
 export async function createSegment(disk: Disk, folder: string, number: number, bytes: number): Promise<Segment> {
-  const unfinished = `${folder}/${unfinishedName}`;
-  await disk.remove(unfinished);
-  const file = await disk.open(unfinished, { create: true });
+  const tempPath = `${folder}/${tempName}`;
+  await disk.remove(tempPath);
+  const file = await disk.open(tempPath, { create: true });
   try {
     await file.write(encodeHeader("segment", number), 0);
     await fillWithZeros(file, fileHeaderBytes, bytes);
     await file.sync();
     const path = segmentPath(folder, number);
-    await disk.rename(unfinished, path);
+    await disk.rename(tempPath, path);
     await disk.syncFolder(folder);
     return { number, path, file, bytes, end: fileHeaderBytes, lastIndex: 0 };
   } catch (error) {
     await file.close();
     // The disk is full, and this file took the last free bytes, which others need.
-    await disk.remove(unfinished).catch(() => undefined);
+    await disk.remove(tempPath).catch(() => undefined);
     throw error;
   }
 }

@@ -45,10 +45,10 @@ export class Snapshots {
 
   /** Replaces the snapshot; a crash leaves the old or the new one complete. Ends early when `signal` is aborted. */
   async write(meta: SnapshotMeta, chunks: Iterable<Uint8Array>, signal: AbortSignal): Promise<void> {
-    const beside = `${this.#path}.tmp`;
-    await this.#writeFile(beside, meta, chunks, signal);
+    const tempPath = `${this.#path}.tmp`;
+    await this.#writeFile(tempPath, meta, chunks, signal);
     signal.throwIfAborted();
-    await this.#switchTo(beside);
+    await this.#switchTo(tempPath);
   }
 
   /**
@@ -59,15 +59,15 @@ export class Snapshots {
     const names = await this.#disk.list(this.#folder);
     const old = names.flatMap((name) => Number(/^snapshot-(\d+)$/.exec(name)?.[1] ?? [])).filter((at) => at !== index);
     if (kept > 0 && names.includes("snapshot") && this.#disk.link) {
-      await this.#disk.remove(this.#keptPath(index));
-      await this.#disk.link(this.#path, this.#keptPath(index));
+      await this.#disk.remove(this.#oldSnapshotPath(index));
+      await this.#disk.link(this.#path, this.#oldSnapshotPath(index));
       old.push(index);
     }
     old.sort((a, b) => b - a);
-    for (const at of old.slice(kept)) await this.#disk.remove(this.#keptPath(at));
+    for (const at of old.slice(kept)) await this.#disk.remove(this.#oldSnapshotPath(at));
   }
 
-  #keptPath(index: number): string {
+  #oldSnapshotPath(index: number): string {
     return `${this.#path}-${index}`;
   }
 
@@ -91,19 +91,19 @@ export class Snapshots {
     await this.#disk.syncFolder(this.#folder);
   }
 
-  async #switchTo(beside: string): Promise<void> {
-    await this.#disk.rename(beside, this.#path);
+  async #switchTo(tempPath: string): Promise<void> {
+    await this.#disk.rename(tempPath, this.#path);
     await this.#disk.syncFolder(this.#folder);
   }
 
   async #writeFile(
-    beside: string,
+    tempPath: string,
     meta: SnapshotMeta,
     chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
     signal: AbortSignal,
   ): Promise<void> {
-    await this.#disk.remove(beside);
-    const file = await this.#disk.open(beside, { create: true });
+    await this.#disk.remove(tempPath);
+    const file = await this.#disk.open(tempPath, { create: true });
     try {
       const writer = new PartWriter(file, this.#sealer);
       await writer.add({ kind: "meta", meta });
@@ -182,8 +182,8 @@ export class Snapshots {
 class PartWriter {
   readonly #file: DiskFile;
   readonly #sealer: Sealer;
-  #gathered: Uint8Array[] = [encodeHeader("snapshot", 0)];
-  #gatheredBytes = fileHeaderBytes;
+  #buffered: Uint8Array[] = [encodeHeader("snapshot", 0)];
+  #bufferedBytes = fileHeaderBytes;
   #unsyncedBytes = 0;
   #at = 0;
   #sequence = 0;
@@ -198,9 +198,9 @@ class PartWriter {
     this.#sequence += 1;
     if (part.kind === "chunk") this.chunks += 1;
     const frame = encodeFrame(this.#sequence, this.#sealer.seal(encodePart(part)));
-    this.#gathered.push(frame);
-    this.#gatheredBytes += frame.length;
-    if (this.#gatheredBytes >= writeBytes) await this.#flush();
+    this.#buffered.push(frame);
+    this.#bufferedBytes += frame.length;
+    if (this.#bufferedBytes >= writeBytes) await this.#flush();
   }
 
   async finish(): Promise<void> {
@@ -209,9 +209,9 @@ class PartWriter {
   }
 
   async #flush(): Promise<void> {
-    const bytes = Buffer.concat(this.#gathered);
-    this.#gathered = [];
-    this.#gatheredBytes = 0;
+    const bytes = Buffer.concat(this.#buffered);
+    this.#buffered = [];
+    this.#bufferedBytes = 0;
     await this.#file.write(bytes, this.#at);
     this.#at += bytes.length;
     this.#unsyncedBytes += bytes.length;

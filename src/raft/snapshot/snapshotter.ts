@@ -4,7 +4,7 @@ import { InvariantError, type Log, messageOf } from "../../base/index.js";
 import type { Entry, SnapshotMeta } from "../../gen/skep/raft/v1/raft.js";
 import type { RaftCore } from "../core/core.js";
 import type { RaftLog } from "../log/log.js";
-import type { SnapshotWish } from "../options.js";
+import type { SnapshotPolicy } from "../options.js";
 import type { StateMachine } from "../types.js";
 import type { Snapshots } from "./snapshots.js";
 
@@ -14,7 +14,7 @@ export interface SnapshotterOptions {
   readonly trailingEntries: number;
   readonly laggingEntriesMax: number;
   readonly keptBytesMax: number;
-  readonly snapshots: () => SnapshotWish | undefined;
+  readonly snapshots: () => SnapshotPolicy | undefined;
 }
 
 export interface SnapshotterModules {
@@ -34,7 +34,7 @@ export class Snapshotter {
   #core: RaftCore | undefined;
   #snapshotIndex = 0;
   /** The index of the last try. After a failure the next try waits for as many new entries. */
-  #triedIndex = 0;
+  #lastAttemptIndex = 0;
   #appliedBytes = 0;
   /** The size of the last snapshot that this process made. */
   #snapshotBytes = 0;
@@ -52,7 +52,7 @@ export class Snapshotter {
 
   begin(core: RaftCore, snapshotIndex: number): void {
     this.#core = core;
-    this.#snapshotIndex = this.#triedIndex = snapshotIndex;
+    this.#snapshotIndex = this.#lastAttemptIndex = snapshotIndex;
     this.#appliedBytes = 0;
     this.#abort = new AbortController();
     this.#isStopped = false;
@@ -64,18 +64,18 @@ export class Snapshotter {
   }
 
   /** Begins a snapshot of the current state, if one is due and none is under way. */
-  consider(): void {
+  maybeSnapshot(): void {
     // A large state waits for as much log. Otherwise the cost of snapshots would grow with the square of the state.
     const snapshotLogBytes = Math.max(this.#options.snapshotLogBytes, this.#snapshotBytes);
     const snapshotEntries = this.#options.snapshots()?.entries || this.#options.snapshotEntries;
     const core = this.#core;
     if (!core || this.#writing || this.#isStopped) return;
     const index = core.applied;
-    if (index - this.#triedIndex < snapshotEntries && this.#appliedBytes < snapshotLogBytes) return;
+    if (index - this.#lastAttemptIndex < snapshotEntries && this.#appliedBytes < snapshotLogBytes) return;
     const term = core.termOf(index);
     if (term === undefined) return;
     const { membership } = core.status;
-    this.#triedIndex = index;
+    this.#lastAttemptIndex = index;
     this.#appliedBytes = 0;
     // References are collected now, while the state is the one after `index`.
     const chunks = this.#modules.stateMachine.snapshot();
@@ -96,10 +96,10 @@ export class Snapshotter {
     const index = meta.position?.index ?? 0;
     try {
       await this.#keepOld();
-      await snapshots.write(meta, this.#measured(chunks), this.#abort.signal);
+      await snapshots.write(meta, this.#countBytes(chunks), this.#abort.signal);
       this.#snapshotIndex = index;
       core.snapshotted(meta);
-      const through = this.#forgettable(core, index);
+      const through = this.#compactionIndex(core, index);
       core.compact(through);
       await raftLog.dropThrough(through);
       log.info("raft snapshot written", { index });
@@ -110,7 +110,7 @@ export class Snapshotter {
     }
   }
 
-  *#measured(chunks: Iterable<Uint8Array>): Iterable<Uint8Array> {
+  *#countBytes(chunks: Iterable<Uint8Array>): Iterable<Uint8Array> {
     let bytes = 0;
     for (const chunk of chunks) {
       bytes += chunk.length;
@@ -130,17 +130,17 @@ export class Snapshotter {
   }
 
   /** Entries that a slow follower needs are kept, within a bound, so that it need not get the whole state. */
-  #forgettable(core: RaftCore, index: number): number {
+  #compactionIndex(core: RaftCore, index: number): number {
     const { laggingEntriesMax, keptBytesMax } = this.#options;
     const trailingEntries = this.#options.snapshots()?.trailing || this.#options.trailingEntries;
     const trailing = index - trailingEntries;
     const needed = Math.min(trailing, Math.max(core.neededFrom(trailing - laggingEntriesMax) - 1, 0));
-    return Math.max(needed, lastBeyond(core.entriesFrom(0), index, keptBytesMax));
+    return Math.max(needed, lastIndexOverBudget(core.entriesFrom(0), index, keptBytesMax));
   }
 }
 
 /** The last entry beyond the bound: the later ones up to `index` have at most `bytesMax`. 0 when there is none. */
-function lastBeyond(entries: readonly Entry[], index: number, bytesMax: number): number {
+function lastIndexOverBudget(entries: readonly Entry[], index: number, bytesMax: number): number {
   let bytes = 0;
   return (
     entries.findLast((entry) => {

@@ -3,30 +3,32 @@
 
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { SwarmError } from "../../base/index.js";
-import { kindOf, leaderTrailer, NodeRemoved, NotTheLeader, removedTrailer } from "./status.js";
+import { errorKindForStatus, leaderTrailer, NodeRemoved, NotTheLeader, removedTrailer } from "./status.js";
 
 /** Turns the failure of a call to `addr` into an error for the user. */
 export function dialError(error: ServiceError, addr: string): SwarmError {
-  const said = error.details || error.message;
-  if (error.metadata?.get(removedTrailer)[0] !== undefined) return new NodeRemoved(said);
+  const detail = error.details || error.message;
+  if (error.metadata?.get(removedTrailer)[0] !== undefined) return new NodeRemoved(detail);
   const leaderAddr = error.metadata?.get(leaderTrailer)[0];
   if (leaderAddr !== undefined) return new NotTheLeader(String(leaderAddr));
-  const isOfConnection = error.code === status.UNAVAILABLE || error.code === status.DEADLINE_EXCEEDED;
-  const row = isOfConnection ? connectionFailures.find(([pattern]) => pattern.test(said)) : undefined;
-  return row ? new SwarmError("Unavailable", row[1](addr), { cause: error }) : new SwarmError(kindOf(error), said);
+  const isConnectionError = error.code === status.UNAVAILABLE || error.code === status.DEADLINE_EXCEEDED;
+  const row = isConnectionError ? connectionFailures.find(([pattern]) => pattern.test(detail)) : undefined;
+  return row
+    ? new SwarmError("Unavailable", row[1](addr), { cause: error })
+    : new SwarmError(errorKindForStatus(error), detail);
 }
 
 /** Why a line to `addr` broke; undefined: it was closed without a reason. */
-export function lineFailure(error: NodeJS.ErrnoException | undefined, addr: string): SwarmError {
-  const said = error === undefined ? "closed" : `${error.code ?? ""} ${error.message}`;
-  const row = connectionFailures.find(([pattern]) => pattern.test(said));
-  return new SwarmError("Unavailable", row ? row[1](addr) : `${addr}: ${said.trim()}`, { cause: error });
+export function connectionError(error: NodeJS.ErrnoException | undefined, addr: string): SwarmError {
+  const detail = error === undefined ? "closed" : `${error.code ?? ""} ${error.message}`;
+  const row = connectionFailures.find(([pattern]) => pattern.test(detail));
+  return new SwarmError("Unavailable", row ? row[1](addr) : `${addr}: ${detail.trim()}`, { cause: error });
 }
 
-type Row = readonly [RegExp, (addr: string) => string];
+type FailurePattern = readonly [RegExp, (addr: string) => string];
 
 /** The first match counts: the text of a failed handshake may also mention the closed connection. */
-const connectionFailures: readonly Row[] = [
+const connectionFailures: readonly FailurePattern[] = [
   [
     /ECONNREFUSED/,
     (addr) => `cannot reach ${addr}: connection refused; is it a manager's address, and is Skep running there?`,

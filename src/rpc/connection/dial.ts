@@ -45,23 +45,23 @@ type ClientClass<Client> = new (target: string, credentials: ChannelCredentials,
 export type Trust = { readonly as: Credentials } | { readonly root: string } | "unverified";
 
 /**
- * A client of one service at `addr` (host or host:port). `special` options override the common ones. Nothing is sent
+ * A client of one service at `addr` (host or host:port). `overrides` options override the common ones. Nothing is sent
  * yet.
  */
 export function clientTo<Client>(
   Client: ClientClass<Client>,
   addr: string,
   trust: Trust,
-  special: ChannelOptions = {},
+  overrides: ChannelOptions = {},
 ): Client {
   setLogVerbosity(logVerbosity.NONE);
   const { host, port } = hostAndPort(addr);
-  const target = targetOf(host, port);
-  return new Client(target, credentialsFor(trust), { ...options, ...special });
+  const target = grpcTarget(host, port);
+  return new Client(target, credentialsFor(trust), { ...options, ...overrides });
 }
 
 /** An address needs no resolver, which would cost as much as the rest of a channel. */
-function targetOf(host: string, port: number): string {
+function grpcTarget(host: string, port: number): string {
   if (host.includes(":")) return `ipv6:[${host}]:${port}`;
   return `${isIPv4(host) ? "ipv4" : "dns"}:${host}:${port}`;
 }
@@ -75,13 +75,13 @@ function credentialsFor(trust: Trust): ChannelCredentials {
     });
   }
   if ("root" in trust) return channelCredentials.createSsl(Buffer.from(trust.root));
-  const known = ofMembers.get(trust.as);
-  if (known) return known;
+  const cached = channelCredentialsCache.get(trust.as);
+  if (cached) return cached;
   const { root, key, certificate } = trust.as;
-  const made = channelCredentials.createSsl(Buffer.from(root), Buffer.from(key), Buffer.from(certificate));
-  ofMembers.set(trust.as, made);
-  return made;
+  const created = channelCredentials.createSsl(Buffer.from(root), Buffer.from(key), Buffer.from(certificate));
+  channelCredentialsCache.set(trust.as, created);
+  return created;
 }
 
 /** Reading certificate and key takes a millisecond. That is too much for each try to reach a manager that is away. */
-const ofMembers = new WeakMap<Credentials, ChannelCredentials>();
+const channelCredentialsCache = new WeakMap<Credentials, ChannelCredentials>();

@@ -58,7 +58,7 @@ export class NodeRemoved extends SwarmError {
 /**
  * The status that the caller gets. An unexpected error goes only into the log, and the caller gets a plain sentence.
  */
-export function statusOf(error: unknown, log: Log): CallStatus {
+export function toCallStatus(error: unknown, log: Log): CallStatus {
   const metadata = new Metadata();
   if (error instanceof NotTheLeader) metadata.set(leaderTrailer, error.leaderAddr);
   if (error instanceof SwarmError) return { code: codeByKind[error.kind], details: error.message, metadata };
@@ -67,11 +67,11 @@ export function statusOf(error: unknown, log: Log): CallStatus {
 }
 
 /** The kind of a failed call. */
-export function kindOf(error: Pick<ServiceError, "code">): ErrorKind {
+export function errorKindForStatus(error: Pick<ServiceError, "code">): ErrorKind {
   return kindByCode.get(error.code) ?? "Unknown";
 }
 
 /** The reason that the other side gave when it ended a line. */
-export function errorOf({ code, details, removed }: LineEnd): SwarmError {
-  return removed ? new NodeRemoved(details) : new SwarmError(kindOf({ code }), details);
+export function errorFromEndFrame({ code, details, removed }: LineEnd): SwarmError {
+  return removed ? new NodeRemoved(details) : new SwarmError(errorKindForStatus({ code }), details);
 }

@@ -6,7 +6,7 @@ import { Metadata, type ServerDuplexStream, type ServerUnaryCall, type sendUnary
 import { drained, type Log, onAbort, orAborted, SwarmError, Wake } from "../../base/index.js";
 import type { Peer } from "../server/access.js";
 import { contextOf } from "../server/authorization.js";
-import { statusOf } from "./status.js";
+import { toCallStatus } from "./status.js";
 
 /** A stream as its handler sees it. */
 export interface StreamCall<In> {
@@ -22,7 +22,7 @@ export function serveUnary<In, Out>(answer: (call: ServerUnaryCall<In, Out>) => 
   return (call: ServerUnaryCall<In, Out>, send: sendUnaryData<Out>): void => {
     answer(call).then(
       (response) => send(null, response),
-      (error: unknown) => send(statusOf(error, log)),
+      (error: unknown) => send(toCallStatus(error, log)),
     );
   };
 }
@@ -46,7 +46,7 @@ export async function serveStream<In, Out>(
     await writeAll(call, answer({ peer, signal, incoming }), signal);
     call.end();
   } catch (error) {
-    if (!call.cancelled) call.emit("error", statusOf(error, log));
+    if (!call.cancelled) call.emit("error", toCallStatus(error, log));
   } finally {
     unlisten();
     ended.abort(new SwarmError("Unavailable", "the stream has ended"));

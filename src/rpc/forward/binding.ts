@@ -9,10 +9,10 @@ import { NotTheLeader } from "../connection/status.js";
 import { type StreamCall, serveStream } from "../connection/stream.js";
 import { managersOnly } from "../server/access.js";
 import { type Binding, defineBinding } from "../server/binding.js";
-import { type ForwardCalls, refuseWorker } from "./calls.js";
-import { requestsProtocol } from "./exchange.js";
-import { answerExchange } from "./exchange-binding.js";
-import { answerChunk, answerChunks, answerHead, requestOf } from "./pieces.js";
+import { type ForwardCalls, requireManager } from "./calls.js";
+import { requestsProtocol } from "./multiplexer.js";
+import { serveMultiplexed } from "./multiplexer-binding.js";
+import { answerChunk, answerChunks, answerHead, readRequest } from "./pieces.js";
 
 export function forwardBinding(calls: ForwardCalls, log: Log): Binding {
   return defineBinding(
@@ -26,7 +26,7 @@ export function forwardBinding(calls: ForwardCalls, log: Log): Binding {
     {
       protocol: requestsProtocol,
       access: managersOnly,
-      serve: (line, context) => answerExchange(line, context, calls, log),
+      serve: (connection, context) => serveMultiplexed(connection, context, calls, log),
     },
   );
 }
@@ -35,8 +35,8 @@ async function* answer(
   { peer, incoming, signal }: StreamCall<ForwardedRequest>,
   calls: ForwardCalls,
 ): AsyncGenerator<ForwardedAnswer, void, void> {
-  refuseWorker(peer.node?.nodeId ?? "", calls);
-  const answered = await calls.handle(await requestOf(incoming), signal);
+  requireManager(peer.node?.nodeId ?? "", calls);
+  const answered = await calls.handle(await readRequest(incoming), signal);
   if ("notLeading" in answered) throw new NotTheLeader(calls.leaderAddr());
   const { status, headers, body } = answered;
   const live = body.kind === "stream";

@@ -22,7 +22,7 @@ export interface ForwardCalls {
 }
 
 /** Throws PermissionDenied for a node that is no longer a manager. */
-export function refuseWorker(nodeId: string, calls: ForwardCalls): void {
+export function requireManager(nodeId: string, calls: ForwardCalls): void {
   if (!calls.isWorker(nodeId)) return;
   throw new SwarmError("PermissionDenied", `Permission denied: node ${nodeId} is no longer a manager`);
 }

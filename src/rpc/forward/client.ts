@@ -9,9 +9,9 @@ import { clientTo } from "../connection/dial.js";
 import { dialError } from "../connection/dial-error.js";
 import { NotTheLeader } from "../connection/status.js";
 import { readAll, write } from "../connection/stream.js";
-import { Exchange } from "./exchange.js";
-import { type ForwardAnswer, type ForwardRequest, gatheredBytesMax } from "./message.js";
-import { headersOf, requestMessages } from "./pieces.js";
+import { bufferedAnswerBytesMax, type ForwardAnswer, type ForwardRequest } from "./message.js";
+import { RequestMultiplexer } from "./multiplexer.js";
+import { headerRecord, requestMessages } from "./pieces.js";
 
 export interface LeaderLinkModules {
   /** The current credentials. After a change, later calls use a new connection. */
@@ -43,7 +43,10 @@ export class LeaderLink {
   async forward(addr: string, request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer> {
     signal.throwIfAborted();
     const channel = this.#channelTo(addr);
-    return (await this.#askOnLine(channel, request, signal)) ?? (await this.#askOnStream(channel, request, signal));
+    return (
+      (await this.#forwardOnSharedConnection(channel, request, signal)) ??
+      (await this.#forwardOnStream(channel, request, signal))
+    );
   }
 
   /** Calls under way may end; a later call makes a new connection. */
@@ -52,42 +55,46 @@ export class LeaderLink {
   }
 
   /** Sends the request on the shared line; undefined if it needs a stream of its own. */
-  async #askOnLine(channel: Channel, request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer | undefined> {
-    const { exchange } = channel;
-    if (!exchange.takes(request)) return undefined;
-    channel.callBegan();
+  async #forwardOnSharedConnection(
+    channel: Channel,
+    request: ForwardRequest,
+    signal: AbortSignal,
+  ): Promise<ForwardAnswer | undefined> {
+    const { multiplexer } = channel;
+    if (!multiplexer.accepts(request)) return undefined;
+    channel.callStarted();
     try {
-      return await exchange.ask(request, signal);
+      return await multiplexer.ask(request, signal);
     } catch (error) {
-      if (exchange.isOver) this.#drop(channel);
-      throw error instanceof SwarmError && !signal.aborted ? asUnanswered(error) : error;
+      if (multiplexer.isClosed) this.#drop(channel);
+      throw error instanceof SwarmError && !signal.aborted ? asUnavailable(error) : error;
     } finally {
       channel.callEnded();
     }
   }
 
-  async #askOnStream(channel: Channel, request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer> {
+  async #forwardOnStream(channel: Channel, request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer> {
     const { addr } = channel;
     const stream: Stream = channel.client.ask(new Metadata());
-    channel.callBegan();
-    const over = new AbortController();
+    channel.callStarted();
+    const abortController = new AbortController();
     const end = (reason: unknown): void => {
-      over.abort(reason);
+      abortController.abort(reason);
       stream.cancel();
     };
     const unlisten = onAbort(signal, () => end(signal.reason));
     stream.on("error", (error: ServiceError) => {
-      const reason = asUnanswered(dialError(error, addr));
-      if (!over.signal.aborted && !(reason instanceof NotTheLeader)) this.#drop(channel);
-      over.abort(reason);
+      const reason = asUnavailable(dialError(error, addr));
+      if (!abortController.signal.aborted && !(reason instanceof NotTheLeader)) this.#drop(channel);
+      abortController.abort(reason);
     });
     stream.once("status", () => {
       unlisten();
       channel.callEnded();
     });
     // An error in sending also shows in receiving.
-    send(stream, request, over.signal).catch(() => undefined);
-    const messages = readAll<ForwardedAnswer>(stream, over.signal);
+    send(stream, request, abortController.signal).catch(() => undefined);
+    const messages = readAll<ForwardedAnswer>(stream, abortController.signal);
     try {
       return await receive(messages, addr, end);
     } catch (error) {
@@ -119,9 +126,9 @@ class Channel {
   readonly credentials: Credentials;
   /** For requests with a stream of their own; connects with the first one. */
   readonly client: ForwardClient;
-  #exchange: Exchange | undefined;
+  #multiplexer: RequestMultiplexer | undefined;
   #calls = 0;
-  #unwanted = false;
+  #isRetired = false;
 
   readonly #clock: Clock;
 
@@ -133,18 +140,18 @@ class Channel {
   }
 
   /** The line for short requests; a new one if the last has ended. */
-  get exchange(): Exchange {
-    if (this.#exchange === undefined || this.#exchange.isOver)
-      this.#exchange = new Exchange(this, { clock: this.#clock });
-    return this.#exchange;
+  get multiplexer(): RequestMultiplexer {
+    if (this.#multiplexer === undefined || this.#multiplexer.isClosed)
+      this.#multiplexer = new RequestMultiplexer(this, { clock: this.#clock });
+    return this.#multiplexer;
   }
 
   /** Connects the line for short requests, because most are short. */
   prepare(): void {
-    void this.exchange;
+    void this.multiplexer;
   }
 
-  callBegan(): void {
+  callStarted(): void {
     this.#calls += 1;
   }
 
@@ -154,19 +161,19 @@ class Channel {
   }
 
   closeWhenIdle(): void {
-    this.#unwanted = true;
+    this.#isRetired = true;
     this.#closeIfDone();
   }
 
   #closeIfDone(): void {
-    if (!this.#unwanted || this.#calls > 0) return;
-    this.#exchange?.close();
+    if (!this.#isRetired || this.#calls > 0) return;
+    this.#multiplexer?.close();
     this.client.close();
   }
 }
 
-async function send(stream: Stream, request: ForwardRequest, over: AbortSignal): Promise<void> {
-  for (const message of requestMessages(request)) await write(stream, message, over);
+async function send(stream: Stream, request: ForwardRequest, abortController: AbortSignal): Promise<void> {
+  for (const message of requestMessages(request)) await write(stream, message, abortController);
   stream.end();
 }
 
@@ -178,39 +185,39 @@ async function receive(
   const first = await messages.next();
   if (first.done) throw new SwarmError("Unavailable", `${addr} ended the call without an answer`);
   const { status, headers, body, live } = first.value;
-  const head = { status, headers: headersOf(headers) };
-  if (live) return { ...head, body: { kind: "stream", stream: rest([body], messages, end) } };
-  const gathered = [body];
+  const head = { status, headers: headerRecord(headers) };
+  if (live) return { ...head, body: { kind: "stream", stream: streamRemainder([body], messages, end) } };
+  const buffered = [body];
   let bytesTotal = body.length;
-  while (bytesTotal <= gatheredBytesMax) {
+  while (bytesTotal <= bufferedAnswerBytesMax) {
     const next = await messages.next();
-    if (next.done) return { ...head, body: { kind: "bytes", bytes: joined(gathered) } };
-    gathered.push(next.value.body);
+    if (next.done) return { ...head, body: { kind: "bytes", bytes: concatChunks(buffered) } };
+    buffered.push(next.value.body);
     bytesTotal += next.value.body.length;
   }
-  return { ...head, body: { kind: "stream", stream: rest(gathered, messages, end) } };
+  return { ...head, body: { kind: "stream", stream: streamRemainder(buffered, messages, end) } };
 }
 
 /** Yields the parts that have come, then the following ones. If the reader stops, the call ends. */
-async function* rest(
-  gathered: readonly Uint8Array[],
+async function* streamRemainder(
+  buffered: readonly Uint8Array[],
   messages: AsyncGenerator<ForwardedAnswer, void, void>,
   end: (reason: unknown) => void,
 ): AsyncGenerator<Uint8Array, void, void> {
   try {
-    for (const chunk of gathered) if (chunk.length > 0) yield chunk;
+    for (const chunk of buffered) if (chunk.length > 0) yield chunk;
     for await (const { body } of messages) yield body;
   } finally {
     end(new SwarmError("Unavailable", "the caller stopped reading the answer"));
   }
 }
 
-function joined(chunks: readonly Uint8Array[]): Uint8Array {
+function concatChunks(chunks: readonly Uint8Array[]): Uint8Array {
   return chunks.length === 1 && chunks[0] ? chunks[0] : Buffer.concat(chunks);
 }
 
 /** A refusal of the leader is an answer. So any error of the call itself means that there was no answer. */
-function asUnanswered(error: SwarmError): SwarmError {
+function asUnavailable(error: SwarmError): SwarmError {
   const isExplicit =
     error instanceof NotTheLeader || error.kind === "PermissionDenied" || error.kind === "ResourceExhausted";
   return isExplicit || error.kind === "Unavailable"

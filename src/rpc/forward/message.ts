@@ -12,4 +12,4 @@ export const chunkBytesMax = 256 * 1024;
 /** The longest body of a request, the same as in the API. */
 export const forwardedBytesMax = 4 * 1024 * 1024;
 /** An answer up to this size is received completely before it is passed on. A longer one is passed on as it comes. */
-export const gatheredBytesMax = 1024 * 1024;
+export const bufferedAnswerBytesMax = 1024 * 1024;

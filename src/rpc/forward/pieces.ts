@@ -15,7 +15,7 @@ export const shortAnswerBytesMax = 256 * 1024;
 /** The maximum number of bytes of requests, or of answers' bodies, in one message of the line. */
 export const batchBytesMax = 1024 * 1024;
 /** The maximum number of requests of one manager that wait on the line. */
-export const exchangedMax = 1_000;
+export const pendingRequestsMax = 1_000;
 /** The maximum number of bytes of answers' bodies that wait there to be read. */
 export const unreadBytesMax = 16 * 1024 * 1024;
 
@@ -52,14 +52,14 @@ export function* requestMessages(request: ForwardRequest): Generator<ForwardedRe
   const first = { requestId: id, method, path, query, headers };
   yield { ...first, body: asBuffer(body.subarray(0, chunkBytesMax)) };
   for (let at = chunkBytesMax; at < body.length; at += chunkBytesMax) {
-    yield { ...continued, body: asBuffer(body.subarray(at, at + chunkBytesMax)) };
+    yield { ...continuationFields, body: asBuffer(body.subarray(at, at + chunkBytesMax)) };
   }
 }
 
-const continued = { requestId: "", method: "", path: "", query: "", headers: [] };
+const continuationFields = { requestId: "", method: "", path: "", query: "", headers: [] };
 
 /** Rejects with InvalidArgument if the messages are malformed. */
-export async function requestOf(messages: AsyncIterable<ForwardedRequest>): Promise<ForwardRequest> {
+export async function readRequest(messages: AsyncIterable<ForwardedRequest>): Promise<ForwardRequest> {
   let first: ForwardedRequest | undefined;
   const chunks: Uint8Array[] = [];
   let bytesTotal = 0;
@@ -82,15 +82,15 @@ export function requestFrom(first: ForwardedRequest | undefined, chunks: readonl
     throw new SwarmError("InvalidArgument", "a forwarded request needs an id, a method and a path");
   }
   const { requestId: id, method, path, query, headers } = first;
-  const body = chunks.length === 0 ? first.body : whole(chunks);
-  return { id, method, path, query, headers: headersOf(headers), body };
+  const body = chunks.length === 0 ? first.body : concatChunks(chunks);
+  return { id, method, path, query, headers: headerRecord(headers), body };
 }
 
-function whole(chunks: readonly Uint8Array[]): Uint8Array {
+function concatChunks(chunks: readonly Uint8Array[]): Uint8Array {
   return chunks.length === 1 && chunks[0] ? chunks[0] : Buffer.concat(chunks);
 }
 
-export function headersOf(headers: readonly ForwardedHeader[]): Readonly<Record<string, string>> {
+export function headerRecord(headers: readonly ForwardedHeader[]): Readonly<Record<string, string>> {
   const named: Record<string, string> = {};
   for (const { name, value } of headers) named[name] = value;
   return named;
@@ -112,20 +112,20 @@ export async function* answerChunks(
 ): AsyncGenerator<Uint8Array, void, void> {
   switch (body.kind) {
     case "bytes":
-      yield* cut(body.bytes);
+      yield* splitIntoChunks(body.bytes);
       return;
     case "pieces":
       yield* slices(body.pieces, turn);
       return;
     case "stream":
-      for await (const bytes of body.stream) yield* cut(bytes);
+      for await (const bytes of body.stream) yield* splitIntoChunks(bytes);
       return;
     default:
       body satisfies never;
   }
 }
 
-function* cut(bytes: Uint8Array): Generator<Uint8Array, void, void> {
+function* splitIntoChunks(bytes: Uint8Array): Generator<Uint8Array, void, void> {
   for (let at = 0; at < bytes.length; at += chunkBytesMax) yield bytes.subarray(at, at + chunkBytesMax);
 }
 
@@ -142,12 +142,12 @@ async function* slices(
     slice.push(piece);
     bytesTotal += piece.length;
     if (bytesTotal < sliceBytes) continue;
-    yield* cut(Buffer.concat(slice, bytesTotal));
+    yield* splitIntoChunks(Buffer.concat(slice, bytesTotal));
     await turn();
     slice = [];
     bytesTotal = 0;
   }
-  if (bytesTotal > 0) yield* cut(Buffer.concat(slice, bytesTotal));
+  if (bytesTotal > 0) yield* splitIntoChunks(Buffer.concat(slice, bytesTotal));
 }
 
 export function answerHead(

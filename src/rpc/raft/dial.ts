@@ -4,9 +4,9 @@ import { type Clock, exponentialMs, type SwarmError, type Timer } from "../../ba
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import { Batch } from "../../gen/skep/raft/v1/transport.js";
 import type { Credentials } from "../connection/credentials.js";
-import type { Line } from "../connection/line.js";
-import { dialLine } from "../connection/line-dial.js";
-import type { Ends } from "./messages.js";
+import type { FramedConnection } from "../connection/framed.js";
+import { dialFramed } from "../connection/framed-dial.js";
+import type { LinkEndpoints } from "./messages.js";
 
 /** The protocol: batches of messages from one member to another. */
 export const raftProtocol = "skep-raft/1";
@@ -25,7 +25,7 @@ const pingMs = 2_000;
 const pongMs = 2_000;
 
 export interface RaftDialOptions {
-  readonly ends: Ends;
+  readonly ends: LinkEndpoints;
   readonly addr: string;
   readonly credentials: Credentials;
   /** The dials that ran out of time since the link was last open. */
@@ -46,15 +46,15 @@ export interface RaftDialModules {
 export class RaftDial {
   readonly addr: string;
   readonly certificate: string;
-  readonly #ends: Ends;
+  readonly #ends: LinkEndpoints;
   readonly #clock: Clock;
-  readonly #line: Line;
-  readonly #late: Timer;
+  readonly #connection: FramedConnection;
+  readonly #openTimer: Timer;
   #openedMs: number | undefined;
-  #early = 0;
-  #wasSilent = false;
+  #sentBeforeOpen = 0;
+  #timedOut = false;
   #writes = 0;
-  #left = (): void => {};
+  #onClosed = (): void => {};
 
   /**
    * Throws when the address or the credentials are invalid. What is written is sent as soon as the connection is open.
@@ -64,21 +64,21 @@ export class RaftDial {
     this.certificate = credentials.certificate;
     this.#ends = ends;
     this.#clock = clock;
-    this.#line = dialLine({ protocol: raftProtocol, addr, credentials, pingMs, pongMs }, { clock });
-    this.#late = clock.after(exponentialMs({ firstMs: openFirstMs, maxMs: openMaxMs }, timeouts + 1), () => {
-      this.#wasSilent = true;
-      this.#line.destroy(new Error("ETIMEDOUT: the connection was not accepted"));
+    this.#connection = dialFramed({ protocol: raftProtocol, addr, credentials, pingMs, pongMs }, { clock });
+    this.#openTimer = clock.after(exponentialMs({ firstMs: openFirstMs, maxMs: openMaxMs }, timeouts + 1), () => {
+      this.#timedOut = true;
+      this.#connection.destroy(new Error("ETIMEDOUT: the connection was not accepted"));
     });
-    this.#line.start({
+    this.#connection.start({
       message: () => {},
       opened: () => {
-        this.#late.cancel();
+        this.#openTimer.cancel();
         this.#openedMs = clock.monotonic();
         opened();
       },
       ended: (error) => {
-        this.#late.cancel();
-        this.#left();
+        this.#openTimer.cancel();
+        this.#onClosed();
         ended(error);
       },
     });
@@ -86,18 +86,18 @@ export class RaftDial {
   }
 
   /** The time since the other side accepted the line; undefined: it never did. */
-  get heldMs(): number | undefined {
+  get uptimeMs(): number | undefined {
     return this.#openedMs === undefined ? undefined : this.#clock.monotonic() - this.#openedMs;
   }
 
   /** Messages written before that. */
-  get early(): number {
-    return this.#early;
+  get sentBeforeOpen(): number {
+    return this.#sentBeforeOpen;
   }
 
   /** Whether it ended because the other side did not answer at all. */
-  get wasSilent(): boolean {
-    return this.#wasSilent;
+  get timedOut(): boolean {
+    return this.#timedOut;
   }
 
   get isWritable(): boolean {
@@ -109,10 +109,10 @@ export class RaftDial {
    * will.
    */
   write(messages: readonly Message[], done: () => void): number {
-    if (this.#openedMs === undefined) this.#early += messages.length;
+    if (this.#openedMs === undefined) this.#sentBeforeOpen += messages.length;
     const bytes = Batch.encode({ from: this.#ends.from, to: this.#ends.to, messages }).finish();
     this.#writes += 1;
-    this.#line.write(bytes, () => {
+    this.#connection.write(bytes, () => {
       this.#writes -= 1;
       done();
     });
@@ -124,10 +124,10 @@ export class RaftDial {
    * moment.
    */
   leave(): Promise<void> {
-    this.#late.cancel();
+    this.#openTimer.cancel();
     return new Promise((resolve) => {
-      this.#left = resolve;
-      this.#line.end();
+      this.#onClosed = resolve;
+      this.#connection.end();
     });
   }
 }

@@ -13,7 +13,7 @@ import {
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
 import { RaftDial } from "./dial.js";
-import type { Ends } from "./messages.js";
+import type { LinkEndpoints } from "./messages.js";
 import { probe } from "./probe.js";
 import { LinkQueue } from "./queue.js";
 
@@ -24,13 +24,13 @@ const backoffMaxMs = 500;
  * A link that lasted this long resets the count of failures. So does a link that broke (Unavailable) instead of being
  * ended for a reason.
  */
-const steadyMs = 1_000;
+const stableMs = 1_000;
 
 export interface RaftLinkModules {
   readonly clock: Clock;
   readonly log: Log;
   /** For warnings that may repeat very often. */
-  readonly troubles: ThrottledLog;
+  readonly warningLog: ThrottledLog;
   /** The peer's address, as far as it is known now. */
   readonly addr: () => string | undefined;
   readonly credentials: () => Credentials;
@@ -43,7 +43,7 @@ export interface RaftLinkModules {
 }
 
 export class RaftLink {
-  readonly #ends: Ends;
+  readonly #ends: LinkEndpoints;
   readonly #modules: RaftLinkModules;
   readonly #queue = new LinkQueue();
   #dial: RaftDial | undefined;
@@ -51,33 +51,33 @@ export class RaftLink {
   #failures = 0;
   #timeouts = 0;
   /** Whether the link was open, or may have been, since its last break was reported. */
-  #mayBreak = true;
+  #shouldReportBreak = true;
   #isClosed = false;
   /** Whether the last dial got no answer at all. */
-  #isSilent = false;
+  #lastDialTimedOut = false;
   /** Whether a try is under way to find out if the peer is still silent. */
-  #isKnocking = false;
-  #isKeepAsked = false;
-  #lost = 0;
+  #isProbing = false;
+  #isConnectScheduled = false;
+  #droppedCount = 0;
   /** Whether it was logged that the other side is gone. */
-  #isToldGone = false;
+  #isOutageLogged = false;
   /** Monotonic time of the last message sent. */
-  #usedMs: number;
+  #lastUsedMs: number;
 
   /** `ends`: this member, and the one at the other end. */
-  constructor(ends: Ends, modules: RaftLinkModules) {
+  constructor(ends: LinkEndpoints, modules: RaftLinkModules) {
     this.#ends = ends;
     this.#modules = modules;
-    this.#usedMs = modules.clock.monotonic();
+    this.#lastUsedMs = modules.clock.monotonic();
   }
 
   get idleMs(): number {
-    return this.#modules.clock.monotonic() - this.#usedMs;
+    return this.#modules.clock.monotonic() - this.#lastUsedMs;
   }
 
   /** Takes a message; nothing is written before `flush`. */
-  take(message: Message): void {
-    if (this.#isClosed || !this.#queue.push(message)) this.#lost += 1;
+  enqueue(message: Message): void {
+    if (this.#isClosed || !this.#queue.push(message)) this.#droppedCount += 1;
   }
 
   /**
@@ -85,23 +85,23 @@ export class RaftLink {
    * work (dialling, reporting lost messages) comes after the caller's.
    */
   flush(): void {
-    this.#usedMs = this.#modules.clock.monotonic();
-    if (this.#dial !== undefined && this.#isCurrent(this.#dial) && this.#lost === 0) return this.#flush();
-    if (this.#isKeepAsked) return;
-    this.#isKeepAsked = true;
+    this.#lastUsedMs = this.#modules.clock.monotonic();
+    if (this.#dial !== undefined && this.#isCurrent(this.#dial) && this.#droppedCount === 0) return this.#flush();
+    if (this.#isConnectScheduled) return;
+    this.#isConnectScheduled = true;
     queueMicrotask(() => {
-      this.#isKeepAsked = false;
-      this.keep();
+      this.#isConnectScheduled = false;
+      this.ensureConnected();
       this.#flush();
-      this.#reportLost();
+      this.#reportDropped();
     });
   }
 
   /** Dials if there is no connection, or if the address or the certificate has changed since. */
-  keep(): void {
+  ensureConnected(): void {
     if (this.#isClosed) return;
-    if (this.#dial !== undefined && !this.#isCurrent(this.#dial)) void this.#leave(this.#dial);
-    if (this.#dial === undefined && this.#redial === undefined && !this.#isKnocking) this.#open();
+    if (this.#dial !== undefined && !this.#isCurrent(this.#dial)) void this.#closeDial(this.#dial);
+    if (this.#dial === undefined && this.#redial === undefined && !this.#isProbing) this.#open();
   }
 
   /**
@@ -113,7 +113,7 @@ export class RaftLink {
     this.#redial?.cancel();
     this.#redial = undefined;
     this.#queue.clear();
-    if (this.#dial !== undefined) await this.#leave(this.#dial);
+    if (this.#dial !== undefined) await this.#closeDial(this.#dial);
   }
 
   #isCurrent({ addr, certificate }: RaftDial): boolean {
@@ -125,14 +125,14 @@ export class RaftLink {
   #open(): void {
     const addr = this.#modules.addr();
     if (addr === undefined) {
-      this.#lost += this.#queue.clear();
+      this.#droppedCount += this.#queue.clear();
       return;
     }
     try {
-      if (this.#isSilent) this.#knock(addr);
+      if (this.#lastDialTimedOut) this.#probeBeforeDial(addr);
       else this.#dialAt(addr);
     } catch (error) {
-      this.#failed(addr, messageOf(error));
+      this.#onDialFailed(addr, messageOf(error));
     }
   }
 
@@ -140,20 +140,20 @@ export class RaftLink {
    * nothing → dialling, once a silent address accepts a plain connection. A whole attempt there would hold a socket for
    * its entire wait.
    */
-  #knock(addr: string): void {
-    this.#isKnocking = true;
-    const knocked = (failure: string | undefined): void => {
-      this.#isKnocking = false;
+  #probeBeforeDial(addr: string): void {
+    this.#isProbing = true;
+    const onProbed = (failure: string | undefined): void => {
+      this.#isProbing = false;
       if (this.#isClosed) return;
-      if (failure !== undefined) return this.#failed(addr, failure);
-      this.#isSilent = false;
-      this.keep();
+      if (failure !== undefined) return this.#onDialFailed(addr, failure);
+      this.#lastDialTimedOut = false;
+      this.ensureConnected();
       this.#flush();
-      this.#reportLost();
+      this.#reportDropped();
     };
     probe(addr, this.#modules.clock).then(
-      (outcome) => knocked(outcome === "unknown" ? `${addr} does not answer` : undefined),
-      (error: unknown) => knocked(messageOf(error)),
+      (outcome) => onProbed(outcome === "unknown" ? `${addr} does not answer` : undefined),
+      (error: unknown) => onProbed(messageOf(error)),
     );
   }
 
@@ -163,13 +163,13 @@ export class RaftLink {
       { ends: this.#ends, addr, credentials: credentials(), timeouts: this.#timeouts },
       {
         clock,
-        ended: (error) => this.#ended(dial, error),
+        ended: (error) => this.#onDialEnded(dial, error),
         opened: () => {
-          this.#mayBreak = true;
+          this.#shouldReportBreak = true;
           this.#timeouts = 0;
           log.debug("connected to manager", { raftId: this.#ends.to, addr });
-          if (this.#isToldGone) log.info("manager reachable again", { raftId: this.#ends.to, addr });
-          this.#isToldGone = false;
+          if (this.#isOutageLogged) log.info("manager reachable again", { raftId: this.#ends.to, addr });
+          this.#isOutageLogged = false;
         },
       },
     );
@@ -189,65 +189,65 @@ export class RaftLink {
   }
 
   /** dialling or open → nothing, ended by the other side or a failure. Then it dials again. */
-  #ended(dial: RaftDial, error: SwarmError | undefined): void {
+  #onDialEnded(dial: RaftDial, error: SwarmError | undefined): void {
     if (this.#dial !== dial) return;
     this.#dial = undefined;
-    this.#isSilent = dial.wasSilent;
-    if (dial.wasSilent) this.#timeouts += 1;
+    this.#lastDialTimedOut = dial.timedOut;
+    if (dial.timedOut) this.#timeouts += 1;
     const reason = error === undefined ? "ended by the other side" : error.message;
     if (error?.kind === "AlreadyExists") this.#modules.removed();
-    const { heldMs } = dial;
-    if (heldMs === undefined) {
-      this.#lost += dial.early;
-      return this.#failed(dial.addr, reason);
+    const { uptimeMs } = dial;
+    if (uptimeMs === undefined) {
+      this.#droppedCount += dial.sentBeforeOpen;
+      return this.#onDialFailed(dial.addr, reason);
     }
-    if (heldMs >= steadyMs || error?.kind === "Unavailable") this.#failures = 0;
-    this.#broke(dial.addr, reason);
+    if (uptimeMs >= stableMs || error?.kind === "Unavailable") this.#failures = 0;
+    this.#onConnectionLost(dial.addr, reason);
   }
 
-  #broke(addr: string, reason: string): void {
+  #onConnectionLost(addr: string, reason: string): void {
     const { broken } = this.#modules;
-    this.#openLater();
-    this.#tellGone("connection to a manager lost", addr, reason);
+    this.#scheduleRedial();
+    this.#warnOnce("connection to a manager lost", addr, reason);
     broken();
   }
 
-  #failed(addr: string, reason: string): void {
+  #onDialFailed(addr: string, reason: string): void {
     const { broken } = this.#modules;
-    this.#openLater();
-    this.#tellGone("manager unreachable", addr, reason);
+    this.#scheduleRedial();
+    this.#warnOnce("manager unreachable", addr, reason);
     // Reports a break once more, because a dying process may still have accepted the probe's connection.
-    if (this.#mayBreak) broken();
-    this.#mayBreak = false;
+    if (this.#shouldReportBreak) broken();
+    this.#shouldReportBreak = false;
   }
 
   /** Logged once, until the link is open again. */
-  #tellGone(message: string, addr: string, reason: string): void {
-    this.#isToldGone ||= this.#modules.troubles.warn(message, { raftId: this.#ends.to, addr, reason });
+  #warnOnce(message: string, addr: string, reason: string): void {
+    this.#isOutageLogged ||= this.#modules.warningLog.warn(message, { raftId: this.#ends.to, addr, reason });
   }
 
-  #openLater(): void {
-    this.#lost += this.#queue.clear();
-    this.#reportLost();
+  #scheduleRedial(): void {
+    this.#droppedCount += this.#queue.clear();
+    this.#reportDropped();
     this.#failures += 1;
     const delayMs = exponentialMs({ firstMs: backoffFirstMs, maxMs: backoffMaxMs }, this.#failures);
     this.#redial = this.#modules.clock.after(delayMs, () => {
       this.#redial = undefined;
-      this.keep();
+      this.ensureConnected();
       this.#flush();
-      this.#reportLost();
+      this.#reportDropped();
     });
   }
 
   /** dialling or open → nothing, ended by this side. */
-  #leave(dial: RaftDial): Promise<void> {
+  #closeDial(dial: RaftDial): Promise<void> {
     this.#dial = undefined;
     return dial.leave();
   }
 
-  #reportLost(): void {
-    const lost = this.#lost;
-    this.#lost = 0;
+  #reportDropped(): void {
+    const lost = this.#droppedCount;
+    this.#droppedCount = 0;
     if (lost > 0) this.#modules.dropped(lost);
   }
 }

@@ -8,11 +8,11 @@ import { type LinkProbe, probe } from "./probe.js";
 import { sendSnapshot } from "./snapshot-sender.js";
 
 /** How often addresses, certificates and the list of peers are checked. */
-const lookMs = 1_000;
+const reconcileIntervalMs = 1_000;
 /** A link to a node that is no peer (any more) is closed after this long without a message. */
 const idleMs = 10_000;
 /** Link problems are logged at most this often: a manager may be down for days. */
-const troublesMs = 60_000;
+const warningIntervalMs = 60_000;
 
 export interface RaftLinksOptions {
   /** The member that owns these links. */
@@ -60,7 +60,7 @@ export class RaftLinks {
     this.#messages = metrics.counter("skep_raft_link_messages_total", "Raft messages sent.", ["peer"]);
     this.#bytes = metrics.counter("skep_raft_link_bytes_total", "Bytes of Raft messages sent.", ["peer"]);
     this.#dropped = metrics.counter("skep_raft_link_dropped_total", "Raft messages that could not be sent.", ["peer"]);
-    this.#timer = clock.after(0, () => this.#look());
+    this.#timer = clock.after(0, () => this.#reconcile());
   }
 
   /**
@@ -72,7 +72,7 @@ export class RaftLinks {
     const links = new Set<RaftLink>();
     for (const message of messages) {
       const link = this.#linkTo(message.to);
-      link.take(message);
+      link.enqueue(message);
       links.add(link);
     }
     for (const link of links) link.flush();
@@ -103,15 +103,15 @@ export class RaftLinks {
     await Promise.all(links.map((link) => link.close()));
   }
 
-  #look(): void {
+  #reconcile(): void {
     const peers = new Set(this.#modules.peers());
-    for (const raftId of peers) this.#linkTo(raftId).keep();
+    for (const raftId of peers) this.#linkTo(raftId).ensureConnected();
     for (const [raftId, link] of this.#links) {
       if (peers.has(raftId) || link.idleMs < idleMs) continue;
       this.#links.delete(raftId);
       void link.close();
     }
-    this.#timer = this.#modules.clock.after(lookMs, () => this.#look());
+    this.#timer = this.#modules.clock.after(reconcileIntervalMs, () => this.#reconcile());
   }
 
   #linkTo(raftId: number): RaftLink {
@@ -132,7 +132,7 @@ export class RaftLinks {
         credentials: modules.credentials,
         log: modules.log,
         addr: () => modules.addressOf(raftId),
-        troubles: new ThrottledLog(modules, troublesMs),
+        warningLog: new ThrottledLog(modules, warningIntervalMs),
         broken: () => modules.connectionBroken(raftId),
         removed: () => modules.removed?.(raftId),
         dropped: (messages) => {

@@ -16,13 +16,13 @@ export interface MemberDirectory {
 }
 
 /** The raft ids of sender and receiver. */
-export interface Ends {
+export interface LinkEndpoints {
   readonly from: number;
   readonly to: number;
 }
 
 /** Throws unless `node` may speak as `from` to this member. */
-export function checkEnds(ends: Ends, node: PeerNode, members: MemberDirectory): void {
+export function checkEndpoints(ends: LinkEndpoints, node: PeerNode, members: MemberDirectory): void {
   if (members.raftId === undefined) throw new SwarmError("Unavailable", "this manager is not a Raft member yet");
   if (ends.to !== members.raftId) {
     throw new SwarmError("FailedPrecondition", `this is raft member ${members.raftId}, not ${ends.to}`);
@@ -38,7 +38,7 @@ export function checkEnds(ends: Ends, node: PeerNode, members: MemberDirectory):
 }
 
 /** Throws unless the message may travel on a link, and has the link's sender and receiver. */
-export function checkMessage(message: Message, ends: Ends): void {
+export function checkMessage(message: Message, ends: LinkEndpoints): void {
   if (message.from !== ends.from || message.to !== ends.to)
     throw malformed("its sender or receiver does not match its batch");
   if (message.body === undefined) throw malformed("its body is unknown to this version");

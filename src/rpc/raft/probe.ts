@@ -17,12 +17,12 @@ export function probe(addr: string, clock: Clock): Promise<LinkProbe> {
   return new Promise((resolve) => {
     const socket = net.connect({ ...hostAndPort(addr), noDelay: true });
     const settle = (outcome: LinkProbe): void => {
-      late.cancel();
+      timeout.cancel();
       socket.destroy();
       resolve(outcome);
     };
     // After a stall, timers run before sockets are read. So both timers let an answer that has arrived go first.
-    const late = clock.after(probeMs, () => setImmediate(() => socket.connecting && settle("unknown")));
+    const timeout = clock.after(probeMs, () => setImmediate(() => socket.connecting && settle("unknown")));
     socket.once("connect", () => {
       clock.after(aliveMs, () => setImmediate(() => settle("alive")));
     });

@@ -23,7 +23,7 @@ export class LinkQueue {
 
   /** False when there is no room for it. */
   push(message: Message): boolean {
-    const bytes = bytesOf(message);
+    const bytes = messageSize(message);
     const isFull = this.#messages.length >= queueMessagesMax || this.#bytes + bytes > queueBytesMax;
     if (isFull || bytes > messageBytesMax) return false;
     this.#messages.push(message);
@@ -36,7 +36,7 @@ export class LinkQueue {
     let count = 0;
     let bytes = 0;
     for (const message of this.#messages) {
-      const more = bytesOf(message);
+      const more = messageSize(message);
       if (count > 0 && bytes + more > batchBytesMax) break;
       bytes += more;
       count += 1;
@@ -58,7 +58,7 @@ export class LinkQueue {
 }
 
 /** At least the message's encoded size. */
-function bytesOf({ body }: Message): number {
+function messageSize({ body }: Message): number {
   if (body?.$case !== "append") return frameBytes;
   let bytes = frameBytes;
   for (const { data } of body.value.entries) bytes += data.length + frameBytes;

@@ -20,7 +20,7 @@ export class PieceSource {
   readonly #chunks: AsyncIterator<Uint8Array>;
   /** The rest of the chunk that is being cut. */
   #rest: Uint8Array | undefined;
-  #kept: SnapshotPiece[] = [];
+  #unconfirmed: SnapshotPiece[] = [];
   #confirmed = 0;
   /** Number of the next piece to be sent. */
   #next = 0;
@@ -37,31 +37,31 @@ export class PieceSource {
 
   /** The number of pieces cut so far, and in total after the last one. */
   get cut(): number {
-    return this.#confirmed + this.#kept.length;
+    return this.#confirmed + this.#unconfirmed.length;
   }
 
-  get mayGoOn(): boolean {
+  get canSend(): boolean {
     return this.#next - this.#confirmed < unconfirmedPiecesMax;
   }
 
   /** The next piece; undefined after the last one. Call it again only after it has resolved. */
   async next(): Promise<SnapshotPiece | undefined> {
-    const again = this.#kept[this.#next - this.#confirmed];
-    const piece = again ?? (await this.#cutNext());
+    const resent = this.#unconfirmed[this.#next - this.#confirmed];
+    const piece = resent ?? (await this.#cutNext());
     if (piece !== undefined) this.#next += 1;
     return piece;
   }
 
   /** The other side has taken this many pieces. */
   confirm(pieces: number): void {
-    invariantOfPeer(pieces >= this.#confirmed && pieces <= this.#next, "confirms pieces that were not sent");
-    this.#kept.splice(0, pieces - this.#confirmed);
+    checkPeer(pieces >= this.#confirmed && pieces <= this.#next, "confirms pieces that were not sent");
+    this.#unconfirmed.splice(0, pieces - this.#confirmed);
     this.#confirmed = pieces;
   }
 
   /** A new connection continues after this many pieces. */
-  goOnAfter(pieces: number): void {
-    invariantOfPeer(pieces >= this.#confirmed && pieces <= this.cut, "has lost pieces that it had confirmed");
+  resumeAfter(pieces: number): void {
+    checkPeer(pieces >= this.#confirmed && pieces <= this.cut, "has lost pieces that it had confirmed");
     this.#next = pieces;
     this.confirm(pieces);
   }
@@ -83,7 +83,7 @@ export class PieceSource {
     const endsChunk = data.length === length;
     this.#rest = endsChunk ? undefined : this.#rest.subarray(data.length);
     const piece = { number: this.cut, data, checksum: crc32(data), endsChunk };
-    this.#kept.push(piece);
+    this.#unconfirmed.push(piece);
     return piece;
   }
 }
@@ -91,8 +91,8 @@ export class PieceSource {
 /** The receiver's end: takes pieces, and yields whole chunks when the reader asks for them. */
 export class PieceSink implements AsyncIterable<Uint8Array> {
   #pieces = 0;
-  #gathered: Uint8Array[] = [];
-  #gatheredBytes = 0;
+  #buffered: Uint8Array[] = [];
+  #bufferedBytes = 0;
   #ready: { readonly chunk: Uint8Array; readonly isTaken: Promise<void>; taken(): void } | undefined;
   #waiting: { resolve(step: IteratorResult<Uint8Array>): void; reject(error: Error): void } | undefined;
   #ended: { readonly error: Error | undefined } | undefined;
@@ -107,17 +107,17 @@ export class PieceSink implements AsyncIterable<Uint8Array> {
    * damaged.
    */
   async take({ number, data, checksum, endsChunk }: SnapshotPiece): Promise<void> {
-    invariantOfPeer(number === this.#pieces, "sends pieces out of order");
-    invariantOfPeer(crc32(data) === checksum, "sends a piece whose checksum is wrong");
-    invariantOfPeer(this.#gatheredBytes + data.length <= chunkBytesMax, "sends a chunk that is too large");
-    this.#gathered.push(data);
-    this.#gatheredBytes += data.length;
+    checkPeer(number === this.#pieces, "sends pieces out of order");
+    checkPeer(crc32(data) === checksum, "sends a piece whose checksum is wrong");
+    checkPeer(this.#bufferedBytes + data.length <= chunkBytesMax, "sends a chunk that is too large");
+    this.#buffered.push(data);
+    this.#bufferedBytes += data.length;
     this.#pieces += 1;
     if (!endsChunk) return;
-    const chunk = this.#gathered.length === 1 ? data : Buffer.concat(this.#gathered);
-    this.#gathered = [];
-    this.#gatheredBytes = 0;
-    await this.#give(chunk);
+    const chunk = this.#buffered.length === 1 ? data : Buffer.concat(this.#buffered);
+    this.#buffered = [];
+    this.#bufferedBytes = 0;
+    await this.#deliver(chunk);
   }
 
   /** No more pieces will come. An error is passed on to the reader. */
@@ -141,7 +141,7 @@ export class PieceSink implements AsyncIterable<Uint8Array> {
     };
   }
 
-  async #give(chunk: Uint8Array): Promise<void> {
+  async #deliver(chunk: Uint8Array): Promise<void> {
     // After a break, the last chunk of the earlier connection may still wait for the reader.
     while (this.#ready && !this.#ended) await this.#ready.isTaken;
     const waiting = this.#waiting;
@@ -171,6 +171,6 @@ export class PieceSink implements AsyncIterable<Uint8Array> {
   }
 }
 
-function invariantOfPeer(isRight: boolean, what: string): void {
-  if (!isRight) throw new SwarmError("Aborted", `snapshot transfer: the other side ${what}`);
+function checkPeer(condition: boolean, what: string): void {
+  if (!condition) throw new SwarmError("Aborted", `snapshot transfer: the other side ${what}`);
 }

@@ -80,7 +80,7 @@ export class SnapshotReceiver {
   }
 
   async #begin(message: Message): Promise<Transfer> {
-    await this.#forsake();
+    await this.#abortDetachedTransfers();
     if (this.#transfers.size >= transfersMax) throw new SwarmError("Aborted", "too many snapshots are coming in");
     const sink = new PieceSink();
     const outcome = this.#modules.receive(message, sink).then(
@@ -91,7 +91,7 @@ export class SnapshotReceiver {
   }
 
   /** Ends a transfer whose sender has not come back, to make room for a present one. */
-  async #forsake(): Promise<void> {
+  async #abortDetachedTransfers(): Promise<void> {
     const left = [...this.#transfers.values()].filter(({ served }) => "until" in served);
     for (const { sink } of left) sink.end(new SwarmError("Aborted", "another snapshot is coming in"));
     await Promise.all(left.map(({ outcome }) => outcome));

@@ -16,7 +16,7 @@ import { PieceSource } from "./snapshot-pieces.js";
 /** If the other side takes nothing for this long, the sender dials again, as after a break. */
 const stallMs = 30_000;
 /** The maximum number of breaks in a row without progress in between. */
-const breaksMax = 5;
+const retriesMax = 5;
 const retryMs = 200;
 
 type Stream = ClientDuplexStream<SnapshotPart, SnapshotAnswer>;
@@ -42,12 +42,12 @@ export async function sendSnapshot(
   const source = new PieceSource(chunks);
   const offer = { message, transfer: randomInt(1, 2 ** 48 - 1) };
   try {
-    for (let breaks = 0; ; breaks += 1) {
+    for (let retries = 0; ; retries += 1) {
       const before = source.confirmed;
       const end = await new Connection(offer, source, modules).run(signal);
       if (end === "taken") return;
-      if (source.confirmed > before) breaks = 0;
-      if (breaks >= breaksMax) throw end;
+      if (source.confirmed > before) retries = 0;
+      if (retries >= retriesMax) throw end;
       await sleep(modules.clock, retryMs, signal);
     }
   } finally {
@@ -60,8 +60,8 @@ class Connection {
   readonly #offer: Offer;
   readonly #source: PieceSource;
   readonly #modules: SnapshotSenderModules;
-  readonly #over = new AbortController();
-  #stall: Timer | undefined;
+  readonly #abortController = new AbortController();
+  #stallTimer: Timer | undefined;
   readonly #wake = new Wake();
 
   constructor(offer: Offer, source: PieceSource, modules: SnapshotSenderModules) {
@@ -81,48 +81,48 @@ class Connection {
     const client = clientTo(TransportClient, addr, { as: this.#modules.credentials() });
     const stream: Stream = client.snapshot(new Metadata());
     const end = (reason: unknown): void => {
-      this.#over.abort(reason);
+      this.#abortController.abort(reason);
       this.#wake.notify();
     };
     const unlisten = onAbort(signal, end);
     stream.on("error", (error: ServiceError) => end(dialError(error, addr)));
-    this.#progressed();
+    this.#resetStallTimer();
     try {
       await this.#transfer(stream);
       return "taken";
     } catch (error) {
-      if (error === this.#over.signal.reason && !signal.aborted && isBreak(error)) return error;
+      if (error === this.#abortController.signal.reason && !signal.aborted && isRetryable(error)) return error;
       throw error;
     } finally {
       unlisten();
-      this.#stall?.cancel();
+      this.#stallTimer?.cancel();
       stream.cancel();
       client.close();
     }
   }
 
   async #transfer(stream: Stream): Promise<void> {
-    const { signal } = this.#over;
+    const { signal } = this.#abortController;
     await write(stream, { part: { $case: "offer", value: this.#offer } }, signal);
     const answers = readAll<SnapshotAnswer>(stream, signal);
     const first = await answers.next();
-    if (first.done) throw this.#breakOff("the other side ended the transfer");
-    this.#source.goOnAfter(first.value.pieces);
+    if (first.done) throw this.#abortTransfer("the other side ended the transfer");
+    this.#source.resumeAfter(first.value.pieces);
     const taken = this.#readAnswers(answers);
     const sent = this.#sendPieces(stream);
     try {
       await Promise.race([taken, sent.then(() => taken)]);
     } finally {
-      this.#breakOff("the transfer is over");
+      this.#abortTransfer("the transfer is over");
       // The next connection continues where this one stopped.
       await Promise.allSettled([sent, taken]);
     }
   }
 
   async #sendPieces(stream: Stream): Promise<void> {
-    const { signal } = this.#over;
+    const { signal } = this.#abortController;
     for (;;) {
-      while (!this.#source.mayGoOn && !signal.aborted) await this.#wake.next();
+      while (!this.#source.canSend && !signal.aborted) await this.#wake.next();
       signal.throwIfAborted();
       const piece = await this.#source.next();
       if (piece === undefined) break;
@@ -135,29 +135,31 @@ class Connection {
     for await (const { pieces, isTaken } of answers) {
       if (isTaken) return;
       this.#source.confirm(pieces);
-      this.#progressed();
+      this.#resetStallTimer();
       this.#wake.notify();
     }
-    throw this.#breakOff("the other side ended the transfer");
+    throw this.#abortTransfer("the other side ended the transfer");
   }
 
   /** There was progress, so the wait begins again. */
-  #progressed(): void {
-    this.#stall?.cancel();
-    this.#stall = this.#modules.clock.after(stallMs, () => this.#breakOff("the receiver stopped confirming pieces"));
+  #resetStallTimer(): void {
+    this.#stallTimer?.cancel();
+    this.#stallTimer = this.#modules.clock.after(stallMs, () =>
+      this.#abortTransfer("the receiver stopped confirming pieces"),
+    );
   }
 
   /** Ends everything that still runs. The first reason is the one that counts. */
-  #breakOff(reason: string): Error {
-    this.#over.abort(new SwarmError("Unavailable", reason));
+  #abortTransfer(reason: string): Error {
+    this.#abortController.abort(new SwarmError("Unavailable", reason));
     this.#wake.notify();
-    return this.#over.signal.reason as Error;
+    return this.#abortController.signal.reason as Error;
   }
 }
 
 /** A refusal is not a break: the binding answers with Aborted, and authorization with PermissionDenied. */
-function isBreak(error: unknown): error is SwarmError {
-  return error instanceof SwarmError && breakKinds.includes(error.kind);
+function isRetryable(error: unknown): error is SwarmError {
+  return error instanceof SwarmError && retryableKinds.includes(error.kind);
 }
 
-const breakKinds: readonly ErrorKind[] = ["Unavailable", "DeadlineExceeded", "Unknown", "Internal"];
+const retryableKinds: readonly ErrorKind[] = ["Unavailable", "DeadlineExceeded", "Unknown", "Internal"];

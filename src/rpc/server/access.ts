@@ -36,16 +36,16 @@ export interface AccessContext {
 }
 
 /** Why `peer` may not call a method that is open to `access`; undefined when it may. */
-export function refusalFor(peer: Peer, access: Access, context: AccessContext): string | undefined {
+export function authorizationError(peer: Peer, access: Access, context: AccessContext): string | undefined {
   const { node } = peer;
-  if (node === undefined) return access === "anyone" ? undefined : strangerText(peer.problem);
+  if (node === undefined) return access === "anyone" ? undefined : unauthenticatedMessage(peer.problem);
   if (node.clusterId !== context.clusterId) {
     return `Permission denied: the certificate belongs to swarm ${node.clusterId}, but this is swarm ${context.clusterId}`;
   }
   if (context.isRemoved(node.nodeId)) return removedText(node.nodeId);
   if (node.notAfterMs <= context.nowMs) return access === "anyone" ? undefined : expiredText;
   if (access === "anyone" || access.includes(node.role)) return undefined;
-  return `Permission denied: this call is for ${access.map(nameOf).join(" or ")} certificates, node ${node.nodeId} has a ${nameOf(node.role)} certificate`;
+  return `Permission denied: this call is for ${access.map(roleName).join(" or ")} certificates, node ${node.nodeId} has a ${roleName(node.role)} certificate`;
 }
 
 const expiredText = "Permission denied: the certificate has expired";
@@ -56,7 +56,7 @@ export function removedText(nodeId: string): string {
 }
 
 /** Why the certificate does not count, or that there was none. */
-export function strangerText(problem: string | undefined): string {
+export function unauthenticatedMessage(problem: string | undefined): string {
   if (problem === undefined) return "Permission denied: this call needs a certificate of the swarm";
   if (problem === "CERT_HAS_EXPIRED") return expiredText;
   if (problem === "CERT_NOT_YET_VALID")
@@ -64,6 +64,6 @@ export function strangerText(problem: string | undefined): string {
   return `Permission denied: the certificate does not belong to this swarm (${problem})`;
 }
 
-function nameOf(role: NodeRole): string {
+function roleName(role: NodeRole): string {
   return role === NodeRole.MANAGER ? "manager" : "worker";
 }

@@ -11,16 +11,16 @@ import {
 } from "@grpc/grpc-js";
 import { type Clock, invariant, type Log, peerWarningMs, ThrottledLog, type Timer } from "../../base/index.js";
 import { type CallStatus, removedTrailer } from "../connection/status.js";
-import { type Access, type AccessContext, type Peer, refusalFor, removedText } from "./access.js";
-import type { ConnectionEnds } from "./front.js";
-import { CallLimit } from "./limit.js";
+import { type Access, type AccessContext, authorizationError, type Peer, removedText } from "./access.js";
+import { CallRateLimiter } from "./rate-limit.js";
+import type { ConnectionEnds } from "./tls-listener.js";
 
 /** Two types that gRPC does not export. */
 type AuthContext = ReturnType<ServerInterceptingCallInterface["getAuthContext"]>;
 type PartialStatusObject = Parameters<ServerInterceptingCallInterface["sendStatus"]>[0];
 
 /** A stranger's call is answered within this time, or ended. */
-const strangerCallMs = 20_000;
+const unauthenticatedCallTimeoutMs = 20_000;
 
 export interface AuthorizationModules {
   readonly clock: Clock;
@@ -54,41 +54,43 @@ export function contextOf(call: AuthorizedCall): CallContext {
 }
 
 export function authorization(modules: AuthorizationModules): ServerInterceptor {
-  const limit = new CallLimit();
-  const flooded = new ThrottledLog(modules, peerWarningMs);
-  const refusals = new ThrottledLog(modules);
+  const limit = new CallRateLimiter();
+  const rateLimitLog = new ThrottledLog(modules, peerWarningMs);
+  const rejectionLog = new ThrottledLog(modules);
   return (method, call) => {
     const peer = modules.peerAt(call.getConnectionInfo());
-    const refusal =
-      peer === undefined ? connectionGone : refusalOf(method.path, { peer, limit, flooded, refusals, modules });
-    if (peer === undefined || refusal !== undefined) return refused(call, refusal ?? connectionGone);
+    const rejection =
+      peer === undefined
+        ? connectionGone
+        : checkCall(method.path, { peer, limit, rateLimitLog, rejectionLog, modules });
+    if (peer === undefined || rejection !== undefined) return rejectedCall(call, rejection ?? connectionGone);
     return new AdmittedCall(call, peer, modules);
   };
 }
 
 const connectionGone: PartialStatusObject = { code: status.UNAVAILABLE, details: "the connection is gone" };
 
-function refusalOf(
+function checkCall(
   path: string,
-  given: {
+  inputs: {
     readonly peer: Peer;
-    readonly limit: CallLimit;
-    readonly flooded: ThrottledLog;
-    readonly refusals: ThrottledLog;
+    readonly limit: CallRateLimiter;
+    readonly rateLimitLog: ThrottledLog;
+    readonly rejectionLog: ThrottledLog;
     readonly modules: AuthorizationModules;
   },
 ): PartialStatusObject | undefined {
-  const { peer, limit, flooded, refusals, modules } = given;
+  const { peer, limit, rateLimitLog, rejectionLog, modules } = inputs;
   const nowMs = modules.clock.monotonic();
   const access = modules.accessTo(path);
   if (access === undefined) return { code: status.UNIMPLEMENTED, details: `unknown method ${path}` };
   if (peer.node === undefined && !limit.take(peer.address, nowMs)) {
-    flooded.warn("call refused: rate limit exceeded", { address: peer.address, method: path });
+    rateLimitLog.warn("call refused: rate limit exceeded", { address: peer.address, method: path });
     return { code: status.RESOURCE_EXHAUSTED, details: `too many calls from ${peer.address}: try again in a second` };
   }
-  const details = refusalFor(peer, access, { ...modules.swarm(), nowMs: modules.clock.now() });
+  const details = authorizationError(peer, access, { ...modules.swarm(), nowMs: modules.clock.now() });
   if (details === undefined) return undefined;
-  refusals.warn("call refused", { address: peer.address, method: path, reason: details });
+  rejectionLog.warn("call refused", { address: peer.address, method: path, reason: details });
   return denied(details, peer, modules);
 }
 
@@ -100,7 +102,7 @@ export function denied(details: string, { node }: Peer, modules: Pick<Authorizat
 }
 
 /** Answers a call without reading it. */
-function refused(call: ServerInterceptingCallInterface, answer: PartialStatusObject): ServerInterceptingCall {
+function rejectedCall(call: ServerInterceptingCallInterface, answer: PartialStatusObject): ServerInterceptingCall {
   return new ServerInterceptingCall(call, {
     start: (next) => {
       next({ onReceiveMetadata: () => call.sendStatus(answer) });
@@ -113,7 +115,7 @@ class AdmittedCall extends ServerInterceptingCall {
   readonly #context: Context;
 
   constructor(call: ServerInterceptingCallInterface, peer: Peer, modules: AuthorizationModules) {
-    const timer = peer.node ? undefined : strangerTimer(call, modules);
+    const timer = peer.node ? undefined : startUnauthenticatedTimeout(call, modules);
     super(call, {
       start: (next) => next(messageListener(call, peer, modules, timer)),
       sendStatus: (answer, next) => {
@@ -146,8 +148,11 @@ function messageListener(
   } as ServerListener;
 }
 
-function strangerTimer(call: ServerInterceptingCallInterface, { clock }: AuthorizationModules): Timer {
-  return clock.after(strangerCallMs, () =>
-    call.sendStatus({ code: status.DEADLINE_EXCEEDED, details: `not answered within ${strangerCallMs / 1000} s` }),
+function startUnauthenticatedTimeout(call: ServerInterceptingCallInterface, { clock }: AuthorizationModules): Timer {
+  return clock.after(unauthenticatedCallTimeoutMs, () =>
+    call.sendStatus({
+      code: status.DEADLINE_EXCEEDED,
+      details: `not answered within ${unauthenticatedCallTimeoutMs / 1000} s`,
+    }),
   );
 }

@@ -2,7 +2,7 @@
 
 import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Access } from "./access.js";
-import type { LineBinding } from "./lines.js";
+import type { FramedBinding } from "./framed-server.js";
 
 export interface Binding {
   readonly definition: ServiceDefinition;
@@ -10,7 +10,7 @@ export interface Binding {
   /** By path, so that a call is checked before anything is decoded (R1). */
   readonly accessByPath: ReadonlyMap<string, Access>;
   /** The service's line, which uses connections without gRPC. */
-  readonly line?: LineBinding;
+  readonly framed?: FramedBinding;
 }
 
 /** `access` needs an entry for each method: without one the code does not compile. */
@@ -18,10 +18,10 @@ export function defineBinding<Definition extends ServiceDefinition>(
   definition: Definition,
   access: { readonly [Method in keyof Definition]: Access },
   implementation: UntypedServiceImplementation,
-  line?: LineBinding,
+  framed?: FramedBinding,
 ): Binding {
   const rows = Object.entries(definition).map(([name, { path }]): [string, Access] => {
     return [path, access[name as keyof Definition]];
   });
-  return { definition, implementation, accessByPath: new Map(rows), ...(line && { line }) };
+  return { definition, implementation, accessByPath: new Map(rows), ...(framed && { framed }) };
 }

@@ -4,8 +4,8 @@
 // up the others. Managers take turns with all other peers, so that they can elect a leader however many agents wait.
 
 import type { Clock, Timer } from "../../base/index.js";
-import { AddressRow } from "./address-row.js";
-import { Tally } from "./tally.js";
+import { AddressFairQueue } from "./address-queue.js";
+import { ConnectionCounter } from "./connection-counter.js";
 
 /**
  * The maximum number of connections whose handshake has not begun, in all and for one address. A thousand nodes may
@@ -23,30 +23,30 @@ const handshakesMax = 1_000;
 export const handshakesPerAddressMax = 100;
 /**
  * The maximum number of handshakes that began just now. The next one begins when one of them ends, or takes longer than
- * `placeMs`.
+ * `handshakeSlotMs`.
  */
-export const placesMax = 32;
-const placeMs = 1_000;
+export const handshakeSlotsMax = 32;
+const handshakeSlotMs = 1_000;
 
 /** A connection that wants a handshake. */
-export interface Guest {
+export interface PendingConnection {
   readonly address: string;
 }
 
 export interface HandshakesOptions {
   /** The time within which its hello must come. */
-  readonly helloMs: number;
+  readonly helloTimeoutMs: number;
 }
 
-export interface HandshakesModules<G extends Guest> {
+export interface HandshakesModules<G extends PendingConnection> {
   readonly clock: Clock;
   /** Called when the handshake may begin. */
-  readonly begin: (guest: G) => void;
+  readonly begin: (connection: G) => void;
   /**
    * Called when the connection must be closed. "silent": its hello did not come in time; "late": its turn did not come;
    * "crowded": there is no room.
    */
-  readonly refuse: (guest: G, why: "silent" | "late" | "crowded") => void;
+  readonly refuse: (connection: G, why: "silent" | "late" | "crowded") => void;
 }
 
 /** The timer closes the connection or, once its handshake has begun, gives its place to another one. */
@@ -55,17 +55,17 @@ interface Stage {
   readonly timer: Timer;
 }
 
-export class Handshakes<G extends Guest> {
+export class Handshakes<G extends PendingConnection> {
   readonly #options: HandshakesOptions;
   readonly #modules: HandshakesModules<G>;
   readonly #stages = new Map<G, Stage>();
-  readonly #managers = new AddressRow<G>();
-  readonly #others = new AddressRow<G>();
+  readonly #managers = new AddressFairQueue<G>();
+  readonly #others = new AddressFairQueue<G>();
   #isManagersTurn = true;
   /** Connections that are silent or waiting. */
-  readonly #before = new Tally();
-  readonly #begun = new Tally();
-  readonly #places = new Set<G>();
+  readonly #pendingCount = new ConnectionCounter();
+  readonly #activeCount = new ConnectionCounter();
+  readonly #slots = new Set<G>();
 
   constructor(options: HandshakesOptions, modules: HandshakesModules<G>) {
     this.#options = options;
@@ -78,81 +78,82 @@ export class Handshakes<G extends Guest> {
   }
 
   /** nothing → silent. If there is no room, this or another connection is refused. */
-  arrive(guest: G): void {
-    const { address } = guest;
+  register(connection: G): void {
+    const { address } = connection;
     const { refuse } = this.#modules;
-    if (this.#before.of(address) >= waitingPerAddressMax) return refuse(guest, "crowded");
-    if (this.#before.all >= waitingMax && !this.#makeRoom(address)) return refuse(guest, "crowded");
-    this.#before.add(address, 1);
-    this.#become("silent", guest, this.#options.helloMs, () => refuse(guest, "silent"));
+    if (this.#pendingCount.countFor(address) >= waitingPerAddressMax) return refuse(connection, "crowded");
+    if (this.#pendingCount.all >= waitingMax && !this.#evictForAddress(address)) return refuse(connection, "crowded");
+    this.#pendingCount.add(address, 1);
+    this.#setStage("silent", connection, this.#options.helloTimeoutMs, () => refuse(connection, "silent"));
   }
 
   /** silent → waiting: its hello came. `isManager` is only the peer's claim; its certificate is checked later. */
-  ready(guest: G, isManager: boolean): void {
-    if (this.#stages.get(guest)?.kind !== "silent") return;
-    this.#become("waiting", guest, waitMs, () => this.#modules.refuse(guest, "late"));
-    (isManager ? this.#managers : this.#others).add(guest);
-    this.#beginSome();
+  ready(connection: G, isManager: boolean): void {
+    if (this.#stages.get(connection)?.kind !== "silent") return;
+    this.#setStage("waiting", connection, waitMs, () => this.#modules.refuse(connection, "late"));
+    (isManager ? this.#managers : this.#others).add(connection);
+    this.#startQueued();
   }
 
   /** any → nothing: its handshake succeeded or failed, or the connection is gone. */
-  over(guest: G): void {
-    const stage = this.#stages.get(guest);
+  unregister(connection: G): void {
+    const stage = this.#stages.get(connection);
     if (stage === undefined) return;
     stage.timer.cancel();
-    this.#stages.delete(guest);
-    if (stage.kind !== "begun") return this.#leaveRow(guest);
-    this.#begun.add(guest.address, -1);
-    this.#places.delete(guest);
-    this.#beginSome();
+    this.#stages.delete(connection);
+    if (stage.kind !== "begun") return this.#dequeue(connection);
+    this.#activeCount.add(connection.address, -1);
+    this.#slots.delete(connection);
+    this.#startQueued();
   }
 
-  #beginSome(): void {
-    while (this.#places.size < placesMax && this.#begun.all < handshakesMax) {
-      const guest = this.#next();
-      if (guest === undefined) return;
-      this.#begin(guest);
+  #startQueued(): void {
+    while (this.#slots.size < handshakeSlotsMax && this.#activeCount.all < handshakesMax) {
+      const connection = this.#next();
+      if (connection === undefined) return;
+      this.#begin(connection);
     }
   }
 
   /** waiting → begun. */
-  #begin(guest: G): void {
-    this.#leaveRow(guest);
-    this.#begun.add(guest.address, 1);
-    this.#places.add(guest);
-    this.#become("begun", guest, placeMs, () => {
-      if (this.#places.delete(guest)) this.#beginSome();
+  #begin(connection: G): void {
+    this.#dequeue(connection);
+    this.#activeCount.add(connection.address, 1);
+    this.#slots.add(connection);
+    this.#setStage("begun", connection, handshakeSlotMs, () => {
+      if (this.#slots.delete(connection)) this.#startQueued();
     });
-    this.#modules.begin(guest);
+    this.#modules.begin(connection);
   }
 
-  #become(kind: Stage["kind"], guest: G, afterMs: number, then: () => void): void {
-    this.#stages.get(guest)?.timer.cancel();
-    this.#stages.set(guest, { kind, timer: this.#modules.clock.after(afterMs, then) });
+  #setStage(kind: Stage["kind"], connection: G, afterMs: number, then: () => void): void {
+    this.#stages.get(connection)?.timer.cancel();
+    this.#stages.set(connection, { kind, timer: this.#modules.clock.after(afterMs, then) });
   }
 
   #next(): G | undefined {
-    const may = (address: string): boolean => this.#begun.of(address) < handshakesPerAddressMax;
-    const [row, other] = this.#isManagersTurn ? [this.#managers, this.#others] : [this.#others, this.#managers];
-    const guest = row.first(may) ?? other.first(may);
+    const isEligible = (address: string): boolean => this.#activeCount.countFor(address) < handshakesPerAddressMax;
+    const [queue, other] = this.#isManagersTurn ? [this.#managers, this.#others] : [this.#others, this.#managers];
+    const connection = queue.first(isEligible) ?? other.first(isEligible);
     this.#isManagersTurn = !this.#isManagersTurn;
-    return guest;
+    return connection;
   }
 
-  #leaveRow(guest: G): void {
-    this.#before.add(guest.address, -1);
-    this.#managers.delete(guest);
-    this.#others.delete(guest);
+  #dequeue(connection: G): void {
+    this.#pendingCount.add(connection.address, -1);
+    this.#managers.delete(connection);
+    this.#others.delete(connection);
   }
 
   /** Closes a connection of the most crowded address, if `address` has fewer. */
-  #makeRoom(address: string): boolean {
-    const crowded = this.#before.most();
-    if (crowded === undefined || this.#before.of(crowded) <= this.#before.of(address) + 1) return false;
-    for (const [guest, { kind }] of this.#stages) {
-      if (guest.address !== crowded || kind === "begun") continue;
-      this.over(guest);
-      this.#modules.refuse(guest, "crowded");
+  #evictForAddress(address: string): boolean {
+    const busiest = this.#pendingCount.busiestAddress();
+    if (busiest === undefined || this.#pendingCount.countFor(busiest) <= this.#pendingCount.countFor(address) + 1)
+      return false;
+    for (const [connection, { kind }] of this.#stages) {
+      if (connection.address !== busiest || kind === "begun") continue;
+      this.unregister(connection);
+      this.#modules.refuse(connection, "crowded");
       return true;
     }
     return false;

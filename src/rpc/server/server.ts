@@ -13,16 +13,16 @@ import type { CredentialSource } from "../connection/credentials.js";
 import type { Access } from "./access.js";
 import { type AuthorizationModules, authorization } from "./authorization.js";
 import type { Binding } from "./binding.js";
-import { Front, type FrontOptions } from "./front.js";
-import { Lines } from "./lines.js";
+import { FramedServer } from "./framed-server.js";
+import { TlsListener, type TlsListenerOptions } from "./tls-listener.js";
 
 /** The longest message of a member: a Raft entry or a piece of a snapshot. */
 const memberBytesMax = 4 * 1024 * 1024;
 /** The longest message of a stranger. */
-const strangerBytesMax = 64 * 1024;
-const strangerStreamsMax = 4;
+const unauthenticatedBytesMax = 64 * 1024;
+const unauthenticatedStreamsMax = 4;
 /** The memory that HTTP/2 may use for a stranger's connection, for headers and frames. */
-const strangerSessionMegabytes = 1;
+const unauthenticatedSessionMegabytes = 1;
 /** If a machine died without notice, its connection is closed this long after the last sign of life. */
 const keepaliveMs = 10_000;
 const keepaliveTimeoutMs = 10_000;
@@ -32,7 +32,7 @@ const metricsPeriodMs = 5_000;
 /** gRPC's protocol in the TLS handshake. */
 const http2 = "h2";
 
-export type RpcServerOptions = FrontOptions;
+export type RpcServerOptions = TlsListenerOptions;
 
 export interface RpcServerModules {
   readonly identity: CredentialSource;
@@ -46,7 +46,7 @@ export interface RpcServerModules {
 
 export class RpcServer {
   readonly #modules: RpcServerModules;
-  readonly #front: Front;
+  readonly #listener: TlsListener;
   readonly #servers: readonly Server[];
   readonly #closing = new AbortController();
   #metricsTimer: Timer | undefined;
@@ -60,44 +60,44 @@ export class RpcServer {
       "grpc.keepalive_time_ms": keepaliveMs,
       "grpc.keepalive_timeout_ms": keepaliveTimeoutMs,
     });
-    const strangers = this.#newServer({
-      "grpc.max_receive_message_length": strangerBytesMax,
-      "grpc.max_concurrent_streams": strangerStreamsMax,
-      "grpc-node.max_session_memory": strangerSessionMegabytes,
+    const unauthenticated = this.#newServer({
+      "grpc.max_receive_message_length": unauthenticatedBytesMax,
+      "grpc.max_concurrent_streams": unauthenticatedStreamsMax,
+      "grpc-node.max_session_memory": unauthenticatedSessionMegabytes,
     });
-    this.#servers = [members, strangers];
-    this.#front = this.#newFront(options, injectorOf(members), injectorOf(strangers));
+    this.#servers = [members, unauthenticated];
+    this.#listener = this.#newListener(options, createInjector(members), createInjector(unauthenticated));
   }
 
   /** Resolves with the port once it accepts connections; rejects with the reason if it cannot. */
   async listen(): Promise<number> {
-    const port = await this.#front.listen();
-    this.#measure();
+    const port = await this.#listener.listen();
+    this.#startMetrics();
     return port;
   }
 
   /** The number of open connections. */
-  get counts(): Front["counts"] {
-    return this.#front.counts;
+  get counts(): TlsListener["counts"] {
+    return this.#listener.counts;
   }
 
   /** Ends all streams, gives calls under way a moment, then closes every connection. */
   async close(): Promise<void> {
     this.#closing.abort(new SwarmError("Unavailable", "the manager is stopping"));
     this.#metricsTimer?.cancel();
-    this.#front.stopAccepting();
+    this.#listener.stopAccepting();
     // A connection closes after the last messages of its streams. The callbacks are not used, because they differ
     // between versions of Node.
     for (const server of this.#servers) server.tryShutdown(() => {});
-    await atMost(this.#modules.clock, closeMs, this.#front.emptied());
+    await atMost(this.#modules.clock, closeMs, this.#listener.untilEmpty());
     for (const server of this.#servers) server.forceShutdown();
-    this.#front.destroy();
-    await atMost(this.#modules.clock, closeMs, this.#front.emptied());
+    this.#listener.destroy();
+    await atMost(this.#modules.clock, closeMs, this.#listener.untilEmpty());
   }
 
   #newServer(options: ServerOptions): Server {
     const { clock, log } = this.#modules;
-    const access = accessOf(this.#modules.bindings);
+    const access = accessTable(this.#modules.bindings);
     const server = new Server({
       "grpc.enable_channelz": 0,
       ...options,
@@ -106,7 +106,7 @@ export class RpcServer {
           clock,
           log,
           closing: this.#closing.signal,
-          peerAt: (ends) => this.#front.peerAt(ends),
+          peerAt: (ends) => this.#listener.peerAt(ends),
           swarm: () => this.#swarm,
           accessTo: (path) => access.get(path),
         }),
@@ -119,10 +119,10 @@ export class RpcServer {
     return server;
   }
 
-  #newLines(): Lines {
+  #newFramedServer(): FramedServer {
     const { clock, log, bindings } = this.#modules;
-    return new Lines(
-      bindings.flatMap(({ line }) => line ?? []),
+    return new FramedServer(
+      bindings.flatMap(({ framed }) => framed ?? []),
       { clock, log, closing: this.#closing.signal, swarm: () => this.#swarm },
     );
   }
@@ -132,29 +132,33 @@ export class RpcServer {
     return { clusterId, isRemoved: (nodeId) => this.#modules.isRemoved(nodeId) };
   }
 
-  #newFront(options: FrontOptions, members: ConnectionInjector, strangers: ConnectionInjector): Front {
+  #newListener(
+    options: TlsListenerOptions,
+    members: ConnectionInjector,
+    unauthenticated: ConnectionInjector,
+  ): TlsListener {
     const { identity, clock, log } = this.#modules;
-    const lines = this.#newLines();
-    return new Front(options, {
+    const framedServer = this.#newFramedServer();
+    return new TlsListener(options, {
       identity,
       clock,
       log,
-      protocols: [http2, ...lines.protocols],
-      managersProtocols: lines.protocols,
+      protocols: [http2, ...framedServer.protocols],
+      managersProtocols: framedServer.protocols,
       serve: (socket, peer) => {
-        if (!lines.accept(socket, peer)) (peer.node ? members : strangers).injectConnection(socket);
+        if (!framedServer.accept(socket, peer)) (peer.node ? members : unauthenticated).injectConnection(socket);
       },
     });
   }
 
-  #measure(): void {
+  #startMetrics(): void {
     const { clock, metrics } = this.#modules;
     const gauge = metrics.gauge("skep_rpc_connections", "Connections from other nodes to this manager.", ["kind"]);
     const update = (): void => {
-      const { all, handshakes, strangers } = this.#front.counts;
-      gauge.set(all - handshakes - strangers, { kind: "member" });
+      const { all, handshakes, unauthenticated } = this.#listener.counts;
+      gauge.set(all - handshakes - unauthenticated, { kind: "member" });
       gauge.set(handshakes, { kind: "handshake" });
-      gauge.set(strangers, { kind: "stranger" });
+      gauge.set(unauthenticated, { kind: "stranger" });
       this.#metricsTimer = clock.after(metricsPeriodMs, update);
     };
     update();
@@ -162,10 +166,10 @@ export class RpcServer {
 }
 
 /** The front has ended TLS already, so gRPC gets plain connections. */
-function injectorOf(server: Server): ConnectionInjector {
+function createInjector(server: Server): ConnectionInjector {
   return server.createConnectionInjector(ServerCredentials.createInsecure());
 }
 
-function accessOf(bindings: readonly Binding[]): ReadonlyMap<string, Access> {
+function accessTable(bindings: readonly Binding[]): ReadonlyMap<string, Access> {
   return new Map(bindings.flatMap(({ accessByPath }) => [...accessByPath]));
 }

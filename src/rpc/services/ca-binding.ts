@@ -5,10 +5,10 @@ import { type Log, SwarmError } from "../../base/index.js";
 import type { GetRootRequest, GetRootResponse, IssueRequest, IssueResponse } from "../../gen/skep/v1/ca.js";
 import { CaService } from "../../gen/skep/v1/ca_service.js";
 import { serveUnary } from "../connection/stream.js";
-import { strangerText } from "../server/access.js";
+import { unauthenticatedMessage } from "../server/access.js";
 import { contextOf } from "../server/authorization.js";
 import { type Binding, defineBinding } from "../server/binding.js";
-import { leaderOf, type ManagerCalls } from "./manager-calls.js";
+import { type ManagerCalls, requireLeader } from "./manager-calls.js";
 
 export function caBinding(manager: ManagerCalls, log: Log): Binding {
   return defineBinding(
@@ -27,9 +27,9 @@ async function issue(
   manager: ManagerCalls,
 ): Promise<IssueResponse> {
   const { peer } = contextOf(call);
-  const leader = leaderOf(manager);
+  const leader = requireLeader(manager);
   if (peer.node === undefined && peer.problem !== undefined && call.request.expiredCertificate === "") {
-    throw new SwarmError("PermissionDenied", strangerText(peer.problem));
+    throw new SwarmError("PermissionDenied", unauthenticatedMessage(peer.problem));
   }
   return leader.ca.issue({ address: peer.address, nodeId: peer.node?.nodeId }, call.request);
 }

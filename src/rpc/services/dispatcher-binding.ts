@@ -4,7 +4,7 @@ import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { invariant, type Log } from "../../base/index.js";
 import type { AgentMessage, ManagerMessage } from "../../gen/skep/v1/dispatcher.js";
 import { DispatcherService } from "../../gen/skep/v1/dispatcher_service.js";
-import { NotTheLeader, statusOf } from "../connection/status.js";
+import { NotTheLeader, toCallStatus } from "../connection/status.js";
 import { type StreamCall, serveStream } from "../connection/stream.js";
 import { members } from "../server/access.js";
 import { type Binding, defineBinding } from "../server/binding.js";
@@ -19,7 +19,7 @@ export function dispatcherBinding(manager: ManagerCalls, log: Log): Binding {
         const leader = manager.leader();
         // The session is not accepted at all: the agent may be dialling the leader at the same time, and continues with
         // that.
-        if (leader === undefined) call.emit("error", statusOf(new NotTheLeader(manager.leaderAddr()), log));
+        if (leader === undefined) call.emit("error", toCallStatus(new NotTheLeader(manager.leaderAddr()), log));
         else void serveStream(call, (stream) => answerSession(stream, leader), log);
       },
     },

@@ -46,7 +46,7 @@ interface SessionModules {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** The credentials for later streams. A session may outlive its certificate and its root. */
-  readonly present?: () => Credentials;
+  readonly currentCredentials?: () => Credentials;
 }
 
 type Stream = ClientDuplexStream<AgentMessage, ManagerMessage>;
@@ -57,20 +57,20 @@ type Stream = ClientDuplexStream<AgentMessage, ManagerMessage>;
  */
 export async function openSession(
   { addr, credentials }: ManagerTarget,
-  { clock, signal, present = () => credentials }: SessionModules,
+  { clock, signal, currentCredentials = () => credentials }: SessionModules,
 ): Promise<SessionStream> {
   signal.throwIfAborted();
   const client = clientTo(DispatcherClient, addr, { as: credentials });
   const stream: Stream = client.session(new Metadata());
-  const over = new AbortController();
+  const abortController = new AbortController();
   const end = (reason: unknown): void => {
-    over.abort(reason);
+    abortController.abort(reason);
     stream.cancel();
     client.close();
   };
   let hasEnded = false;
   const unlisten = onAbort(signal, end);
-  stream.on("error", (error: ServiceError) => over.abort(dialError(error, addr)));
+  stream.on("error", (error: ServiceError) => abortController.abort(dialError(error, addr)));
   stream.once("status", () => {
     hasEnded = true;
     unlisten();
@@ -79,26 +79,26 @@ export async function openSession(
   try {
     // The manager's first sign: it accepted the call.
     const accepted = new Promise((resolve) => stream.once("metadata", resolve));
-    const late = () => new SwarmError("Unavailable", `${addr} did not answer within ${openMs / 1000} s`);
-    await orTimeout(clock, openMs, orAborted(accepted, over.signal), late);
+    const timeout = () => new SwarmError("Unavailable", `${addr} did not answer within ${openMs / 1000} s`);
+    await orTimeout(clock, openMs, orAborted(accepted, abortController.signal), timeout);
   } catch (error) {
     end(error);
     if (error instanceof NodeRemoved) return removedSession(error);
     throw error;
   }
   return {
-    send: (message) => write(stream, message, over.signal),
-    messages: withRemoval(readAll<ManagerMessage>(stream, over.signal)),
-    publish: (batches, until) => publishLogs({ addr, credentials: present() }, batches, until),
-    attach: (reports) => attachExec({ addr, credentials: present() }, reports),
+    send: (message) => write(stream, message, abortController.signal),
+    messages: withRemoval(readAll<ManagerMessage>(stream, abortController.signal)),
+    publish: (batches, until) => publishLogs({ addr, credentials: currentCredentials() }, batches, until),
+    attach: (reports) => attachExec({ addr, credentials: currentCredentials() }, reports),
     pipe: (jobId, outgoing, until) =>
-      openPipe({ addr, credentials: present() }, { jobId, outgoing }, { clock, signal: until }),
+      openPipe({ addr, credentials: currentCredentials() }, { jobId, outgoing }, { clock, signal: until }),
     close: async () => {
-      if (!over.signal.aborted && !hasEnded) {
+      if (!abortController.signal.aborted && !hasEnded) {
         // Incoming messages are dropped, so that the end of the manager's stream is noticed.
         const ended = new Promise((resolve) => stream.once("status", resolve));
         stream.end().resume();
-        await settledWithin(clock, closeMs, orAborted(ended, over.signal));
+        await settledWithin(clock, closeMs, orAborted(ended, abortController.signal));
       }
       end(new SwarmError("Unavailable", "the session was closed"));
     },

@@ -15,16 +15,16 @@ export async function* attachExec(
 ): AsyncGenerator<ExecOrder, void, void> {
   const client = clientTo(ExecClient, addr, { as: credentials });
   const stream = client.attach(new Metadata());
-  const over = new AbortController();
-  stream.on("error", (error: ServiceError) => over.abort(dialError(error, addr)));
+  const abortController = new AbortController();
+  stream.on("error", (error: ServiceError) => abortController.abort(dialError(error, addr)));
   const send = async (): Promise<void> => {
-    for await (const report of reports) await write(stream, report, over.signal);
+    for await (const report of reports) await write(stream, report, abortController.signal);
   };
-  send().catch((error: unknown) => over.abort(error));
+  send().catch((error: unknown) => abortController.abort(error));
   try {
-    yield* readAll<ExecOrder>(stream, over.signal);
+    yield* readAll<ExecOrder>(stream, abortController.signal);
   } finally {
-    over.abort();
+    abortController.abort();
     stream.cancel();
     client.close();
   }

@@ -7,10 +7,10 @@ import { LogsService } from "../../gen/skep/v1/logs_service.js";
 import { type StreamCall, serveStream } from "../connection/stream.js";
 import { members } from "../server/access.js";
 import { type Binding, defineBinding } from "../server/binding.js";
-import { leaderOf, type ManagerCalls } from "./manager-calls.js";
+import { type ManagerCalls, requireLeader } from "./manager-calls.js";
 
 /** The maximum number of batches that a node may send without an answer: one is read while the other is sent. */
-export const batchesUnderWayMax = 2;
+export const batchesInFlightMax = 2;
 /** The maximum number of answers that may wait for a node that does not read them. It gets one per batch. */
 const answersMax = 100;
 
@@ -29,9 +29,9 @@ export function logsBinding(manager: ManagerCalls, log: Log): Binding {
 async function* answer(stream: StreamCall<LogBatch>, manager: ManagerCalls): AsyncGenerator<LogPublished, void, void> {
   const { node } = stream.peer;
   invariant(node !== undefined, "a publisher is a member (R1)");
-  const leader = leaderOf(manager);
+  const leader = requireLeader(manager);
   const answers = new Queue<LogPublished>("answers to a node that publishes logs", answersMax);
-  const batches = answered(stream.incoming, () => answers.push({}));
+  const batches = withAcknowledgement(stream.incoming, () => answers.push({}));
   leader.logs.publish(node.nodeId, batches, stream.signal).then(
     () => answers.end(),
     (error: unknown) => answers.end(asError(error)),
@@ -40,7 +40,10 @@ async function* answer(stream: StreamCall<LogBatch>, manager: ManagerCalls): Asy
 }
 
 /** When the reader asks for the next batch, it has finished the one before. */
-async function* answered(batches: AsyncIterable<LogBatch>, onDone: () => void): AsyncGenerator<LogBatch, void, void> {
+async function* withAcknowledgement(
+  batches: AsyncIterable<LogBatch>,
+  onDone: () => void,
+): AsyncGenerator<LogBatch, void, void> {
   for await (const batch of batches) {
     yield batch;
     onDone();

@@ -9,7 +9,7 @@ import type { ManagerTarget } from "../connection/credentials.js";
 import { clientTo } from "../connection/dial.js";
 import { dialError } from "../connection/dial-error.js";
 import { write } from "../connection/stream.js";
-import { batchesUnderWayMax } from "./logs-binding.js";
+import { batchesInFlightMax } from "./logs-binding.js";
 
 /**
  * Resolves when the manager has all batches, or ended the stream because it wants no more. Rejects when the connection
@@ -23,45 +23,45 @@ export async function publishLogs(
   signal.throwIfAborted();
   const client = clientTo(LogsClient, addr, { as: credentials });
   const stream: ClientDuplexStream<LogBatch, LogPublished> = client.publish(new Metadata());
-  const over = childController(signal);
-  stream.on("error", (error: ServiceError) => over.abort(dialError(error, addr)));
-  stream.once("end", () => over.abort(enough));
+  const abortController = childController(signal);
+  stream.on("error", (error: ServiceError) => abortController.abort(dialError(error, addr)));
+  stream.once("end", () => abortController.abort(closedByManager));
   try {
-    await sendAll(stream, batches, over.signal);
+    await sendAll(stream, batches, abortController.signal);
   } catch (error) {
-    if (error !== enough) throw error;
+    if (error !== closedByManager) throw error;
   } finally {
-    over.abort();
+    abortController.abort();
     stream.cancel();
     client.close();
   }
 }
 
 /** The manager ended the stream. */
-const enough = new SwarmError("Aborted", "the manager closed the log stream");
+const closedByManager = new SwarmError("Aborted", "the manager closed the log stream");
 
 async function sendAll(
   stream: ClientDuplexStream<LogBatch, LogPublished>,
   batches: AsyncIterable<LogBatch>,
-  over: AbortSignal,
+  abortController: AbortSignal,
 ): Promise<never> {
-  const answered = new Wake();
-  let underWay = 0;
+  const acknowledged = new Wake();
+  let inFlight = 0;
   stream.on("data", () => {
-    underWay -= 1;
-    answered.notify();
+    inFlight -= 1;
+    acknowledged.notify();
   });
   const iterator = batches[Symbol.asyncIterator]();
   try {
     for (;;) {
-      const step = await orAborted(iterator.next(), over);
+      const step = await orAborted(iterator.next(), abortController);
       if (step.done) break;
-      await write(stream, step.value, over);
-      underWay += 1;
-      while (underWay >= batchesUnderWayMax) await answered.wait(over);
+      await write(stream, step.value, abortController);
+      inFlight += 1;
+      while (inFlight >= batchesInFlightMax) await acknowledged.wait(abortController);
     }
     stream.end();
-    return await untilAborted(over);
+    return await untilAborted(abortController);
   } finally {
     // The iterator may be waiting for a line that never comes, so its end is not awaited.
     void iterator.return?.().then(undefined, () => undefined);

@@ -54,7 +54,7 @@ export interface ManagerCalls {
 }
 
 /** Throws NotTheLeader, with the leader's address, while this manager does not lead. */
-export function leaderOf(manager: ManagerCalls): LeaderCalls {
+export function requireLeader(manager: ManagerCalls): LeaderCalls {
   const leader = manager.leader();
   if (leader === undefined) throw new NotTheLeader(manager.leaderAddr());
   return leader;

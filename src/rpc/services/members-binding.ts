@@ -12,22 +12,22 @@ import { serveUnary } from "../connection/stream.js";
 import { managersOnly } from "../server/access.js";
 import { type AuthorizedCall, contextOf } from "../server/authorization.js";
 import { type Binding, defineBinding } from "../server/binding.js";
-import { leaderOf, type ManagerCalls } from "./manager-calls.js";
+import { type ManagerCalls, requireLeader } from "./manager-calls.js";
 
 export function membersBinding(manager: ManagerCalls, log: Log): Binding {
   const join = serveUnary<JoinMembersRequest, JoinMembersResponse>(
-    async (call) => leaderOf(manager).members.join(callerOf(call), call.request),
+    async (call) => requireLeader(manager).members.join(callerNodeId(call), call.request),
     log,
   );
   const leave = serveUnary<LeaveMembersRequest, LeaveMembersResponse>(async (call) => {
-    await leaderOf(manager).members.leave(callerOf(call));
+    await requireLeader(manager).members.leave(callerNodeId(call));
     return {};
   }, log);
   return defineBinding(MembersService, { join: managersOnly, leave: managersOnly }, { join, leave });
 }
 
 /** R2: the certificate says who the caller is. */
-function callerOf(call: AuthorizedCall): string {
+function callerNodeId(call: AuthorizedCall): string {
   const { node } = contextOf(call).peer;
   invariant(node !== undefined, "this call is of a member (R1)");
   return node.nodeId;

@@ -3,9 +3,9 @@
 
 import { type Clock, invariant, type Log, Queue, SwarmError, Wake } from "../../base/index.js";
 import type { ManagerTarget } from "../connection/credentials.js";
-import type { Line, LineEvents } from "../connection/line.js";
-import { dialLine } from "../connection/line-dial.js";
-import { NotTheLeader, statusOf } from "../connection/status.js";
+import type { FramedConnection, FramedConnectionEvents } from "../connection/framed.js";
+import { dialFramed } from "../connection/framed-dial.js";
+import { NotTheLeader, toCallStatus } from "../connection/status.js";
 import { members } from "../server/access.js";
 import { type Binding, defineBinding } from "../server/binding.js";
 
@@ -28,21 +28,21 @@ export interface PipeCalls {
 
 /** `leading`: undefined while this manager does not lead. */
 export function pipeBinding(leading: () => PipeCalls | undefined, log: Log): Binding {
-  const serve = (line: Line, nodeId: string): LineEvents => {
-    const pipe = new Pipe(line);
+  const serve = (connection: FramedConnection, nodeId: string): FramedConnectionEvents => {
+    const pipe = new Pipe(connection);
     const attach = async (jobId: string): Promise<void> => {
       const calls = leading();
       if (calls === undefined) throw new NotTheLeader("");
       await pipe.send(calls.attach(nodeId, jobId, pipe.incoming()));
     };
     let isAttached = false;
-    line.open();
+    connection.open();
     return {
       ended: (error) => pipe.ended(error),
       message: (bytes) => {
         if (isAttached) return pipe.message(bytes);
         isAttached = true;
-        attach(Buffer.from(bytes).toString()).catch((error: unknown) => line.end(statusOf(error, log)));
+        attach(Buffer.from(bytes).toString()).catch((error: unknown) => connection.end(toCallStatus(error, log)));
       },
     };
   };
@@ -53,9 +53,9 @@ export function pipeBinding(leading: () => PipeCalls | undefined, log: Log): Bin
     {
       protocol,
       access: members,
-      serve: (line, { peer }) => {
+      serve: (connection, { peer }) => {
         invariant(peer.node !== undefined, "a pipe is of a member (R1)");
-        return serve(line, peer.node.nodeId);
+        return serve(connection, peer.node.nodeId);
       },
     },
   );
@@ -68,48 +68,48 @@ export function openPipe(
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Bytes {
   signal.throwIfAborted();
-  const line = dialLine({ ...target, protocol, pingMs, pongMs }, { clock });
-  const pipe = new Pipe(line);
-  signal.addEventListener("abort", () => line.end(), { once: true });
-  line.start({ message: (bytes) => pipe.message(bytes), ended: (error) => pipe.ended(error) });
-  line.write(Buffer.from(jobId));
-  pipe.send(outgoing).catch((error: unknown) => line.destroy(error as Error));
+  const connection = dialFramed({ ...target, protocol, pingMs, pongMs }, { clock });
+  const pipe = new Pipe(connection);
+  signal.addEventListener("abort", () => connection.end(), { once: true });
+  connection.start({ message: (bytes) => pipe.message(bytes), ended: (error) => pipe.ended(error) });
+  connection.write(Buffer.from(jobId));
+  pipe.send(outgoing).catch((error: unknown) => connection.destroy(error as Error));
   return pipe.incoming();
 }
 
 class Pipe {
-  readonly #line: Line;
+  readonly #connection: FramedConnection;
   readonly #pieces = new Queue<Uint8Array>("pieces of a pipe", Number.POSITIVE_INFINITY);
-  readonly #heard = new Wake();
+  readonly #windowWake = new Wake();
   /** Bytes that were sent, and bytes that were received, without a confirmation yet. */
   #sentBytes = 0;
-  #heldBytes = 0;
+  #bufferedBytes = 0;
   #failure: SwarmError | undefined;
 
-  constructor(line: Line) {
-    this.#line = line;
+  constructor(connection: FramedConnection) {
+    this.#connection = connection;
   }
 
   async send(source: Bytes): Promise<void> {
     for await (const bytes of source) {
       for (let at = 0; at < bytes.length; at += pieceBytesMax) {
-        while (this.#sentBytes >= windowBytes && !this.#failure) await this.#heard.next();
+        while (this.#sentBytes >= windowBytes && !this.#failure) await this.#windowWake.next();
         if (this.#failure) throw this.#failure;
         const piece = bytes.subarray(at, at + pieceBytesMax);
-        this.#sentBytes += costOf(piece);
-        this.#line.writeTagged(kinds.data, piece);
+        this.#sentBytes += windowCost(piece);
+        this.#connection.writeTagged(kinds.data, piece);
       }
     }
-    this.#say(kinds.end);
+    this.#sendControl(kinds.end);
   }
 
   /** Throws when the line ends before the other side's last byte. */
   async *incoming(): AsyncGenerator<Uint8Array, void, void> {
     let takenBytes = 0;
     for await (const piece of this.#pieces) {
-      for (takenBytes += costOf(piece); takenBytes >= pieceBytesMax; takenBytes -= pieceBytesMax) {
-        this.#heldBytes -= pieceBytesMax;
-        this.#say(kinds.taken);
+      for (takenBytes += windowCost(piece); takenBytes >= pieceBytesMax; takenBytes -= pieceBytesMax) {
+        this.#bufferedBytes -= pieceBytesMax;
+        this.#sendControl(kinds.taken);
       }
       yield piece;
     }
@@ -118,30 +118,31 @@ class Pipe {
   message(bytes: Uint8Array): void {
     switch (bytes[0]) {
       case kinds.data:
-        if (this.#heldBytes >= windowBytes) return this.#line.destroy(new Error("more bytes than the window allows"));
-        this.#heldBytes += costOf(bytes.subarray(1));
+        if (this.#bufferedBytes >= windowBytes)
+          return this.#connection.destroy(new Error("more bytes than the window allows"));
+        this.#bufferedBytes += windowCost(bytes.subarray(1));
         return this.#pieces.push(bytes.subarray(1));
       case kinds.end:
         return this.#pieces.end();
       case kinds.taken:
         this.#sentBytes = Math.max(0, this.#sentBytes - pieceBytesMax);
-        return this.#heard.notify();
+        return this.#windowWake.notify();
       default:
-        this.#line.destroy(new Error(`a message of kind ${bytes[0]} is unknown to this version`));
+        this.#connection.destroy(new Error(`a message of kind ${bytes[0]} is unknown to this version`));
     }
   }
 
   ended(error: SwarmError | undefined): void {
     this.#failure = error ?? new SwarmError("Unavailable", "the other side closed the connection");
     this.#pieces.end(this.#failure);
-    this.#heard.notify();
+    this.#windowWake.notify();
   }
 
-  #say(kind: number): void {
-    this.#line.write(Uint8Array.of(kind));
+  #sendControl(kind: number): void {
+    this.#connection.write(Uint8Array.of(kind));
   }
 }
 
-function costOf(piece: Uint8Array): number {
+function windowCost(piece: Uint8Array): number {
   return Math.max(piece.length, pieceBytesMin);
 }

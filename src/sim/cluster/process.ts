@@ -3,7 +3,7 @@
 import { type Clock, type Log, type Random, silentMetrics } from "../../base/index.js";
 import type { Pki } from "../../manager/ca/index.js";
 import { type KnownManager, Manager, type ManagerOptions, type NewSwarm } from "../../manager/index.js";
-import { openSealer } from "../../raft/index.js";
+import { noopSealer } from "../../raft/index.js";
 import type { Transaction } from "../../store/index.js";
 import type { SimDisk } from "../disk.js";
 import { logOf } from "./log.js";
@@ -108,7 +108,7 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
     },
     {
       disk: watchedDisk(program, disk.mount(), { onSynced, onFailed: () => modules.onDiskFailed(program) }),
-      sealer: openSealer,
+      sealer: noopSealer,
       pki,
       clock: program.clock,
       random,

@@ -2,7 +2,7 @@
 
 import { messageOf, silentLog, silentMetrics } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
-import { LogDamagedError, openSealer, RaftMember, type RaftOptions } from "../../raft/index.js";
+import { LogDamagedError, noopSealer, RaftMember, type RaftOptions } from "../../raft/index.js";
 import { SimDisk, type Survival } from "../disk.js";
 import type { SeededRandom } from "../random.js";
 import type { VirtualClock } from "../time.js";
@@ -152,7 +152,7 @@ export class SimMember implements Endpoint {
         forceNewCluster,
       },
       {
-        sealer: openSealer,
+        sealer: noopSealer,
         clock: simProcess,
         log: silentLog,
         metrics: silentMetrics,

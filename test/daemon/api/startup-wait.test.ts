@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { SwarmNodeState } from "../../../src/api/index.js";
-import { untilPlaced } from "../../../src/daemon/api/startup-wait.js";
+import { waitForSwarmState } from "../../../src/daemon/api/startup-wait.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 
 const member = { local: "active", nodeId: "n", nodeAddr: "", managers: [] } as const;
@@ -18,7 +18,7 @@ async function answersAtMs(
   const state = (): SwarmNodeState => story.findLast(([fromMs]) => fromMs <= nowMs())?.[1] ?? pending;
   const world = { clock, state, isConnected: () => nowMs() >= connectedAtMs };
   let at: number | undefined;
-  void untilPlaced(world, new AbortController().signal).then(() => {
+  void waitForSwarmState(world, new AbortController().signal).then(() => {
     at = nowMs();
   });
   while (at === undefined && nowMs() < 60_000) await clock.advance(10);

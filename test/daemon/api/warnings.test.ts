@@ -1,29 +1,29 @@
 import { expect, test } from "vitest";
-import { leftoverTexts, noSessionText } from "../../../src/daemon/api/warnings.js";
+import { leftoverWarnings, noSessionText } from "../../../src/daemon/api/warnings.js";
 import { TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { Bench } from "../../worker/bench.js";
 import { anAssignment } from "../../worker/support.js";
 
 const signal = new AbortController().signal;
-const said = async ({ tasks }: Bench) =>
+const warningText = async ({ tasks }: Bench) =>
   noSessionText(await tasks.taskSummary(signal)).replace("This node has no session with a manager. ", "");
 
 test("the warning says that containers run only when the engine runs them", async () => {
   const bench = await Bench.start();
-  expect(await said(bench)).toBe("It runs no tasks.");
+  expect(await warningText(bench)).toBe("It runs no tasks.");
   await bench.assign(anAssignment(), anAssignment({ id: "t2", slot: 2 }));
   await bench.until(TaskState.RUNNING, "t1", "t2");
-  expect(await said(bench)).toBe("Its containers keep running.");
+  expect(await warningText(bench)).toBe("Its containers keep running.");
   await bench.end();
   for (const { id } of bench.engine.containers) bench.engine.killProcess(id);
   const { clock, engine, state } = bench;
   const rebooted = await Bench.start({ clock, engine, state, tasks: { bootId: "boot2" } });
-  expect(await said(rebooted)).toBe("It runs 0 of 2 tasks: web.1 starts again soon, web.2 starts again soon.");
+  expect(await warningText(rebooted)).toBe("It runs 0 of 2 tasks: web.1 starts again soon, web.2 starts again soon.");
   await clock.runUntil(() => rebooted.containers("running").length === 2, 10_000, "both run again");
-  expect(await said(rebooted)).toBe("Its containers keep running.");
+  expect(await warningText(rebooted)).toBe("Its containers keep running.");
   engine.killProcess("web.2.t2");
   await rebooted.until(TaskState.FAILED, "t2");
-  expect(await said(rebooted)).toBe("It runs 1 of 2 tasks: web.2 has ended.");
+  expect(await warningText(rebooted)).toBe("It runs 1 of 2 tasks: web.2 has ended.");
 });
 
 test("the warning promises nothing for a silent engine, and truncates a long list", () => {
@@ -38,7 +38,7 @@ test("containers of another node or swarm are named with the way to stop them", 
     { name: "web.1.b", nodeId: undefined },
     { name: "db.2.c", nodeId: "n1" },
   ];
-  expect(leftoverTexts(leftovers)).toEqual([
+  expect(leftoverWarnings(leftovers)).toEqual([
     expect.stringMatching(/of node n1, which is not ready: db\.1\.a, db\.2\.c\. .* skep node rm --force n1$/),
     expect.stringMatching(/of another swarm: web\.1\.b\. .*docker stop/),
   ]);

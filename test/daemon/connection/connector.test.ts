@@ -105,8 +105,8 @@ describe("an agent looks for its leader", () => {
 
   test("and remembers the managers that a leader lists", async () => {
     const { connector, connect, remembered } = aConnector(["a"]);
-    connector.managersAre([{ nodeId: "1", addr: "b" }]);
-    connector.managersAre([{ nodeId: "1", addr: "b" }]);
+    connector.setManagers([{ nodeId: "1", addr: "b" }]);
+    connector.setManagers([{ nodeId: "1", addr: "b" }]);
     expect(remembered).toEqual([["b"]]);
     expect(await connect()).toEqual(["b"]);
   });
@@ -115,7 +115,7 @@ describe("an agent looks for its leader", () => {
     const random = new SeededRandom(1);
     const first = Array.from({ length: 300 }, () => {
       const { connector } = aConnector([], undefined, random);
-      connector.managersAre(["a", "b", "c"].map((addr) => ({ nodeId: addr, addr })));
+      connector.setManagers(["a", "b", "c"].map((addr) => ({ nodeId: addr, addr })));
       return connector.managers.join("");
     });
     const count = (order: string): number => first.filter((each) => each === order).length;

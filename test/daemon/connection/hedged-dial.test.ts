@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { firstOpen } from "../../../src/daemon/connection/hedged-dial.js";
+import { hedgedDial } from "../../../src/daemon/connection/hedged-dial.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 
 class Refusal extends Error {
@@ -33,9 +33,9 @@ function dialling(answers: Readonly<Record<string, Answer | readonly Answer[]>>)
     });
   };
   const signal = new AbortController();
-  const result = firstOpen(Object.keys(answers), {
+  const result = hedgedDial(Object.keys(answers), {
     clock,
-    patienceMs: 250,
+    hedgeDelayMs: 250,
     signal: signal.signal,
     open,
     failed: (addr, error) => {
@@ -74,9 +74,9 @@ describe("dialling several managers", () => {
   test("closes a connection that opens after another was chosen", async () => {
     const clock = new VirtualClock();
     const closed: string[] = [];
-    const result = firstOpen<{ close(): void }>(["slow", "quick"], {
+    const result = hedgedDial<{ close(): void }>(["slow", "quick"], {
       clock,
-      patienceMs: 250,
+      hedgeDelayMs: 250,
       signal: new AbortController().signal,
       open: (addr) =>
         new Promise((resolve) => {

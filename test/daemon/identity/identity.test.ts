@@ -233,10 +233,10 @@ describe("renewing", () => {
     const joined = await join({ disk, token: tokenOf(manager, "worker") });
     await expireOnDisk(disk, joined);
     const identity = (await loadIdentity(modules({ disk }))) as NodeIdentity;
-    expect(identity.isInForce).toBe(false);
+    expect(identity.isValidNow).toBe(false);
     await expect(open(identity)).rejects.toThrow("Permission denied: the certificate has expired");
     await identity.renew(toManager(), signal);
-    expect(identity.isInForce).toBe(true);
+    expect(identity.isValidNow).toBe(true);
     await (await open(identity)).close();
   });
 });

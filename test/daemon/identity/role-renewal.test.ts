@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { RoleWish } from "../../../src/daemon/identity/role-renewal.js";
+import { RoleRenewal } from "../../../src/daemon/identity/role-renewal.js";
 import { NodeRole } from "../../../src/gen/skep/v1/specs.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 
@@ -7,12 +7,16 @@ const { WORKER, MANAGER } = NodeRole;
 
 function aNode() {
   const clock = new VirtualClock();
-  const node = { wanted: undefined as NodeRole | undefined, held: WORKER as NodeRole, asked: [] as number[] };
-  const wish = new RoleWish({
+  const node = {
+    desiredRole: undefined as NodeRole | undefined,
+    currentRole: WORKER as NodeRole,
+    asked: [] as number[],
+  };
+  const wish = new RoleRenewal({
     clock,
-    wanted: () => node.wanted,
-    held: () => node.held,
-    ask: () => node.asked.push(clock.monotonic()),
+    desiredRole: () => node.desiredRole,
+    currentRole: () => node.currentRole,
+    requestRenewal: () => node.asked.push(clock.monotonic()),
   });
   return { clock, node, wish };
 }
@@ -20,13 +24,13 @@ function aNode() {
 describe("a certificate for another role", () => {
   test("is requested at once, and again until it arrives", async () => {
     const { clock, node, wish } = aNode();
-    node.wanted = MANAGER;
-    wish.look();
-    wish.look();
+    node.desiredRole = MANAGER;
+    wish.reconcile();
+    wish.reconcile();
     await clock.advance(4_500);
     expect(node.asked).toEqual([0, 2_000, 4_000]);
-    node.held = MANAGER;
-    wish.look();
+    node.currentRole = MANAGER;
+    wish.reconcile();
     await clock.advance(10_000);
     expect(node.asked).toHaveLength(3);
     expect(clock.pending).toBe(0);
@@ -34,22 +38,22 @@ describe("a certificate for another role", () => {
 
   test("is requested at once when the role changes back right after a renewal", async () => {
     const { clock, node, wish } = aNode();
-    node.wanted = MANAGER;
-    wish.look();
+    node.desiredRole = MANAGER;
+    wish.reconcile();
     await clock.advance(100);
-    node.held = MANAGER;
-    wish.look();
-    node.wanted = WORKER;
-    wish.look();
+    node.currentRole = MANAGER;
+    wish.reconcile();
+    node.desiredRole = WORKER;
+    wish.reconcile();
     expect(node.asked).toEqual([0, 100]);
   });
 
   test("is not requested before a leader names the role, or by a node that is leaving", async () => {
     const { clock, node, wish } = aNode();
-    wish.look();
-    node.wanted = MANAGER;
+    wish.reconcile();
+    node.desiredRole = MANAGER;
     wish.end();
-    wish.look();
+    wish.reconcile();
     await clock.advance(10_000);
     expect(node.asked).toEqual([]);
   });

@@ -162,7 +162,7 @@ describe("a manager's keys", () => {
     const disk = new SimDisk();
     await settled(disk, [k1]);
     const keyRing = await KeyRing.open(k1.key, modulesOn(disk));
-    await keyRing.giveUp(() => storePems(disk, pems, keyRing));
+    await keyRing.discardKeys(() => storePems(disk, pems, keyRing));
     expect(keyRing.keys).toBeUndefined();
     expect(await loadPems(disk)).toEqual(pems);
   });

@@ -5,26 +5,26 @@ import { type Disk, silentLog, silentMetrics } from "../../../src/base/index.js"
 import { KeyRing } from "../../../src/daemon/keys/index.js";
 import { RaftMember } from "../../../src/raft/index.js";
 import { SeededRandom, SimDisk, type Survival, VirtualClock } from "../../../src/sim/index.js";
-import { Lines } from "../../support/raft-member.js";
+import { LineStateMachine } from "../../support/raft-member.js";
 
 const unlockKey = new Uint8Array(32).fill(1);
 const locks = { key: Buffer.from(unlockKey), version: 5 };
 const opens = { key: Buffer.alloc(0), version: 6 };
 
-interface Life {
+interface RunningMember {
   readonly keyRing: KeyRing;
-  readonly machine: Lines;
+  readonly machine: LineStateMachine;
   readonly clock: VirtualClock;
   propose(line: string): Promise<void>;
   stop(): Promise<void>;
 }
 
 /** One life of a member whose log is sealed with the keys on this disk. */
-async function live(disk: Disk, isFirst: boolean, clock = new VirtualClock()): Promise<Life> {
+async function startMember(disk: Disk, isFirst: boolean, clock = new VirtualClock()): Promise<RunningMember> {
   const modules = { disk, random: new SeededRandom(isFirst ? 1 : 2) };
   const keyRing = await KeyRing.open(unlockKey, modules);
   if (isFirst) await keyRing.create(undefined);
-  const machine = new Lines();
+  const machine = new LineStateMachine();
   const member = new RaftMember(
     { id: 7, folder: "raft", bootstrap: isFirst, segmentBytes: 4_096, snapshotEntries: 8, trailingEntries: 2 },
     {
@@ -54,19 +54,19 @@ async function live(disk: Disk, isFirst: boolean, clock = new VirtualClock()): P
 
 test("a log stays readable through any number of key changes, and unused data keys are dropped", async () => {
   const disk = new SimDisk();
-  const said: string[] = [];
+  const proposed: string[] = [];
   const counts: number[] = [];
   for (let round = 1; round <= 12; round += 1) {
-    const life = await live(disk, round === 1);
-    expect(life.machine.lines).toEqual(said);
-    counts.push(life.keyRing.managerKeys.dataKeys.length);
+    const running = await startMember(disk, round === 1);
+    expect(running.machine.lines).toEqual(proposed);
+    counts.push(running.keyRing.managerKeys.dataKeys.length);
     for (const line of [1, 2, 3].map((each) => `${round}.${each}`)) {
-      await life.propose(line);
-      said.push(line);
-      const version = 10 * round + said.length;
-      await life.keyRing.managerKeys.follow({ key: Buffer.from(said.length % 2 ? unlockKey : []), version });
+      await running.propose(line);
+      proposed.push(line);
+      const version = 10 * round + proposed.length;
+      await running.keyRing.managerKeys.follow({ key: Buffer.from(proposed.length % 2 ? unlockKey : []), version });
     }
-    await life.stop();
+    await running.stop();
   }
   expect(Math.max(...counts)).toBeLessThan(8);
   expect(Math.max(...counts)).toBeGreaterThan(1);
@@ -81,34 +81,34 @@ test.each(cases)(
     for (let at = 1, isDone = false; !isDone; at += 1) {
       const clock = new VirtualClock();
       const disk = new SimDisk({ clock });
-      const said = ["before"];
-      const first = await clock.finish(live(disk.mount(), true, clock), 60_000, "the first life");
+      const proposed = ["before"];
+      const first = await clock.finish(startMember(disk.mount(), true, clock), 60_000, "the first life");
       await first.propose("before");
       if (row === opens) await first.keyRing.managerKeys.follow(locks);
       // The keys' file takes longer than the log, so entries are acknowledged in between.
       Object.assign(disk.delayMs, { rename: 20, sync: 1 });
       disk.crashAfter(at);
-      isDone = await changing(first, row, said);
+      isDone = await changing(first, row, proposed);
       disk.crash(survival, new SeededRandom(at));
       Object.assign(disk.delayMs, { rename: 0, sync: 0 });
-      const second = await clock.finish(live(disk.mount(), false, clock), 60_000, "the second life");
-      expect(second.machine.lines.slice(0, said.length), `crashed at ${at}`).toEqual(said);
+      const second = await clock.finish(startMember(disk.mount(), false, clock), 60_000, "the second life");
+      expect(second.machine.lines.slice(0, proposed.length), `crashed at ${at}`).toEqual(proposed);
       await second.propose("after");
     }
   },
 );
 
-/** Locks or opens during a write. Returns true if nothing crashed. Adds the acknowledged lines to `said`. */
-async function changing(life: Life, row: typeof locks, said: string[]): Promise<boolean> {
-  const say = async (line: string): Promise<void> => {
-    await life.propose(line);
-    said.push(line);
+/** Locks or opens during a write. Returns true if nothing crashed. Adds the acknowledged lines to `proposed`. */
+async function changing(running: RunningMember, row: typeof locks, proposed: string[]): Promise<boolean> {
+  const proposeAndRecord = async (line: string): Promise<void> => {
+    await running.propose(line);
+    proposed.push(line);
   };
-  const followed = life.keyRing.managerKeys.follow(row);
-  const attempts = Promise.allSettled([followed, say("meanwhile")]);
-  const both = await life.clock.finish(attempts, 10_000, "the change");
+  const followed = running.keyRing.managerKeys.follow(row);
+  const attempts = Promise.allSettled([followed, proposeAndRecord("meanwhile")]);
+  const both = await running.clock.finish(attempts, 10_000, "the change");
   if (both.some(({ status }) => status === "rejected")) return false;
-  return say("then").then(
+  return proposeAndRecord("then").then(
     () => true,
     () => false,
   );

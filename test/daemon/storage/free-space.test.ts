@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { type Log, silentLog } from "../../../src/base/index.js";
-import { onceThereIsRoom } from "../../../src/daemon/storage/free-space.js";
+import { retryWhileDiskFull } from "../../../src/daemon/storage/free-space.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 
 let lines: string[];
@@ -18,12 +18,16 @@ const full = new Error("cannot open the node's state", {
 test("a start on a full disk waits for free space, and logs that once", async () => {
   const clock = new VirtualClock();
   let isFull = true;
-  let waits = 0;
+  let onWait = 0;
   const open = () => (isFull ? Promise.reject(full) : Promise.resolve("opened"));
-  const opened = onceThereIsRoom(open, { clock, log, waits: () => void (waits += 1) }, new AbortController().signal);
+  const opened = retryWhileDiskFull(
+    open,
+    { clock, log, onWait: () => void (onWait += 1) },
+    new AbortController().signal,
+  );
   await clock.advance(3_600_000);
   expect(lines).toEqual(["disk full: waiting for free space"]);
-  expect(waits).toBeGreaterThan(3_000);
+  expect(onWait).toBeGreaterThan(3_000);
   isFull = false;
   await clock.advance(1_000);
   expect(await opened).toBe("opened");
@@ -34,9 +38,9 @@ test("any other failure is thrown at once, and a signal ends the wait", async ()
   const clock = new VirtualClock();
   const stopping = new AbortController();
   const taken = new Error("in use by another daemon");
-  await expect(onceThereIsRoom(() => Promise.reject(taken), { clock, log }, stopping.signal)).rejects.toBe(taken);
+  await expect(retryWhileDiskFull(() => Promise.reject(taken), { clock, log }, stopping.signal)).rejects.toBe(taken);
   expect(lines).toEqual([]);
-  const waiting = onceThereIsRoom(() => Promise.reject(full), { clock, log }, stopping.signal);
+  const waiting = retryWhileDiskFull(() => Promise.reject(full), { clock, log }, stopping.signal);
   const ended = expect(waiting).rejects.toThrow("SIGTERM");
   await clock.advance(5_000);
   stopping.abort(new Error("SIGTERM"));

@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { begun, MembershipRecord, moved, withoutManager } from "../../../src/daemon/storage/membership-record.js";
+import {
+  MembershipRecord,
+  withAdvertiseAddr,
+  withoutJoiningFlag,
+  withoutManager,
+} from "../../../src/daemon/storage/membership-record.js";
 import type { SwarmMembership } from "../../../src/daemon/storage/state.js";
 
 const membership: SwarmMembership = {
@@ -54,7 +59,7 @@ test("nothing is written after the close, so a deleted membership does not retur
 test("a demoted manager forgets its raft membership", () => {
   const peers = [{ raftId: 1, nodeId: "x", addr: "a" }];
   expect(withoutManager({ ...membership, raftId: 7, isJoining: true, peers })).toEqual(membership);
-  expect(begun({ ...membership, raftId: 7, isJoining: true })).toEqual({ ...membership, raftId: 7 });
+  expect(withoutJoiningFlag({ ...membership, raftId: 7, isJoining: true })).toEqual({ ...membership, raftId: 7 });
 });
 
 test.each([
@@ -69,14 +74,14 @@ test.each([
     dataPathAddr: "10.0.0.1",
     managers: ["10.0.0.1:2377", "x"],
   };
-  const after = moved(before, { host: "10.0.0.9", port: 0 });
+  const after = withAdvertiseAddr(before, { host: "10.0.0.9", port: 0 });
   expect(after.advertiseAddr).toBe("10.0.0.9:2377");
   expect(after.listenAddr).toBe(listens);
   if (advertiseAddr !== "") expect(after).toMatchObject({ dataPathAddr: "10.0.0.9", managers: ["10.0.0.9:2377", "x"] });
-  expect(moved(after, { host: "10.0.0.9", port: 0 })).toEqual(after);
+  expect(withAdvertiseAddr(after, { host: "10.0.0.9", port: 0 })).toEqual(after);
 });
 
 test("a node listens on a new advertised port, and an IPv6 address gets brackets", () => {
-  const after = moved({ ...membership, advertiseAddr: "10.0.0.1:2377" }, { host: "fd00::9", port: 2400 });
+  const after = withAdvertiseAddr({ ...membership, advertiseAddr: "10.0.0.1:2377" }, { host: "fd00::9", port: 2400 });
   expect(after).toMatchObject({ advertiseAddr: "[fd00::9]:2400", listenAddr: "0.0.0.0:2400" });
 });

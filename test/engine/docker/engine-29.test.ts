@@ -2,7 +2,7 @@
 // store, nftables. Without a version in the path its answers have the newest form.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type Answer, FakeEngine, json, lines } from "./fake-engine.js";
+import { type EngineResponse, FakeEngine, json, lines } from "./fake-engine.js";
 
 const signal = new AbortController().signal;
 let fake: FakeEngine;
@@ -14,7 +14,7 @@ beforeEach(async () => {
 afterEach(() => fake.close());
 
 /** Refuses versions that Engine 29 refuses. */
-function from144(answer: Answer): Answer {
+function from144(answer: EngineResponse): EngineResponse {
   return (request, response, body) => {
     const [, version = "1.52"] = /^\/v(1\.\d+)\//.exec(request.url ?? "") ?? [];
     const minor = Number(version.slice(2));

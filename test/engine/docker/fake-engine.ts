@@ -7,13 +7,13 @@ import { join } from "node:path";
 import { DockerEngine } from "../../../src/engine/index.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 
-export type Answer = (request: IncomingMessage, response: ServerResponse, body: string) => void;
+export type EngineResponse = (request: IncomingMessage, response: ServerResponse, body: string) => void;
 
 export class FakeEngine {
   readonly clock = new VirtualClock();
   readonly requests: string[] = [];
   /** The answers by "METHOD /path", without version and query. All other requests get 404. */
-  readonly answers: Record<string, Answer> = {};
+  readonly answers: Record<string, EngineResponse> = {};
   readonly client: DockerEngine;
   apiVersion = "1.41";
   readonly #folder: string;
@@ -64,12 +64,12 @@ export class FakeEngine {
   }
 }
 
-export function json(value: unknown, status = 200): Answer {
+export function json(value: unknown, status = 200): EngineResponse {
   return (_, response) => response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify(value));
 }
 
 /** A stream of JSON lines. It stays open unless `end` is true. */
-export function lines(values: readonly unknown[], end: boolean): Answer {
+export function lines(values: readonly unknown[], end: boolean): EngineResponse {
   return (_, response) => {
     response.writeHead(200);
     for (const value of values) response.write(`${JSON.stringify(value)}\n`);
@@ -79,4 +79,4 @@ export function lines(values: readonly unknown[], end: boolean): Answer {
 }
 
 /** Takes the request and never answers. */
-export const silence: Answer = () => {};
+export const silence: EngineResponse = () => {};

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { containerOf, eventOf, summaryOf } from "../../../src/engine/docker/container.js";
-import { infoOf } from "../../../src/engine/docker/info.js";
+import { parseContainer, parseContainerSummary, parseEvent } from "../../../src/engine/docker/container.js";
+import { parseInfo } from "../../../src/engine/docker/info.js";
 import { framedLines, rawLines } from "../../../src/engine/docker/logs.js";
 import type { LogLine } from "../../../src/engine/index.js";
 
@@ -46,7 +46,7 @@ describe("container states", () => {
     ["absent", undefined, { kind: "created" }],
   ] as const) {
     test(title, () => {
-      expect(containerOf({ Id: "x", Name: "/web", State: state }).state).toEqual(expected);
+      expect(parseContainer({ Id: "x", Name: "/web", State: state }).state).toEqual(expected);
     });
   }
 });
@@ -71,14 +71,14 @@ describe("published ports", () => {
     ["none", null, []],
   ] as const) {
     test(title, () => {
-      const { ports } = containerOf({ NetworkSettings: { Ports: json } });
+      const { ports } = parseContainer({ NetworkSettings: { Ports: json } });
       expect(ports.map((port) => [port.protocol, port.targetPort, port.publishedPort])).toEqual(expected);
     });
   }
 });
 
 test("a list entry is parsed, and garbage in its place is tolerated", () => {
-  expect(summaryOf({ Id: "x", Names: ["/web"], Labels: { a: "1", b: 2 }, State: "running" })).toEqual({
+  expect(parseContainerSummary({ Id: "x", Names: ["/web"], Labels: { a: "1", b: 2 }, State: "running" })).toEqual({
     id: "x",
     name: "web",
     labels: { a: "1" },
@@ -86,7 +86,7 @@ test("a list entry is parsed, and garbage in its place is tolerated", () => {
     writable: [],
   });
   for (const garbage of [null, 7, "x", [], { Names: 3, Mounts: [7, null], Labels: [] }]) {
-    expect(summaryOf(garbage)).toEqual({ id: "", name: "", labels: {}, state: "", writable: [] });
+    expect(parseContainerSummary(garbage)).toEqual({ id: "", name: "", labels: {}, state: "", writable: [] });
   }
 });
 
@@ -102,7 +102,7 @@ describe("events", () => {
     ["rename", "other"],
   ] as const) {
     test(`${action} is ${expected}`, () => {
-      expect(eventOf({ Type: "container", Action: action, Actor: { ID: "x" } })?.action).toBe(expected);
+      expect(parseEvent({ Type: "container", Action: action, Actor: { ID: "x" } })?.action).toBe(expected);
     });
   }
 });
@@ -118,7 +118,7 @@ describe("info", () => {
     ["locked", true],
   ] as const) {
     test(`an engine whose swarm is ${state} is ${inSwarm ? "" : "not "}in a swarm`, () => {
-      expect(infoOf({ Swarm: { LocalNodeState: state } }, "1.41").inSwarm).toBe(inSwarm);
+      expect(parseInfo({ Swarm: { LocalNodeState: state } }, "1.41").inSwarm).toBe(inSwarm);
     });
   }
 
@@ -139,7 +139,7 @@ describe("info", () => {
         {},
       ],
     };
-    expect(infoOf(json, "1.50")).toEqual({
+    expect(parseInfo(json, "1.50")).toEqual({
       id: "i",
       hostname: "host",
       version: "28.2.2",

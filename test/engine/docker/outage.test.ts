@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { outageFrom } from "../../../src/engine/docker/outage.js";
+import { outageFromEvents } from "../../../src/engine/docker/outage.js";
 
 const event = (Action: string, ID = "c1") => ({ Type: "container", Action, Actor: { ID } });
 const others = (count: number) => Array.from({ length: count }, () => event("exec_start", "c2"));
@@ -11,5 +11,5 @@ test.each([
   ["nothing is remembered at all", [], "stopped"],
   ["the engine has forgotten older events", others(256), undefined],
 ])("%s", (_, events, outage) => {
-  expect(outageFrom(events, "c1")).toBe(outage);
+  expect(outageFromEvents(events, "c1")).toBe(outage);
 });

@@ -3,7 +3,7 @@ import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import { engineAcceptance } from "../acceptance.js";
 
 /** How many milliseconds of virtual time one test may take. */
-const storyMaxMs = 600_000;
+const testTimeoutMs = 600_000;
 
 engineAcceptance("embedded", async () => {
   const clock = new VirtualClock();
@@ -14,7 +14,7 @@ engineAcceptance("embedded", async () => {
     clock,
     image: "busybox:latest",
     absentImage: "skep/missing:1",
-    run: (body) => clock.finish(body(), storyMaxMs, "the story's end"),
+    run: (body) => clock.finish(body(), testTimeoutMs, "the story's end"),
     crash: async () => engine.crash(),
     recover: async () => engine.recover(),
     close: async () => {},

@@ -25,8 +25,8 @@ async function started(name: string, config: CreateContainer): Promise<string> {
 }
 
 /** Runs a test in virtual time. */
-async function run<T>(story: () => Promise<T>): Promise<T> {
-  return await clock.finish(story(), 3_600_000);
+async function run<T>(acceptanceTest: () => Promise<T>): Promise<T> {
+  return await clock.finish(acceptanceTest(), 3_600_000);
 }
 
 async function tookMs(act: () => Promise<unknown>): Promise<number> {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseScript } from "../../../src/engine/embedded/label.js";
-import { programOf } from "../../../src/engine/embedded/program.js";
+import { simulateCommand } from "../../../src/engine/embedded/program.js";
 
 describe("simulated commands", () => {
   for (const [argv, expected] of [
@@ -37,17 +37,17 @@ describe("simulated commands", () => {
     [["__proto__"], "serves"],
   ] as const) {
     test(JSON.stringify(argv), () => {
-      const { exit, isServer } = programOf(argv, false);
+      const { exit, isServer } = simulateCommand(argv, false);
       expect(exit ? `${exit.code}@${exit.afterMs}` : isServer ? "serves" : "endless").toBe(expected);
     });
   }
 
   test("a shell whose input stays open waits", () => {
-    expect(programOf(["sh"], true).exit).toBeUndefined();
+    expect(simulateCommand(["sh"], true).exit).toBeUndefined();
   });
 
   test("a command writes on time to the named stream, without its quotes", () => {
-    const { output } = programOf(["sh", "-c", `echo one two; sleep 2; echo 'a;b' >&2`], false);
+    const { output } = simulateCommand(["sh", "-c", `echo one two; sleep 2; echo 'a;b' >&2`], false);
     expect(output).toEqual([
       { afterMs: 0, stream: "stdout", text: "one two" },
       { afterMs: 2000, stream: "stderr", text: "a;b" },
@@ -55,7 +55,7 @@ describe("simulated commands", () => {
   });
 
   test("a trap takes a signal's name or number", () => {
-    const { traps } = programOf(["sh", "-c", `trap "exit 3" TERM SIGINT 10; trap 'exit' HUP; sleep 9`], false);
+    const { traps } = simulateCommand(["sh", "-c", `trap "exit 3" TERM SIGINT 10; trap 'exit' HUP; sleep 9`], false);
     expect([...traps]).toEqual([
       [15, 3],
       [2, 3],

@@ -1,7 +1,7 @@
 // The last output of failing tasks: which tasks are asked, and what is cut and masked.
 
 import { expect, test } from "vitest";
-import { containerOf } from "../../../src/engine/docker/container.js";
+import { parseContainer } from "../../../src/engine/docker/container.js";
 import { LogLine } from "../../../src/gen/skep/v1/logs.js";
 import { Payload, TaskState, UpdateState, UpdateStatus } from "../../../src/gen/skep/v1/objects.js";
 import { findService } from "../../../src/manager/control/index.js";
@@ -98,5 +98,5 @@ test.each([
   ],
 ])("the engine's health log of %s", (_, checks, failedCheck) => {
   const Log = checks.map(([ExitCode, Output]) => ({ ExitCode, Output }));
-  expect(containerOf({ State: { Status: "exited", Health: { Log } } }).failedCheck).toEqual(failedCheck);
+  expect(parseContainer({ State: { Status: "exited", Health: { Log } } }).failedCheck).toEqual(failedCheck);
 });

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { ConfChangeKind, type Membership } from "../../../src/gen/skep/raft/v1/raft.js";
-import { changedMembership, refusalOf } from "../../../src/raft/core/conf.js";
+import { changedMembership, checkConfChange } from "../../../src/raft/core/conf.js";
 import { Inflights } from "../../../src/raft/core/inflights.js";
 import { MemoryLog } from "../../../src/raft/core/memory-log.js";
 import { majority, quorumIndex, voteResult } from "../../../src/raft/core/quorum.js";
@@ -70,7 +70,7 @@ test("any two majorities of one membership share a member, and so do those befor
     const changes = Object.values(ConfChangeKind).flatMap((kind) =>
       [1, count, 9, 10].map((member) => ({ kind, member })),
     );
-    for (const change of changes.filter((one) => refusalOf(before, one) === undefined)) {
+    for (const change of changes.filter((one) => checkConfChange(before, one) === undefined)) {
       const after = changedMembership(before, change);
       for (const one of subsets(before.voters).filter((group) => group.length >= majority(count))) {
         for (const other of subsets(after.voters).filter((group) => group.length >= majority(after.voters.length))) {
@@ -97,7 +97,7 @@ test("memberships agree with a model of two sets over 50,000 changes", () => {
     const asLists = { voters: sorted(next.voters), learners: sorted(next.learners) };
     const isSame = JSON.stringify(asLists) === JSON.stringify(membership);
     const refusal = next.voters.size === 0 ? "no voter would be left" : isSame ? "it changes nothing" : undefined;
-    agree([refusalOf(membership, change)], [refusal]);
+    agree([checkConfChange(membership, change)], [refusal]);
     if (refusal) {
       refused += 1;
       continue;

@@ -136,9 +136,9 @@ describe("a single member", () => {
   });
 
   test("a non-voter never campaigns, and a member with an unapplied change waits", () => {
-    const nobody = aCore({ membership: { voters: [], learners: [1] } });
-    nobody.campaign();
-    expect(nobody.status).toMatchObject({ role: "follower", term: 0 });
+    const emptyMembership = aCore({ membership: { voters: [], learners: [1] } });
+    emptyMembership.campaign();
+    expect(emptyMembership.status).toMatchObject({ role: "follower", term: 0 });
     const behind = aCore({ hardState: { term: 1, vote: 0, commit: 1 }, entries: [aChange(1, 1)] });
     behind.campaign();
     expect(behind.status).toMatchObject({ role: "follower", term: 1 });

@@ -15,7 +15,7 @@ test.each([
 });
 
 // A simple second implementation that tries every index and counts the members.
-function dumbQuorumIndex(matches: readonly number[]): number {
+function naiveQuorumIndex(matches: readonly number[]): number {
   let best = 0;
   for (let index = 0; index <= 20; index++) {
     const have = matches.filter((match) => match >= index).length;
@@ -28,7 +28,7 @@ test("the quorum index is the highest index that more than half of the voters ha
   fc.assert(
     fc.property(fc.array(fc.nat(20), { maxLength: 7 }), (matches) => {
       const voters = matches.map((_, at) => at);
-      expect(quorumIndex(voters, (voter) => matches[voter] ?? 0)).toBe(dumbQuorumIndex(matches));
+      expect(quorumIndex(voters, (voter) => matches[voter] ?? 0)).toBe(naiveQuorumIndex(matches));
     }),
     { numRuns: 2000 },
   );

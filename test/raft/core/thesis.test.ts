@@ -14,6 +14,7 @@ import {
   coreOptions,
   elect,
   entry,
+  formatMessage,
   heartbeat,
   heartbeatAnswer,
   kinds,
@@ -22,12 +23,11 @@ import {
   preVoteAnswer,
   rejection,
   settle,
-  told,
   vote,
   voteAnswer,
 } from "../../support/raft-cores.js";
 
-const lines = (messages: ReturnType<typeof settle>): string[] => messages.map(told);
+const lines = (messages: ReturnType<typeof settle>): string[] => messages.map(formatMessage);
 const logOf = (core: ReturnType<typeof aCore>): number[] => core.entriesFrom(1).map(({ term }) => term);
 
 describe("§5.1 terms", () => {

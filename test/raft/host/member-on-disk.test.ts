@@ -6,13 +6,13 @@ import { openDisk, systemClock, systemRandom } from "../../../src/base/host/inde
 import { silentLog, silentMetrics } from "../../../src/base/index.js";
 import { aesSealer, nextTurn } from "../../../src/raft/host/index.js";
 import { RaftMember } from "../../../src/raft/index.js";
-import { Lines, line } from "../../support/raft-member.js";
+import { LineStateMachine, line } from "../../support/raft-member.js";
 
 const root = fs.mkdtempSync(path.join(os.tmpdir(), "skep-raft-"));
 afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
-async function leading(): Promise<{ member: RaftMember; machine: Lines; term: number }> {
-  const machine = new Lines();
+async function leading(): Promise<{ member: RaftMember; machine: LineStateMachine; term: number }> {
+  const machine = new LineStateMachine();
   const member = new RaftMember(
     { id: 7, folder: "raft", bootstrap: true, snapshotEntries: 50, trailingEntries: 5, segmentBytes: 4096 },
     {

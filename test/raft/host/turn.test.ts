@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { inTurns, turnMs } from "../../../src/raft/host/turn.js";
+import { timeSliced, turnMs } from "../../../src/raft/host/turn.js";
 
 /**
  * A loop that the test controls. Each turn runs the work that was requested before it, and work takes the time it
@@ -9,7 +9,7 @@ function aLoop() {
   let nowMs = 0;
   let asked: (() => void)[] = [];
   const done: string[] = [];
-  const nextTurn = inTurns({ nowMs: () => nowMs, soon: (fn) => void asked.push(fn) });
+  const nextTurn = timeSliced({ nowMs: () => nowMs, schedule: (fn) => void asked.push(fn) });
   return {
     done,
     work: (name: string, tookMs: number, then?: () => void): void =>

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { silentLog } from "../../../src/base/index.js";
 import type { Entry } from "../../../src/gen/skep/raft/v1/raft.js";
 import { aesSealer } from "../../../src/raft/host/index.js";
-import { LogDamagedError, NewerFormatError, openSealer, type Sealer, WrongKeyError } from "../../../src/raft/index.js";
+import { LogDamagedError, NewerFormatError, noopSealer, type Sealer, WrongKeyError } from "../../../src/raft/index.js";
 import { encodeHeader } from "../../../src/raft/log/header.js";
 import { type LoadedLog, RaftLog } from "../../../src/raft/log/log.js";
 import { SeededRandom, SimDisk } from "../../../src/sim/index.js";
@@ -11,7 +11,7 @@ const none = { index: 0, term: 0 };
 const random = new SeededRandom(3);
 const entry = (index: number, length = 40): Entry => ({ index, term: 1, kind: 0, data: Buffer.alloc(length, index) });
 
-function aLog(disk: SimDisk, sealer: Sealer = openSealer): RaftLog {
+function aLog(disk: SimDisk, sealer: Sealer = noopSealer): RaftLog {
   return new RaftLog({ folder: "log", segmentBytes: 1024 }, { disk: disk.mount(), sealer, log: silentLog });
 }
 
@@ -214,7 +214,7 @@ describe("a disk that fails", () => {
           return { ...file, sync };
         },
       },
-      sealer: openSealer,
+      sealer: noopSealer,
       log: silentLog,
     };
     const log = new RaftLog({ folder: "log", segmentBytes: 1024 }, modules);
@@ -271,7 +271,7 @@ test("a segment that cannot be removed is retried, and later segments wait, so n
     { folder: "log", segmentBytes: 1024 },
     {
       disk: { ...inner, remove: (path) => (path.endsWith(".tmp") ? inner.remove(path) : remove(path)) },
-      sealer: openSealer,
+      sealer: noopSealer,
       log: silentLog,
     },
   );

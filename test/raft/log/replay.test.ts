@@ -16,8 +16,8 @@ const none = { index: 0, term: 0 };
 function replayed(batches: readonly Batch[], snapshot = none) {
   const replay = new Replay();
   for (const batch of batches) replay.add(batch);
-  const { hardState, base, entries, startsAnew } = replay.finish(snapshot);
-  return { hardState, base, log: entries.map((e) => `${e.index}@${e.term}`), startsAnew };
+  const { hardState, base, entries, needsReset } = replay.finish(snapshot);
+  return { hardState, base, log: entries.map((e) => `${e.index}@${e.term}`), needsReset };
 }
 
 test("a batch is read back as it was written", () => {
@@ -31,12 +31,12 @@ test("a batch is read back as it was written", () => {
 });
 
 test.each([
-  ["an empty log", [], none, { hardState: { term: 0, vote: 0, commit: 0 }, base: none, log: [], startsAnew: false }],
+  ["an empty log", [], none, { hardState: { term: 0, vote: 0, commit: 0 }, base: none, log: [], needsReset: false }],
   [
     "the last state and all entries",
     [state(1, 1, 0), entries(1, 1, 2), state(1, 1, 1), entries(1, 3)],
     none,
-    { hardState: { term: 1, vote: 1, commit: 1 }, base: none, log: ["1@1", "2@1", "3@1"], startsAnew: false },
+    { hardState: { term: 1, vote: 1, commit: 1 }, base: none, log: ["1@1", "2@1", "3@1"], needsReset: false },
   ],
   [
     "a later entry of a lower index, which replaces the suffix",
@@ -48,43 +48,43 @@ test.each([
     "a log whose beginning was dropped",
     [entries(1, 5, 6), entries(2, 7)],
     { index: 6, term: 1 },
-    { base: { index: 5, term: 1 }, log: ["6@1", "7@2"], startsAnew: false },
+    { base: { index: 5, term: 1 }, log: ["6@1", "7@2"], needsReset: false },
   ],
   [
     "a log that begins right after the snapshot",
     [entries(2, 7, 8)],
     { index: 6, term: 1 },
-    { base: { index: 6, term: 1 }, log: ["7@2", "8@2"], startsAnew: false },
+    { base: { index: 6, term: 1 }, log: ["7@2", "8@2"], needsReset: false },
   ],
   [
     "a log whose first kept entries had been replaced from further down",
     [entries(1, 6, 7), entries(2, 5, 6)],
     { index: 5, term: 2 },
-    { base: { index: 5, term: 2 }, log: ["6@2"], startsAnew: false },
+    { base: { index: 5, term: 2 }, log: ["6@2"], needsReset: false },
   ],
   [
     "a snapshot beyond the log's end: the log starts anew",
     [entries(1, 1, 2)],
     { index: 9, term: 2 },
-    { base: { index: 9, term: 2 }, log: [], startsAnew: true, hardState: { term: 0, vote: 0, commit: 9 } },
+    { base: { index: 9, term: 2 }, log: [], needsReset: true, hardState: { term: 0, vote: 0, commit: 9 } },
   ],
   [
     "a snapshot whose last entry contradicts the log: the log starts anew (check-list 26)",
     [entries(1, 1, 2, 3)],
     { index: 2, term: 2 },
-    { base: { index: 2, term: 2 }, log: [], startsAnew: true },
+    { base: { index: 2, term: 2 }, log: [], needsReset: true },
   ],
   [
     "a log that was started anew",
     [entries(1, 1, 2), { start: { index: 9, term: 2 }, entries: [entry(10, 2)] }],
     { index: 9, term: 2 },
-    { base: { index: 9, term: 2 }, log: ["10@2"], startsAnew: false },
+    { base: { index: 9, term: 2 }, log: ["10@2"], needsReset: false },
   ],
   [
     "a start the log already agrees with keeps what follows it",
     [entries(2, 1, 2, 3), { start: { index: 2, term: 2 }, entries: [] }],
     { index: 2, term: 2 },
-    { log: ["1@2", "2@2", "3@2"], startsAnew: false },
+    { log: ["1@2", "2@2", "3@2"], needsReset: false },
   ],
 ] as const)("replaying gives %s", (_, batches, snapshot, expected) => {
   expect(replayed(batches, snapshot)).toMatchObject(expected);

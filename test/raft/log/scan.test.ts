@@ -54,9 +54,9 @@ test("a flipped bit is a torn write in the last frame and corruption in any othe
 test.each([
   ["the first sector is lost and the rest is there", (bytes: Uint8Array) => bytes.fill(0, from, 512)],
   ["the end is lost", (bytes: Uint8Array) => bytes.fill(0, 512, 1024)],
-])("the last frame counts as a torn write when %s", (_, tear) => {
+])("the last frame counts as a torn write when %s", (_, tornWrite) => {
   const bytes = segment(encodeFrame(5, payload(800)));
-  tear(bytes);
+  tornWrite(bytes);
   expect(scanFrames(bytes, from, 5)).toMatchObject({ frames: [], end: { kind: "torn", at: from } });
 });
 

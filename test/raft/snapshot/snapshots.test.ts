@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { Disk, DiskFile } from "../../../src/base/index.js";
 import type { SnapshotMeta } from "../../../src/gen/skep/raft/v1/raft.js";
 import { aesSealer } from "../../../src/raft/host/index.js";
-import { LogDamagedError, NewerFormatError, openSealer, type Sealer, WrongKeyError } from "../../../src/raft/index.js";
+import { LogDamagedError, NewerFormatError, noopSealer, type Sealer, WrongKeyError } from "../../../src/raft/index.js";
 import { encodeHeader } from "../../../src/raft/log/header.js";
 import { Snapshots } from "../../../src/raft/snapshot/snapshots.js";
 import { SeededRandom, SimDisk } from "../../../src/sim/index.js";
@@ -21,7 +21,7 @@ async function aDisk(): Promise<SimDisk> {
   return disk;
 }
 
-const on = (disk: SimDisk, sealer: Sealer = openSealer): Snapshots =>
+const on = (disk: SimDisk, sealer: Sealer = noopSealer): Snapshots =>
   new Snapshots("raft", { disk: disk.mount(), sealer });
 
 /** Returns [index, number of chunks], after checking that all chunks belong to the same snapshot. */
@@ -65,7 +65,7 @@ test("a snapshot's file is closed whether it was read fully, partly or not at al
     list: (folder: string) => mounted.list(folder),
   });
   for (const count of [0, 1, 9]) {
-    const opened = await new Snapshots("raft", { disk: counting, sealer: openSealer }).open();
+    const opened = await new Snapshots("raft", { disk: counting, sealer: noopSealer }).open();
     const reader = opened?.chunks[Symbol.asyncIterator]();
     for (let at = 0; at < count; at++) await reader?.next();
     await opened?.close();

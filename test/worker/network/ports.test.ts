@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { attachedOf, candidatesIn } from "../../../src/engine/docker/attached.js";
+import { attachedCandidateIds, parseAttachedContainer } from "../../../src/engine/docker/attached.js";
 import {
   EndpointState,
   MeshPort,
@@ -94,7 +94,7 @@ describe("the ports in the engine", () => {
     ["172.17.0.1", "172.17.0.2"],
     [undefined, "172.17.0.2"],
   ])("with the default gateway %s they lead to %s", async (gateway, ip) => {
-    const container = attachedOf({ State: { Running: true }, NetworkSettings: { Networks, Ports } });
+    const container = parseAttachedContainer({ State: { Running: true }, NetworkSettings: { Networks, Ports } });
     expect(await publisherOf(container, async () => gateway)).toEqual({
       isRunning: true,
       ips: [ip],
@@ -104,7 +104,10 @@ describe("the ports in the engine", () => {
 
   test("are not chosen yet for a range and for --publish-all", () => {
     const HostConfig = { PublishAllPorts: true, PortBindings: { "80/tcp": [{ HostPort: "8000-8010" }] } };
-    const { published } = attachedOf({ HostConfig, Config: { ExposedPorts: { "80/tcp": {}, "90/udp": {} } } });
+    const { published } = parseAttachedContainer({
+      HostConfig,
+      Config: { ExposedPorts: { "80/tcp": {}, "90/udp": {} } },
+    });
     expect(published?.bindings).toMatchObject([80, 90].map((targetPort) => ({ targetPort, publishedPort: 0 })));
   });
 
@@ -114,7 +117,7 @@ describe("the ports in the engine", () => {
       { ...task, Id: "a", Ports: [{ PrivatePort: 80 }] },
       { ...task, Id: "b", Ports: [{ PrivatePort: 80, PublicPort: 9000 }] },
     ];
-    expect(candidatesIn(list)).toEqual(["b"]);
+    expect(attachedCandidateIds(list)).toEqual(["b"]);
   });
 
   test("the default route is told from a route to half of all addresses", () => {
@@ -127,7 +130,7 @@ describe("the ports in the engine", () => {
     const key = fc.oneof(fc.string(), fc.stringMatching(/^\d{1,6}\/(tcp|udp|x)$/));
     const bindings = fc.oneof(fc.jsonValue(), fc.array(fc.record({ HostPort: fc.stringMatching(/^-?\d{0,6}$/) })));
     const check = fc.property(fc.dictionary(key, bindings), fc.string(), (PortBindings, text) => {
-      for (const each of attachedOf({ HostConfig: { PortBindings } }).published?.bindings ?? []) {
+      for (const each of parseAttachedContainer({ HostConfig: { PortBindings } }).published?.bindings ?? []) {
         expect([each.targetPort, each.publishedPort].every((port) => port >= 0 && port < 2 ** 16)).toBe(true);
       }
       expect(defaultGatewayIn(text, true) ?? "0.0.0.0").toMatch(/^\d+(\.\d+){3}$/);

@@ -1,0 +1,57 @@
+// A leader's doubt after it or its followers stalled, because another member may lead by then. The leader answers no
+// reads until a majority confirms that it still leads.
+
+import type { Ticks } from "./core/types.js";
+
+export class LeadershipCheck {
+  #timeoutMs: number;
+  /** The confirmation that this member still leads, requested after the last stall. */
+  #confirmation: Promise<unknown> | undefined;
+  #needsRetry = false;
+
+  constructor(options: Ticks & { readonly tickMs: number }) {
+    this.#timeoutMs = options.electionTicks * options.tickMs;
+  }
+
+  /** The election timeout has changed. */
+  setElectionTimeout(timeoutMs: number): void {
+    this.#timeoutMs = timeoutMs;
+  }
+
+  get isOpen(): boolean {
+    return this.#confirmation !== undefined;
+  }
+
+  /** Whether nobody answered, so that the question must be repeated. */
+  get needsRetry(): boolean {
+    return this.#needsRetry;
+  }
+
+  /** leading → not leading. */
+  end(): void {
+    this.#confirmation = undefined;
+    this.#needsRetry = false;
+  }
+
+  /** Whether a stall of `ms` causes a doubt. Nobody else can lead before half an election timeout has passed. */
+  isLongStall(ms: number): boolean {
+    return ms > this.#timeoutMs / 2;
+  }
+
+  /** The doubt lasts until `confirmation` resolves, or that of a later doubt. Then `onConfirmed` is called. */
+  open(confirmation: Promise<unknown>, onConfirmed: () => void): void {
+    this.#confirmation = confirmation;
+    this.#needsRetry = false;
+    const isLast = (): boolean => this.#confirmation === confirmation;
+    confirmation.then(
+      () => {
+        if (!isLast()) return;
+        this.#confirmation = undefined;
+        onConfirmed();
+      },
+      () => {
+        if (isLast()) this.#needsRetry = true;
+      },
+    );
+  }
+}

@@ -1,0 +1,50 @@
+// Opens a line: a TLS connection with the current credentials, whose handshake names the line's protocol.
+
+import tls from "node:tls";
+import type { Clock } from "../../base/index.js";
+import { hostAndPort } from "./address.js";
+import type { Credentials } from "./credentials.js";
+import { managerName } from "./dial.js";
+import { FramedConnection } from "./framed.js";
+
+export interface FramedDialOptions {
+  /** The protocol's name in the handshake (ALPN), the same as in the server's binding. */
+  readonly protocol: string;
+  /** host or host:port. */
+  readonly addr: string;
+  readonly credentials: Credentials;
+  /** See `FramedConnectionOptions` in framed.ts. */
+  readonly pingMs: number;
+  readonly pongMs: number;
+}
+
+/**
+ * Throws when the address or the credentials are invalid. What is written is sent as soon as the connection is open.
+ */
+export function dialFramed(options: FramedDialOptions, modules: { readonly clock: Clock }): FramedConnection {
+  const { protocol, addr, credentials, pingMs, pongMs } = options;
+  const secureContext = secureContextFor(credentials);
+  const socket = tls.connect({
+    ...hostAndPort(addr),
+    secureContext,
+    servername: managerName,
+    ALPNProtocols: [protocol],
+  });
+  socket.setNoDelay(true);
+  socket.once("secureConnect", () => {
+    if (socket.alpnProtocol !== protocol) socket.destroy(new Error("no application protocol"));
+  });
+  return new FramedConnection({ socket, addr, pingMs, pongMs }, modules);
+}
+
+function secureContextFor(credentials: Credentials): tls.SecureContext {
+  const cached = contexts.get(credentials);
+  if (cached) return cached;
+  const { root, key, certificate } = credentials;
+  const created = tls.createSecureContext({ ca: root, cert: certificate, key, minVersion: "TLSv1.2" });
+  contexts.set(credentials, created);
+  return created;
+}
+
+/** Reading certificate and key takes a millisecond. That is too much for each try to reach a manager that is away. */
+const contexts = new WeakMap<Credentials, tls.SecureContext>();

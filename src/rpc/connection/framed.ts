@@ -1,0 +1,256 @@
+// Sends messages of bytes over one TLS connection, each with its kind and length. Lines carry the consensus and the
+// requests to the leader, because users wait for each of these messages. HTTP/2 took longer than the disk there
+// (docs/decisions.md).
+
+import type { Duplex } from "node:stream";
+import { status } from "@grpc/grpc-js";
+import type { Clock, SwarmError, Timer } from "../../base/index.js";
+import { LineEnd } from "../../gen/skep/v1/line.js";
+import { connectionError } from "./dial-error.js";
+import { type CallStatus, errorFromEndFrame, removedTrailer } from "./status.js";
+
+/** The head of a frame: one byte for its kind, and four for the length of its content, most significant first. */
+const headerBytes = 5;
+const frames = { message: 0, opened: 1, ended: 2, ping: 3, pong: 4 } as const;
+type Frame = (typeof frames)[keyof typeof frames];
+
+/** A longer message ends the line. */
+export const framedMessageBytesMax = 4 * 1024 * 1024;
+/** The most chunks of one message that are kept apart: many tiny ones cost far more than their bytes. */
+const partsMax = 1_024;
+/** When a line ends, its last messages have this much time to arrive. */
+const lingerMs = 500;
+
+export interface FramedConnectionOptions {
+  readonly socket: Duplex;
+  /** The other end's address, for errors. */
+  readonly addr: string;
+  /** After this long without a message, the line sends a ping. */
+  readonly pingMs: number;
+  /** If nothing comes for this long after the ping, the line is broken. */
+  readonly pongMs: number;
+}
+
+export interface FramedConnectionEvents {
+  message(bytes: Uint8Array): void;
+  /** The other side has accepted the line. */
+  opened?(): void;
+  /** There is room again after a `write` that returned false. */
+  drained?(): void;
+  /** Called once when the line is over. Without an error, one side ended it on purpose. */
+  ended(error: SwarmError | undefined): void;
+}
+
+export class FramedConnection {
+  readonly #options: FramedConnectionOptions;
+  readonly #clock: Clock;
+  #events: FramedConnectionEvents | undefined;
+  /** The received parts of an incomplete frame, and the bytes it still needs. */
+  #parts: Buffer[] = [];
+  #partsBytes = 0;
+  #neededBytes = headerBytes;
+  #lastReceivedMs: number;
+  #timer: Timer | undefined;
+  #phase: "open" | "leaving" | "over" = "open";
+  #failure: Error | undefined;
+
+  constructor(options: FramedConnectionOptions, modules: { readonly clock: Clock }) {
+    this.#options = options;
+    this.#clock = modules.clock;
+    this.#lastReceivedMs = modules.clock.monotonic();
+  }
+
+  /** Nothing is read before this call. */
+  start(events: FramedConnectionEvents): void {
+    const { socket } = this.#options;
+    this.#events = events;
+    socket.on("data", (chunk: Buffer) => this.#onData(chunk));
+    socket.on("drain", () => this.#onDrain());
+    socket.on("error", (error) => this.#fail(error));
+    socket.once("close", () => this.#close(this.#phase === "leaving" ? undefined : this.#closeError()));
+    if (this.#phase === "open") this.#schedulePing(this.#options.pingMs);
+  }
+
+  /** Accepts the line, and tells the other side. */
+  open(): void {
+    this.#send(frames.opened, emptyPayload);
+  }
+
+  /**
+   * False: there is no room until `drained`. `done`: called when the connection has taken the message, or never will.
+   */
+  write(message: Uint8Array, done?: () => void): boolean {
+    return this.#send(frames.message, message, done);
+  }
+
+  /** Sends one message of a first byte and a large rest. It saves the copy that `write` makes. */
+  writeTagged(tag: number, rest: Uint8Array): void {
+    if (this.#phase !== "open") return;
+    const { socket } = this.#options;
+    const head = Buffer.allocUnsafe(headerBytes + 1);
+    head[0] = frames.message;
+    head.writeUInt32BE(1 + rest.length, 1);
+    head[headerBytes] = tag;
+    socket.cork();
+    socket.write(head);
+    socket.write(rest);
+    socket.uncork();
+  }
+
+  /**
+   * open → leaving → over. The other side learns the reason; by default the line ends in good order. Earlier messages
+   * still have a short time to arrive.
+   */
+  end(reason: CallStatus = okStatus): void {
+    if (this.#phase !== "open") return;
+    const { code, details, metadata } = reason;
+    const removed = metadata?.get(removedTrailer)[0] !== undefined;
+    this.#send(frames.ended, LineEnd.encode({ code, details, removed }).finish());
+    this.#phase = "leaving";
+    this.#endSocket();
+  }
+
+  /** open → over, at once, with a failure. */
+  destroy(error: Error): void {
+    this.#fail(error);
+    this.#options.socket.destroy();
+  }
+
+  #send(kind: Frame, payload: Uint8Array, done?: () => void): boolean {
+    if (this.#phase !== "open") {
+      done?.();
+      return true;
+    }
+    const frame = Buffer.allocUnsafe(headerBytes + payload.length);
+    frame[0] = kind;
+    frame.writeUInt32BE(payload.length, 1);
+    frame.set(payload, headerBytes);
+    return this.#options.socket.write(frame, done && (() => done()));
+  }
+
+  /**
+   * Waiting messages were sent, so the other side still reads. With megabytes on a slow connection, its answer to a
+   * ping may come late.
+   */
+  #onDrain(): void {
+    this.#lastReceivedMs = this.#clock.monotonic();
+    this.#events?.drained?.();
+  }
+
+  /** A side that is ending the line does not read any more. */
+  get #isReading(): boolean {
+    return this.#phase === "open" && !this.#options.socket.destroyed;
+  }
+
+  #onData(chunk: Buffer): void {
+    if (!this.#isReading) return;
+    this.#lastReceivedMs = this.#clock.monotonic();
+    this.#parts.push(chunk);
+    this.#partsBytes += chunk.length;
+    if (this.#partsBytes < this.#neededBytes) {
+      if (this.#parts.length >= partsMax) this.#parts = [Buffer.concat(this.#parts, this.#partsBytes)];
+      return;
+    }
+    let rest = this.#parts.length === 1 ? chunk : Buffer.concat(this.#parts, this.#partsBytes);
+    this.#neededBytes = headerBytes;
+    while (this.#isReading && rest.length >= headerBytes) {
+      const length = rest.readUInt32BE(1);
+      if (length > framedMessageBytesMax) return this.destroy(new Error(`a message of ${length} bytes is too long`));
+      if (rest.length < headerBytes + length) {
+        this.#neededBytes = headerBytes + length;
+        break;
+      }
+      const kind = rest[0];
+      const payload = rest.subarray(headerBytes, headerBytes + length);
+      rest = rest.subarray(headerBytes + length);
+      this.#handleFrame(kind, payload);
+    }
+    this.#parts = rest.length > 0 ? [rest] : [];
+    this.#partsBytes = rest.length;
+  }
+
+  #handleFrame(kind: number | undefined, payload: Buffer): void {
+    switch (kind) {
+      case frames.message:
+        return this.#events?.message(payload);
+      case frames.opened:
+        return this.#events?.opened?.();
+      case frames.ended:
+        return this.#onEndFrame(payload);
+      case frames.ping:
+        return this.#answerPing();
+      case frames.pong:
+        return;
+      default:
+        this.destroy(new Error(`a frame of kind ${kind} is unknown to this version`));
+    }
+  }
+
+  /**
+   * A peer that sends pings and never reads gets no endless answers. The unread messages already show that this side
+   * lives.
+   */
+  #answerPing(): void {
+    if (!this.#options.socket.writableNeedDrain) this.#send(frames.pong, emptyPayload);
+  }
+
+  #onEndFrame(payload: Buffer): void {
+    let end: LineEnd;
+    try {
+      end = LineEnd.decode(payload);
+    } catch (error) {
+      return this.destroy(error as Error);
+    }
+    this.#close(end.code === status.OK ? undefined : errorFromEndFrame(end));
+    this.#endSocket();
+  }
+
+  /** open or leaving → over. */
+  #close(error: SwarmError | undefined): void {
+    if (this.#phase === "over") return;
+    this.#phase = "over";
+    this.#parts = [];
+    this.#timer?.cancel();
+    this.#events?.ended(error);
+  }
+
+  #endSocket(): void {
+    const { socket } = this.#options;
+    this.#timer?.cancel();
+    this.#timer = this.#clock.after(lingerMs, () => socket.destroy());
+    socket.once("close", () => this.#timer?.cancel());
+    socket.end();
+  }
+
+  #fail(error: Error): void {
+    this.#failure ??= error;
+  }
+
+  #closeError(): SwarmError {
+    return connectionError(this.#failure, this.#options.addr);
+  }
+
+  /** After `ms`, checks whether a message came. */
+  #schedulePing(ms: number): void {
+    const { pingMs, pongMs } = this.#options;
+    this.#timer = this.#clock.after(ms, () => {
+      const idleMs = this.#clock.monotonic() - this.#lastReceivedMs;
+      if (idleMs < pingMs) return this.#schedulePing(pingMs - idleMs);
+      this.#send(frames.ping, emptyPayload);
+      const pingSentMs = this.#clock.monotonic();
+      this.#timer = this.#clock.after(pongMs, () => this.#checkPong(pingSentMs));
+    });
+  }
+
+  /** After a stall of this process, the answer may have come and still be unread. */
+  #checkPong(pingSentMs: number): void {
+    setImmediate(() => {
+      if (this.#phase !== "open") return;
+      if (this.#lastReceivedMs >= pingSentMs) return this.#schedulePing(this.#options.pingMs);
+      this.destroy(new Error("ETIMEDOUT: no sign of life"));
+    });
+  }
+}
+
+const emptyPayload = new Uint8Array(0);
+const okStatus: CallStatus = { code: status.OK, details: "" };
