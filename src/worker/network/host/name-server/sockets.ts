@@ -17,9 +17,10 @@ const retryMsMax = 5_000;
 
 /** Node cannot enter a namespace. So a child opens the sockets there, and passes them to its parent. */
 const opener = `
-process.on("uncaughtException", (error) => { console.error(error.message); process.exit(1); });
+const fail = (error) => { console.error(error.message); process.exit(1); };
+process.on("uncaughtException", fail);
 process.on("disconnect", () => process.exit());
-const udp = require("node:dgram").createSocket("udp4").bind(${namePort}, "${balancerAddress}", () => {
+const udp = require("node:dgram").createSocket("udp4").on("error", fail).bind(${namePort}, "${balancerAddress}", () => {
   const tcp = require("node:net").createServer().listen(${namePort}, "${balancerAddress}", () => {
     process.send("udp", udp, () => udp.close());
     process.send("tcp", tcp);
