@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { has } from "../support/programs.js";
+import { has, needs } from "../support/programs.js";
 import { skepProgram } from "./support/daemon.js";
 import { type Host, type Hosts, startHosts, web } from "./support/index.js";
 import {
@@ -72,8 +72,8 @@ onRealHosts("the health of overlay networks in a mixed swarm", () => {
     expect(await index()).toBe(before);
   }, 300_000);
 
-  test.skipIf(!canEncrypt)(
-    "a sweep repairs rp_filter on the WireGuard device",
+  test(
+    ...needs(["wireguard-go", "wg"], "a sweep repairs rp_filter on the WireGuard device", { timeout: 300_000 }),
     async () => {
       await skep(manager, "network create -d overlay -o encrypted safe");
       await skep(manager, `${create} --name vault --network safe --constraint node.hostname==h2 web:1`);
@@ -82,7 +82,6 @@ onRealHosts("the health of overlay networks in a mixed swarm", () => {
       await shell(worker, `echo 1 > ${path}`);
       await soon("the filter is loose", async () => expect(await shell(worker, `cat ${path}`)).toBe("2"));
     },
-    300_000,
   );
 
   test("a node that cannot read or change its kernel says so until the repair", async () => {

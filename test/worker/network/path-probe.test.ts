@@ -37,7 +37,7 @@ function start(...networks: NetworkRows[]) {
   const clock = new VirtualClock();
   const node = {
     clock,
-    answer: (_: ProbeTarget): Answered => "all",
+    answer: (() => "all") as (target: ProbeTarget) => Answered,
     shown: [] as readonly string[],
     ever: new Set(),
     sent: 0,
