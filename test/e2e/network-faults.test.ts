@@ -47,7 +47,6 @@ const alterations = [
   `${lb} ip route flush table local proto static`,
   `${lb} ip route del default`,
   ...["group 0", "arp on", "down"].map((setting) => `ip link set skn$N ${setting}`),
-  "ip link del skn$N",
   `${lb} ip link set dev n$N group 0`,
   `${lb} ip rule del pref 10`,
   `${lb} ip route flush table 1`,

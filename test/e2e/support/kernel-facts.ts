@@ -25,14 +25,19 @@ export async function kernelFacts(host: Host): Promise<KernelFacts> {
   const fixed = [
     ...found(/ (sk(?:[xl]\d+|ep0))\S* <.*\bUP\b.*> (mtu \d+) \S+ \S+ (master \w+)?/g, (...parts) => parts.join(" ")),
     ...found(/ (skn\d+): <(.*)> (mtu \d+) .* (group \w+)/g, (...parts) => parts.join(" ")),
-    ...found(/^(\d+):\s(from all .*)/gm, (priority, rule) => `rule ${priority} ${rule}`),
+    ...found(/^(?!20:)(\d+):\s(from all .*)/gm, (priority, rule) => `rule ${priority} ${rule}`),
     ...found(/^\d+: (n\d+)@.* (group \w+)/gm, (...parts) => parts.join(" ")),
-    ...found(/^\s*(.*(?:SKEP-|comment "|drop$|default via).*)/gm, (line) => line),
+    ...found(/^\s*(.*(?:SKEP-|comment "|drop$|default via 169).*)/gm, (line) => line),
   ];
   const entries = [
     ...found(/^([\d.]+) dev skx\d+ dst (\S+)/gm, (ip, at) => `far ${ip} at ${at}`),
     ...found(/^([\d.]+) dev (sk[xl])\d+ master \w+ static/gm, (ip, port) => `bridged ${ip} to ${port}`),
     ...found(/^([\d.]+) dev skx\d+ lladdr (\S+)/gm, (ip, mac) => `arp ${ip} is ${mac}`),
+    ...found(/^default via (10\.\S+)/gm, (ip) => `route back to ${ip}`),
+    ...found(
+      /^20:\s.* fwmark 0x(\w+)/gm,
+      (hex) => `rule back to ${Buffer.from(hex.padStart(8, "0"), "hex").join(".")}`,
+    ),
     ...found(/^local (\S+) .* proto static/gm, (ip) => `taken ${ip} here`),
     ...found(/inet (\S+)\/32/g, (ip) => `vip ${ip}`),
     ...found(/set (?!udp_seen)(\w+) \{[^}]*elements = \{([^}]*)/g, (set, all) =>
@@ -109,6 +114,9 @@ export async function storedFacts(
     `balancers ${gateways.find(isIngress)}`,
     'engine_bridges "docker0"',
     'ingress "n4096"',
+    ...balancers
+      .filter(({ at }) => at !== host.address)
+      .flatMap(({ all }) => ["route", "rule"].map((kind) => `${kind} back to ${all.find(isIngress)}`)),
     ...balancers.map(({ all }) => `balancers ${all.find(isIngress)}`),
     ...relayed.flatMap(({ ingress: ip, own }) => [
       `taken ${ip} here`,
