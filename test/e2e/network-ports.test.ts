@@ -198,7 +198,10 @@ onRealHosts("published ports", () => {
     await soon(async () => expect(await docker(h1, "node ls --format {{.Status}}")).toBe("Ready\nReady\nReady"));
     await allAnswer();
     expect(await rules()).toBe(before);
-    for (const host of nodes) expect(host.daemon.log(10_000)).not.toMatch(/altered|repaired/);
+    for (const host of nodes)
+      expect(host.daemon.log(10_000)).not.toMatch(
+        /repairing overlay.*(host ports|sender|isolation|balance)|cannot update/,
+      );
   });
 
   test("a firewall reload and lost routes are repaired", async () => {

@@ -38,7 +38,7 @@ const serveMs = await changeMs((at) => putTask(10_000 + at, SERVING));
 const readMs = await timed(readBack);
 const ingress = new NetworkRows(
   "n0",
-  NetworkHead.fromPartial({ vni: 4096, subnet: "10.2.0.0/16", mtu: 1450, ingress: true }),
+  NetworkHead.fromPartial({ vni: 4096, subnet: "10.2.0.0/16", gateway: "10.2.0.1", mtu: 1450, ingress: true }),
 );
 for (let at = 0; at <= 500; at += 1) {
   const place = {
