@@ -59,6 +59,8 @@ function withUsualGatewayModes(config: CreateNetwork): CreateNetwork {
 export class Bridges {
   /** Whether new bridges are legacy bridges. */
   makesLegacy = false;
+  /** Whether the latest `reconcile` has begun to make or remove a bridge. */
+  isChanging = false;
   readonly #engine: Engine;
   readonly #kernel: Kernel | undefined;
   readonly #log: Log;
@@ -142,6 +144,7 @@ export class Bridges {
     mayRemove: boolean,
     signal: AbortSignal,
   ): Promise<boolean> {
+    this.isChanging = false;
     if (!this.#isCurrent) await this.#list(signal);
     const surplus = mayRemove ? [...this.#known].filter(([id]) => !wanted.has(id)) : [];
     const missing = [...wanted.values()].filter(({ id }) => !this.#known.has(id));
@@ -172,6 +175,7 @@ export class Bridges {
   }
 
   async #make(wanted: WantedBridge, signal: AbortSignal): Promise<boolean> {
+    this.isChanging = true;
     try {
       const { vni, mtu } = wanted.head;
       const isLegacy = this.makesLegacy;
@@ -224,6 +228,7 @@ export class Bridges {
   async remove(id: string, signal: AbortSignal): Promise<boolean> {
     const bridge = this.#known.get(id);
     if (bridge === undefined) return false;
+    this.isChanging = true;
     try {
       await this.#engine.removeNetwork(bridge, signal);
       this.#known.delete(id);

@@ -258,6 +258,7 @@ export class Reconciler {
       if (isOver) return await work;
       if (generation === this.progress.generation) continue;
       generation = this.progress.generation;
+      if (this.bridges.isChanging) this.#tables.forget();
       // The end of the round tries again, and reports the failure.
       await this.#program(kernel).catch(() => undefined);
     }
