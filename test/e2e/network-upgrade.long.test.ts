@@ -55,6 +55,7 @@ describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease
     await soon(() => page(h2, brief, "brief"));
     expect(await legacyOn(h2)).toHaveLength(3);
     await install(h2, old);
+    await soon(async () => expect(await sh(h2, "ps -eo state=,comm=")).not.toMatch(/[^Z] skep-names/));
     for (const target of ["brief", `${h3.address}:8002`]) await soon(() => page(h2, brief, target));
     await docker(h1, "service rm brief");
     await soon(async () => expect(await legacyOn(h2)).toHaveLength(2));

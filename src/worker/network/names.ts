@@ -131,11 +131,14 @@ export class Names {
    * the host's servers gets them, because the engine sends them every name that Skep's server misses.
    */
   async offer(gateway: string | undefined, needsFallback: boolean, task?: TaskAssignment): Promise<DnsOffer> {
-    const { host, dnsClients } = this.#modules;
+    const { host, dnsClients, networks, bridges } = this.#modules;
     if (!host || gateway === undefined) return { nameservers: [] };
     const { upstreams, fallback, ...inherited } = await this.#read(host);
     await this.current();
-    const offer = { nameservers: [gateway, ...(needsFallback || upstreams.length === 0 ? fallback : [])], inherited };
+    // A node with a legacy bridge can be downgraded, and the old name server asks no outside server.
+    const isLegacy = networks().some(({ id, head }) => head.gateway === gateway && bridges.isLegacy(id));
+    const others = needsFallback || isLegacy || upstreams.length === 0 ? fallback : [];
+    const offer = { nameservers: [gateway, ...others], inherited };
     const text = task && this.#shadowing.resolvConfFor(task, offer);
     if (!task || text === undefined) return offer;
     const assigned = () => new Set(dnsClients?.tasks().map(({ id }) => id));

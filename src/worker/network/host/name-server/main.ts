@@ -1,5 +1,5 @@
 // The name server's process, built as dist/names.cjs. It answers with the daemon's last update while the daemon is away.
-// It ends when the node has no networks left, when the balancer is gone, or when another process has its control socket.
+// It ends when the node has no networks left, when the balancer is gone, or when another process takes over.
 //
 // A successor is a child of this process. It says "listening" when it has the control socket, and "ready" when it has
 // the names. Then it gets the open sockets, so no query meets a closed port. Every release must keep these messages.
@@ -13,6 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Clock } from "../../../../base/index.js";
 import type { NameReport, NameUpdate } from "../../dns/protocol.js";
 import { NameServer } from "../../dns/server.js";
+import { isClaimedByOldRelease } from "../claim.js";
 import { controlFolder, controlPath, type Hello, pidPath, processTitle, type Request } from "./control.js";
 import { exchange } from "./exchange.js";
 import { NameSockets, namespaceId } from "./sockets.js";
@@ -35,6 +36,7 @@ class NameProcess {
   #inherited: Promise<unknown> | undefined;
   #mayOpen = false;
   #hasSuccessor = false;
+  #isAsking = false;
 
   constructor(release: string) {
     this.#release = release;
@@ -49,6 +51,7 @@ class NameProcess {
       if (this.#hasSuccessor) continue;
       if ((statSync(controlPath, { throwIfNoEntry: false })?.ino ?? inode) !== inode) process.exit();
       if (!this.#daemon && namespaceId() === undefined) this.#end();
+      if (!this.#daemon && this.#sockets.isNeededOnHost) void this.#endAfterDowngrade();
       if (this.#mayOpen) void this.#sockets.reconcile();
     }
   }
@@ -134,6 +137,14 @@ class NameProcess {
     do await sleep(10);
     while ((!this.#server.isIdle || this.#sockets.hasConnections) && performance.now() < endMs);
     process.exit();
+  }
+
+  /** An old daemon needs the host's socket. It is asked twice, because a daemon that is killed also sends no greeting. */
+  async #endAfterDowngrade(): Promise<void> {
+    if (this.#isAsking) return;
+    this.#isAsking = true;
+    if ((await isClaimedByOldRelease()) && (await isClaimedByOldRelease())) this.#end();
+    this.#isAsking = false;
   }
 
   #end(): void {
