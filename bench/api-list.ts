@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { apiFixture, type Fixture, serviceBody, workerId } from "../test/api/fixture.js";
-import { playTasks } from "../test/api/puppet.js";
+import { simulateTasks } from "../test/api/puppet.js";
 
 const clients = 8;
 const seconds = 3;
@@ -40,7 +40,7 @@ async function measure(): Promise<void> {
 
 async function fill(fixture: Fixture): Promise<void> {
   const filled = new AbortController();
-  playTasks(fixture.store, fixture.writer, workerId, filled.signal).catch(() => undefined);
+  simulateTasks(fixture.store, fixture.writer, workerId, filled.signal).catch(() => undefined);
   for (let at = 0; at < services; at++) {
     await fixture.ask(
       "POST",

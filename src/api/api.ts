@@ -63,7 +63,7 @@ export class Api {
     modules.node.onLeaderChange(() => this.#startEventLog());
   }
 
-  /** Who handles a request. The caller passes `engine` requests on, because it has their bytes. */
+  /** Decides which side handles a request. The caller passes `engine` requests on, because it has their bytes. */
   destination(method: string, path: string): Destination | undefined {
     return this.#router.find(method, splitVersion(path).rest);
   }

@@ -37,10 +37,10 @@ export async function engineContainer(call: Call, idOrName: string): Promise<Eng
   const name = idOrName.replace(/^\/+/, "");
   if (name === "") return undefined;
   const path = `/containers/${encodeURIComponent(name)}/json`;
-  const asked = await fetchFromEngine<EngineContainer>(call, "GET", path, "", inspectMs);
-  if ("found" in asked) return asked.found;
-  if (asked.refusal.status === 404) return undefined;
-  throw new SwarmError("InvalidArgument", `the engine cannot inspect container ${name}: ${asked.message}`);
+  const engineResult = await fetchFromEngine<EngineContainer>(call, "GET", path, "", inspectMs);
+  if ("found" in engineResult) return engineResult.found;
+  if (engineResult.refusal.status === 404) return undefined;
+  throw new SwarmError("InvalidArgument", `the engine cannot inspect container ${name}: ${engineResult.message}`);
 }
 
 export function isTask(container: EngineContainer | undefined): boolean {

@@ -14,10 +14,10 @@ const builtIn: ReadonlySet<string> = new Set(["", "bridge", "host", "ipvlan", "m
 /** Whether the driver is neither built in nor installed with `docker plugin`. It may also be unknown. */
 export async function mayBeLegacyPlugin(call: Call, driver: string): Promise<boolean> {
   if (builtIn.has(driver)) return false;
-  const asked = await fetchFromEngine(call, "GET", `/plugins/${encodeURIComponent(driver)}/json`, "").catch(
+  const engineResult = await fetchFromEngine(call, "GET", `/plugins/${encodeURIComponent(driver)}/json`, "").catch(
     () => undefined,
   );
-  return asked !== undefined && "refusal" in asked && asked.refusal.status === 404;
+  return engineResult !== undefined && "refusal" in engineResult && engineResult.refusal.status === 404;
 }
 
 /** For a network with the scope `swarm`. */
@@ -35,8 +35,8 @@ export async function createUnlessGlobal(call: Call, driver: string): Promise<Ap
   if (text.includes(JSON.stringify(notInSwarm))) throw unsupported(driver);
   if (answer.status === 201) {
     const { Id: id } = JSON.parse(text) as { readonly Id: string };
-    const made = await engineNetwork(call, id);
-    if ("found" in made && made.found.Scope !== "local") {
+    const created = await engineNetwork(call, id);
+    if ("found" in created && created.found.Scope !== "local") {
       await relayToEngine(call, "DELETE", `/networks/${id}`);
       throw unsupported(driver);
     }

@@ -53,7 +53,7 @@ export class SimDisk implements Disk {
     this.counts = { open: 0, write: 0, read: 0, truncate: 0, sync: 0, rename: 0, remove: 0, syncFolder: 0 };
   }
 
-  /** The number of operations in this life of the disk. */
+  /** The number of operations since the last crash. */
   get operations(): number {
     return this.#operations;
   }
@@ -95,9 +95,9 @@ export class SimDisk implements Disk {
 
   /** The disk from the view of one process. Once the process or the machine has died, its operations have no effect. */
   mount(): Disk {
-    const life = this.#generation;
+    const generation = this.#generation;
     const alive = async <T>(operation: () => Promise<T>): Promise<T> => {
-      if (life !== this.#generation) throw crashed();
+      if (generation !== this.#generation) throw crashed();
       return operation();
     };
     return {
@@ -190,10 +190,10 @@ export class SimDisk implements Disk {
 
   async remove(path: string): Promise<void> {
     const dead = this.#begin("remove");
-    const gone = [...this.#names.keys()].filter((name) => name === path || name.startsWith(`${path}/`));
-    if (gone.length > 0) {
-      this.#change(gone, (names) => {
-        for (const name of gone) names.delete(name);
+    const removedNames = [...this.#names.keys()].filter((name) => name === path || name.startsWith(`${path}/`));
+    if (removedNames.length > 0) {
+      this.#change(removedNames, (names) => {
+        for (const name of removedNames) names.delete(name);
       });
     }
     await this.#end("remove", dead);
@@ -207,9 +207,9 @@ export class SimDisk implements Disk {
   }
 
   #handle(inode: Inode): DiskFile {
-    const life = this.#generation;
+    const generation = this.#generation;
     const alive = (): void => {
-      if (life !== this.#generation) throw crashed();
+      if (generation !== this.#generation) throw crashed();
     };
     return {
       write: async (data, offset) => {
@@ -239,7 +239,7 @@ export class SimDisk implements Disk {
         alive();
         const covered = inode.changes;
         await this.#operate("sync").catch((error: unknown) => {
-          if (!this.isDead && life === this.#generation) inode.giveUp(covered);
+          if (!this.isDead && generation === this.#generation) inode.giveUp(covered);
           throw error;
         });
         alive();
@@ -265,7 +265,7 @@ export class SimDisk implements Disk {
 
   async #end(operation: DiskOperation, dies: boolean): Promise<void> {
     if (dies) throw crashed();
-    const life = this.#generation;
+    const generation = this.#generation;
     const delayMs = this.delayMs[operation] ?? 0;
     if (delayMs > 0) {
       invariant(this.#clock, "a disk that takes time has a clock");
@@ -273,7 +273,7 @@ export class SimDisk implements Disk {
     } else {
       await Promise.resolve();
     }
-    if (life !== this.#generation || this.isDead) throw crashed();
+    if (generation !== this.#generation || this.isDead) throw crashed();
     if (this.failNext !== operation) return;
     this.failNext = undefined;
     throw diskError("EIO", operation);

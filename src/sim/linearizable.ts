@@ -74,7 +74,7 @@ class Search<State, Input, Output> {
   readonly #previous: number[];
   readonly #end: number;
   readonly #stack: Placed<State>[] = [];
-  readonly #seen = new Set<string>();
+  readonly #visited = new Set<string>();
   #state: State;
   /**
    * The state if the last operation with an unknown outcome had not happened; undefined once an answer shows that it
@@ -100,7 +100,7 @@ class Search<State, Input, Output> {
   run(configurations: number): Linearizability {
     let candidates = this.#candidates();
     while (this.#knownLeft > 0) {
-      if (this.#seen.size > configurations) {
+      if (this.#visited.size > configurations) {
         return { ok: undefined, explain: `undecided after ${configurations} configurations` };
       }
       if (this.#placeFirst(candidates)) {
@@ -150,11 +150,11 @@ class Search<State, Input, Output> {
       this.#unlink(at);
       const last = Math.max(this.#last, at);
       const configuration = `${this.#leftKey(last)}|${this.#model.stateKey(state)}`;
-      if (this.#seen.has(configuration)) {
+      if (this.#visited.has(configuration)) {
         this.#relink(at);
         continue;
       }
-      this.#seen.add(configuration);
+      this.#visited.add(configuration);
       const others = candidates.slice(nth + 1);
       const [lastBefore, withoutBefore] = [this.#last, this.#without];
       this.#stack.push({ at, before: this.#state, lastBefore, withoutBefore, others });

@@ -76,7 +76,7 @@ export class Agent {
   #isAccepted = false;
   /** Monotonic time at which the current or last session was accepted, if it was. */
   #acceptedAtMs: number | undefined;
-  /** Whether something changed between opening the session and its acceptance. The leader is told after that. */
+  /** Whether something changed between opening the session and its acceptance. It is reported afterwards. */
   #hasUnreportedChange = false;
   #isStopped = false;
   readonly #disconnectLog: ProblemLog;
@@ -116,7 +116,7 @@ export class Agent {
     await untilAborted(signal);
   }
 
-  /** The engine fell silent or came back, or the node's description changed. */
+  /** The engine became unresponsive or recovered, or the node's description changed. */
   reportEngine(): void {
     this.#hasUnreportedChange = !this.#isAccepted;
     if (this.#hasUnreportedChange) return;
@@ -125,7 +125,7 @@ export class Agent {
     this.#session?.send({ $case: "engine", value: this.#modules.engineHealth() });
   }
 
-  /** Asks the leader for a sign of life, if there is a session. */
+  /** Sends the leader a heartbeat, if there is a session. */
   probe(): void {
     if (this.#isAccepted) this.#session?.probe();
   }

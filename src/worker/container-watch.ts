@@ -19,11 +19,11 @@ export interface ContainerWatchModules {
   readonly listedLabels?: Readonly<Record<string, string>>;
   readonly onEvent: (event: ContainerEvent) => void;
   readonly onList: (containers: readonly ContainerSummary[]) => void;
-  /** The stream of events broke off. */
+  /** The event stream disconnected. */
   readonly onDisconnect?: () => void;
   /** The engine gave no answer. */
   readonly onUnresponsive: () => void;
-  /** Whether the engine is known to be silent, and that was logged. */
+  /** Whether the engine is known to be unresponsive, and that was logged. */
   readonly isUnresponsive: () => boolean;
 }
 

@@ -8,7 +8,7 @@ import type { EngineHealth } from "../gen/skep/v1/dispatcher.js";
 const checkMs = engineBounds.livenessPeriodMs - 250;
 /** This many checks between two descriptions are only pings, because dockerd starts programs to describe itself. */
 const pingsMax = 3;
-/** Time between two checks while it is silent. */
+/** Time between two checks while it is unresponsive. */
 const recheckMs = 500;
 
 const inSwarmError = "this engine is itself a member of a Docker swarm; to leave it, run: docker swarm leave --force";
@@ -17,7 +17,7 @@ export interface EngineWatchModules {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly log: Log;
-  /** The engine fell silent, came back, or changed its description. */
+  /** The engine became unresponsive, recovered, or changed its description. */
   readonly onChange: (watch: EngineWatch) => void;
 }
 
@@ -89,7 +89,7 @@ export class EngineWatch {
     }
   }
 
-  /** answers → silent, from the time at which the unanswered check began. */
+  /** responsive → unresponsive, from the time at which the unanswered check began. */
   #markUnresponsive(sinceMs: number, error: string): void {
     if (this.#outage) return;
     this.#outage = { sinceMs, error };
@@ -97,7 +97,7 @@ export class EngineWatch {
     this.#onChange(this);
   }
 
-  /** silent → answers. */
+  /** unresponsive → responsive. */
   #markResponsive(info: EngineInfo): void {
     const wasSilent = this.#outage !== undefined;
     const isNew = JSON.stringify(info) !== JSON.stringify(this.#info);

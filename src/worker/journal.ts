@@ -1,4 +1,4 @@
-// Writes to the node's memory, one batch at a time and in order. Changes that come meanwhile go into the next batch. If
+// Writes to the local state, one batch at a time and in order. Changes that come meanwhile go into the next batch. If
 // the disk is full, the batch waits for room.
 
 import { type Clock, InvariantError, type Log, messageOf, ProblemLog, sleep } from "../base/index.js";

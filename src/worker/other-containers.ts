@@ -28,7 +28,7 @@ export interface OtherContainersModules {
   readonly askNodes: (nodeIds: readonly string[]) => void;
 }
 
-/** A running container that no known daemon looks after. */
+/** A running container that no known daemon manages. */
 export interface Leftover {
   readonly name: string;
   /** Its node, if that is a node of this swarm. */
@@ -41,7 +41,7 @@ export class OtherContainers {
   /** By id. Undefined before the first list. */
   #listed: Map<string, ContainerSummary> | undefined;
   #listedAtMs = 0;
-  /** Other nodes whose daemons look after their containers. */
+  /** Other nodes whose daemons manage their containers. */
   #readyNodes: ReadonlySet<string> = new Set();
   /** Containers that are being removed, by id. */
   readonly #removing = new Set<string>();

@@ -1,8 +1,8 @@
-// Decides when an agent tries again after a session or a failed try: how long it waits, and how patient the next try
+// Decides when an agent tries again after a session or a failed try: how long it waits, and what the next try's timeout
 // is.
 //
 // A thousand agents may lose their manager at once. Their tries must never keep the next manager from serving them. So
-// after each failure an agent waits longer, and is more patient. It forgets its failures only after a session that
+// after each failure an agent waits longer, and has a longer timeout. It forgets its failures only after a session that
 // lasted.
 // But once a manager has accepted a node, it counts the node as lost after three missed beats. So such an agent must be
 // back before that.
@@ -17,7 +17,7 @@ const failureBackoff = { firstMs: 100, maxMs: 3_000 };
  * A manager answered and knows no leader. An election takes a moment; if it takes longer, there is no reason to hurry.
  */
 const leaderlessBackoff = { firstMs: 100, maxMs: 3_000, factor: 1.5 };
-/** An agent that is sent on to another manager goes there at once, up to this many times in a row. */
+/** An agent that is redirected to another manager goes there at once, up to this many times in a row. */
 const redirectsMax = 3;
 /** A session that lasted this long counts as a good one. It is longer than the silence after which a node is lost. */
 const stableSessionMs = 5_000;

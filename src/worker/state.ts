@@ -42,7 +42,7 @@ export interface LocalContent {
 }
 
 /**
- * The node's own memory. It survives the daemon. After a power cut, the engine and the leader still know what it lost.
+ * The node's local state. It survives the daemon. After a power cut, the engine and the leader still know what it lost.
  */
 export interface LocalState {
   load(): Promise<LocalContent>;
@@ -50,7 +50,7 @@ export interface LocalState {
   write(changes: readonly LocalChange[]): Promise<void>;
 }
 
-/** A memory that lasts as long as the object, for simulations. */
+/** An in-memory state that lasts as long as the object, for simulations. */
 export class MemoryState implements LocalState {
   readonly #assignments = new Map<string, TaskAssignment>();
   readonly #statuses = new Map<string, TaskStatus>();

@@ -40,7 +40,7 @@ export interface TaskModules {
   readonly nodeId: string;
   /** The facts about this node from its engine. Without them no container can be created. */
   readonly node: () => NodeFacts;
-  /** A task's new status, to be stored and then told to the leader. */
+  /** A task's new status, to be stored and then reported to the leader. */
   readonly report: (taskId: string, status: TaskStatus) => void;
   /** Stores whether a task's container must be started again, in case this daemon ends first. */
   readonly remember: (taskId: string, kind: "interrupted" | "resumed") => void;

@@ -38,7 +38,7 @@ import type { StartBlocker } from "./write-gate.js";
 const retryBackoff = { firstMs: 200, maxMs: 5_000 };
 /** When the task is told to stop, a create or start under way may still take this long. */
 const abortGraceMs = 2_000;
-/** Time between two checks whether a rival still writes the task's data. */
+/** Time between two checks whether another container still writes the task's data. */
 const conflictPollMs = 200;
 
 export interface TaskRunOptions {
@@ -174,7 +174,7 @@ export class TaskRun {
     this.#wake.notify();
   }
 
-  /** Something happened to the container. A task that is told to stop ignores this, because a look follows its stop. */
+  /** Something happened to the container. A task that is told to stop ignores this, because an inspect follows its stop. */
   onContainerEvent(): void {
     if (this.#isDesired) this.#invalidate();
   }
@@ -194,7 +194,7 @@ export class TaskRun {
       this.#container.markRunning(container);
       this.#wake.notify();
     } else if (state < TaskState.STARTING || !this.#isConfirmed) {
-      // A look follows each start by this process. This start may be a user's, or the last call of a killed daemon.
+      // An inspect follows each start by this process. This start may be a user's, or the last call of a killed daemon.
       this.#invalidate();
     }
   }

@@ -1,4 +1,4 @@
-// The tasks of this node. It combines the leader's assignments, the node's memory and the engine's containers.
+// The tasks of this node. It combines the leader's assignments, the local state and the engine's containers.
 
 import {
   type Clock,
@@ -41,7 +41,7 @@ import { WriteGate } from "./write-gate.js";
 const startsMin = 2;
 /** The maximum number of stops at once. They mostly wait for a grace period to pass. */
 const stopsMax = 64;
-/** After a reboot, tasks wait this long for a leader. Then they are started again from the node's memory. */
+/** After a reboot, tasks wait this long for a leader. Then they are started again from the local state. */
 const rebootWaitMs = 5_000;
 
 export interface TasksOptions {
@@ -78,7 +78,7 @@ export class Tasks {
   readonly #options: TasksOptions;
   readonly #modules: TasksModules;
   readonly #taskModules: TaskModules;
-  /** Writes to the node's memory, those of others included: there is one such writer. */
+  /** Writes to the local state, those of others included: there is one such writer. */
   readonly journal: Journal;
   readonly payloads: NodePayloads;
   readonly others: OtherContainers;
@@ -97,7 +97,7 @@ export class Tasks {
    */
   #isLeaving = false;
   /**
-   * Tasks from the node's memory that wait for a leader, or for `rebootWaitMs`, before their containers are started
+   * Tasks from the local state that wait for a leader, or for `rebootWaitMs`, before their containers are started
    * again.
    */
   #interrupted: TaskRun[] = [];
@@ -168,7 +168,7 @@ export class Tasks {
     if (this.#options.bootId !== "") this.journal.write({ kind: "boot", bootId: this.#options.bootId });
   }
 
-  /** Looks after the tasks until the signal is aborted. Aborting stops nothing, so containers keep running. */
+  /** Manages the tasks until the signal is aborted. Aborting stops nothing, so containers keep running. */
   async run(signal: AbortSignal): Promise<void> {
     try {
       await Promise.all([this.#fatalError.promise, this.#containers.run(signal), this.#resumeWithoutLeader(signal)]);
@@ -195,7 +195,7 @@ export class Tasks {
 
   /**
    * Stops and removes everything, because the node left the swarm. Resolves when nothing is left. The caller deletes
-   * the node's memory afterwards. If the daemon dies before that, the node is still a member, and starts no task twice.
+   * the local state afterwards. If the daemon dies before that, the node is still a member, and starts no task twice.
    */
   async removeAll(signal: AbortSignal): Promise<void> {
     this.#hasFirstSet = true;
@@ -324,7 +324,7 @@ export class Tasks {
     run.remove();
   }
 
-  /** A leader has told this node everything. */
+  /** A leader has sent this node its complete set of tasks. */
   #confirm(): void {
     this.#hasFirstSet = true;
     for (const run of this.#runs.values()) run.confirm();

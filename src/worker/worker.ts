@@ -195,7 +195,7 @@ export class Worker {
     return this.#modules.engine.attached ? this.#attachments : undefined;
   }
 
-  /** The running Skep containers of this engine that no known daemon looks after. */
+  /** The running Skep containers of this engine that no known daemon manages. */
   get leftovers(): readonly Leftover[] {
     return this.#tasks.others.leftovers;
   }
@@ -210,7 +210,7 @@ export class Worker {
     return this.#tasks.taskSummary(signal);
   }
 
-  /** The result of `daemonFacts` changed, for example by a new certificate. The leader is told. */
+  /** The result of `daemonFacts` changed, for example by a new certificate. It is sent to the leader. */
   factsChanged(): void {
     this.#agent.reportEngine();
   }
@@ -259,7 +259,7 @@ export class Worker {
     await this.#networks.removeAll(signal);
   }
 
-  /** Resolves when all changes so far are in the node's memory. Call it after `run`, before the memory is closed. */
+  /** Resolves when all changes so far are in the local state. Call it after `run`, before that is closed. */
   async flushed(): Promise<void> {
     await this.#removal;
     await this.#networks.flushed();

@@ -1,4 +1,4 @@
-// Holds a task back while a rival writes its data (W7). It knows the node's own tasks first hand, and all other
+// Holds a task back while another container writes its data (W7). It knows the node's own tasks directly, and all other
 // containers from the last list.
 
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { systemClock, systemRandom } from "../../src/base/host/index.js";
 import { EmbeddedEngine, handleEmbedded } from "../../src/engine/index.js";
 import { apiFixture, type Fixture, workerId } from "./fixture.js";
-import { playTasks } from "./puppet.js";
+import { simulateTasks } from "./puppet.js";
 
 const binaries = ["/usr/local/bin/docker", "/usr/bin/docker"].flatMap((path) => {
   const version = versionOf(path);
@@ -28,7 +28,7 @@ describe.each(binaries)("docker $version", ({ path }) => {
     fixture = await apiFixture({
       engine: { kind: "handler", address: "embedded:", handle: (request) => handleEmbedded(engine, request) },
     });
-    playTasks(fixture.store, fixture.writer, workerId, over.signal).catch(() => undefined);
+    simulateTasks(fixture.store, fixture.writer, workerId, over.signal).catch(() => undefined);
   });
   afterAll(async () => {
     over.abort();
@@ -112,7 +112,7 @@ describe.each(binaries)("docker $version", ({ path }) => {
     );
     expect((await docker("service", "ls")).out).toContain("busybox:2");
     expect([...ids.all()].every((task) => !before.includes(task.id))).toBe(true);
-    // `playTasks` writes no update status, so the test checks only the request.
+    // `simulateTasks` writes no update status, so the test checks only the request.
     expect(await docker("service", "rollback", "-d", "web")).toMatchObject({ code: 0 });
     expect((await docker("service", "ls")).out).toContain("busybox:1");
     expect(await docker("service", "rm", "web")).toMatchObject({ code: 0, out: "web\n" });

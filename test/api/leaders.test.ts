@@ -4,9 +4,9 @@ import { beforeEach, describe, expect, test } from "vitest";
 import type { ForwardedRequest } from "../../src/api/index.js";
 import { SwarmError } from "../../src/base/index.js";
 import { UnknownOutcome } from "../../src/store/index.js";
-import { type LinkFate, Managers } from "./managers.js";
+import { type LinkOutcome, Managers } from "./managers.js";
 
-const sentence =
+const noLeaderMessage =
   "rpc error: code = Unknown desc = The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
 
 let swarm: Managers;
@@ -14,7 +14,7 @@ beforeEach(async () => {
   swarm = await Managers.start(3);
 });
 
-const idsAsked = (): readonly string[] => swarm.asked.map(({ request }) => request.id);
+const forwardedIds = (): readonly string[] => swarm.asked.map(({ request }) => request.id);
 const message = ({ text }: { readonly text: string }): string => (JSON.parse(text) as { message: string }).message;
 
 describe("a write sent to a follower", () => {
@@ -30,38 +30,41 @@ describe("a write sent to a follower", () => {
     expect(swarm.asked).toHaveLength(2);
   });
 
-  test.each<[LinkFate, string]>([
+  test.each<[LinkOutcome, string]>([
     ["lost", "before it reads it"],
     ["answer lost", "after it did it"],
     ["hangs", "while it holds it"],
-  ])("whose leader is gone (%s) %s is retried at the next leader with the same id, and applies once", async (fate) => {
-    swarm.linkFates.push(fate);
-    swarm.clock.after(1_400, () => swarm.elect(2));
-    swarm.clock.after(fate === "hangs" ? Number.POSITIVE_INFINITY : 1, () => swarm.depose());
-    const reply = await swarm.create(1, "web");
-    expect(reply).toMatchObject({ status: 201, tookMs: 1_400 });
-    expect(swarm.serviceNames).toEqual(["web"]);
-    expect(swarm.asked.map(({ to }) => to)).toEqual([0, 2]);
-    expect(new Set(idsAsked()).size).toBe(1);
-    expect(JSON.parse(reply.text)).toEqual({ ID: [...swarm.store.table("service").all()][0]?.id, Warnings: null });
-  });
+  ])(
+    "whose leader is gone (%s) %s is retried at the next leader with the same id, and applies once",
+    async (outcome) => {
+      swarm.linkOutcomes.push(outcome);
+      swarm.clock.after(1_400, () => swarm.elect(2));
+      swarm.clock.after(outcome === "hangs" ? Number.POSITIVE_INFINITY : 1, () => swarm.depose());
+      const reply = await swarm.create(1, "web");
+      expect(reply).toMatchObject({ status: 201, tookMs: 1_400 });
+      expect(swarm.serviceNames).toEqual(["web"]);
+      expect(swarm.asked.map(({ to }) => to)).toEqual([0, 2]);
+      expect(new Set(forwardedIds()).size).toBe(1);
+      expect(JSON.parse(reply.text)).toEqual({ ID: [...swarm.store.table("service").all()][0]?.id, Warnings: null });
+    },
+  );
 
   test("cancels the request at the leader that it gave up on", async () => {
-    swarm.linkFates.push("hangs");
+    swarm.linkOutcomes.push("hangs");
     swarm.clock.after(100, () => swarm.elect(2));
     await swarm.create(1, "web");
     expect(swarm.asked.map(({ request }) => request.closed().aborted)).toEqual([true, false]);
   });
 
   test("is retried when the same manager is elected again", async () => {
-    swarm.linkFates.push("answer lost");
+    swarm.linkOutcomes.push("answer lost");
     swarm.clock.after(50, () => swarm.elect(1));
     expect(await swarm.create(1, "web")).toMatchObject({ status: 201 });
     expect(swarm.serviceNames).toEqual(["web"]);
   });
 
   test("is retried within milliseconds when only the connection to the leader broke", async () => {
-    swarm.linkFates.push("answer lost");
+    swarm.linkOutcomes.push("answer lost");
     const reply = await swarm.create(1, "web");
     expect(reply.status).toBe(201);
     expect(reply.tookMs).toBeLessThanOrEqual(25);
@@ -119,17 +122,17 @@ describe("a write at the leader", () => {
     ["did not happen", false],
     ["happened", true],
   ])("is forwarded with the same id when leadership is lost and the write %s", async (_, isApplied) => {
-    swarm.fates.push({ isApplied, fail: new UnknownOutcome() });
+    swarm.writeOutcomes.push({ isApplied, fail: new UnknownOutcome() });
     swarm.clock.after(1, () => swarm.depose());
     swarm.clock.after(30, () => swarm.elect(2));
     const reply = await swarm.create(0, "web", { id: "the-id" });
     expect(reply).toMatchObject({ status: 201, tookMs: 30 });
     expect(swarm.serviceNames).toEqual(["web"]);
-    expect(idsAsked()).toEqual(["the-id"]);
+    expect(forwardedIds()).toEqual(["the-id"]);
   });
 
   test("is resumed by the same manager when it is elected again", async () => {
-    swarm.fates.push({ isApplied: true, fail: new UnknownOutcome() });
+    swarm.writeOutcomes.push({ isApplied: true, fail: new UnknownOutcome() });
     swarm.clock.after(1, () => swarm.depose());
     swarm.clock.after(30, () => swarm.elect(0));
     expect(await swarm.create(0, "web")).toMatchObject({ status: 201, tookMs: 30 });
@@ -138,7 +141,7 @@ describe("a write at the leader", () => {
 
   test("reports a full disk, and not a lost leadership", async () => {
     const full = Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC" });
-    swarm.fates.push({ isApplied: false, fail: new UnknownOutcome(undefined, { cause: full }) });
+    swarm.writeOutcomes.push({ isApplied: false, fail: new UnknownOutcome(undefined, { cause: full }) });
     swarm.clock.after(1, () => swarm.depose());
     const text = message(await swarm.create(0, "web"));
     expect(text).toMatch(/^rpc error: code = Unknown desc = this manager's disk is full \(ENOSPC\): the change may/);
@@ -147,7 +150,7 @@ describe("a write at the leader", () => {
 
   test("reports the cause to the client although the manager fails", async () => {
     const full = Object.assign(new Error("read-only"), { code: "EROFS" });
-    swarm.fates.push({ isApplied: false, fail: new UnknownOutcome(undefined, { cause: full }) });
+    swarm.writeOutcomes.push({ isApplied: false, fail: new UnknownOutcome(undefined, { cause: full }) });
     swarm.clock.after(1, () => {
       swarm.depose();
       const [node] = swarm.nodes;
@@ -166,13 +169,13 @@ describe("without a leader", () => {
     const reply = await swarm.create(0, "web");
     expect(reply).toMatchObject({ status: 500, tookMs: 3_000 });
     expect(message(reply)).toBe(
-      `${sentence}\n1 of 3 answers (h0); unreachable: h1 (10.0.0.1:2377) since 09:20:11 UTC, h2 (10.0.0.2:2377) since 09:20:12 UTC.\n` +
+      `${noLeaderMessage}\n1 of 3 answers (h0); unreachable: h1 (10.0.0.1:2377) since 09:20:11 UTC, h2 (10.0.0.2:2377) since 09:20:12 UTC.\n` +
         "Running containers are not stopped. Bring one of them back; if both are lost for good, run on h0: skep swarm init --force-new-cluster",
     );
   });
 
   test("a write that may have reached the last leader reports that it may have been applied", async () => {
-    swarm.linkFates.push("answer lost");
+    swarm.linkOutcomes.push("answer lost");
     swarm.clock.after(1, () => swarm.depose());
     const reply = await swarm.create(1, "web");
     expect(message(reply)).toContain("the connection is gone: the change may or may not have happened.");
@@ -181,7 +184,7 @@ describe("without a leader", () => {
   });
 
   test("a write held by a lost leader fails after three seconds", async () => {
-    swarm.linkFates.push("hangs");
+    swarm.linkOutcomes.push("hangs");
     swarm.clock.after(10, () => swarm.depose());
     const reply = await swarm.create(1, "web");
     expect(reply.tookMs).toBeLessThanOrEqual(6_100);
@@ -296,14 +299,14 @@ describe("a consistent read", () => {
 
 describe("time limits", () => {
   test("a request to a leader that never answers fails after 25 seconds", async () => {
-    swarm.linkFates.push("hangs");
+    swarm.linkOutcomes.push("hangs");
     const reply = await swarm.create(1, "web");
     expect(reply).toMatchObject({ status: 500, tookMs: 25_000 });
     expect(message(reply)).toBe("rpc error: code = DeadlineExceeded desc = context deadline exceeded");
   });
 
   test("a request fails in bounded time although leaders keep changing", async () => {
-    swarm.linkFates.push(...Array.from({ length: 1_000 }, () => "lost" as const));
+    swarm.linkOutcomes.push(...Array.from({ length: 1_000 }, () => "lost" as const));
     let next = 0;
     const flap = (): void => {
       swarm.elect([0, 2][next++ % 2] ?? 0);
@@ -318,7 +321,7 @@ describe("time limits", () => {
   });
 
   test("no timer is left soon after the answers", async () => {
-    swarm.linkFates.push("answer lost", "lost");
+    swarm.linkOutcomes.push("answer lost", "lost");
     swarm.clock.after(3, () => swarm.elect(2));
     await swarm.create(1, "web");
     await swarm.ask(1, "GET", "/services");

@@ -10,7 +10,7 @@ const timestamp = "2026-11-20T14:43:29.777974851Z";
 
 let fixture: Fixture;
 let webId: string;
-let asked: { readonly selector: LogSelector; readonly read: LogReadOptions }[];
+let subscriptions: { readonly selector: LogSelector; readonly read: LogReadOptions }[];
 let parts: readonly LogPart[];
 
 beforeAll(async () => {
@@ -30,23 +30,23 @@ beforeAll(async () => {
 });
 afterAll(() => fixture.close());
 beforeEach(() => {
-  asked = [];
+  subscriptions = [];
   parts = [];
   fixture.node.logs = () => ({
     async *subscribe(selector, read) {
-      asked.push({ selector, read });
+      subscriptions.push({ selector, read });
       yield* parts;
     },
   });
 });
 
 const get = (path: string) => fixture.ask("GET", path);
-const whose = { timestamp, nodeId: "n1", serviceId: "s1", taskId: "t1" };
+const lineOrigin = { timestamp, nodeId: "n1", serviceId: "s1", taskId: "t1" };
 function aLine(text: string, options: { readonly isStderr?: boolean; readonly details?: string } = {}): LogPart {
   const line = { taskId: "t1", timestamp, isStderr: false, details: "", ...options, data: Buffer.from(text) };
-  return { kind: "lines", lines: [{ ...whose, said: { $case: "line", line } }] };
+  return { kind: "lines", lines: [{ ...lineOrigin, said: { $case: "line", line } }] };
 }
-const warning: LogPart = { kind: "lines", lines: [{ ...whose, said: { $case: "warning", text: "n2 is gone" } }] };
+const warning: LogPart = { kind: "lines", lines: [{ ...lineOrigin, said: { $case: "warning", text: "n2 is gone" } }] };
 
 /** The stream and the payload of each frame. */
 function framesOf(text: string): (readonly [number, string])[] {
@@ -73,12 +73,12 @@ describe("log requests", () => {
     ],
   ])("%s", async (query, read) => {
     expect((await get(`/services/web/logs?${query}`)).status).toBe(200);
-    expect(asked).toEqual([{ selector: { kind: "service", id: webId }, read }]);
+    expect(subscriptions).toEqual([{ selector: { kind: "service", id: webId }, read }]);
   });
 
   test("can ask for the logs of one task", async () => {
     await get("/tasks/taskofw/logs?stdout=1");
-    expect(asked[0]?.selector).toEqual({ kind: "task", id: "taskofweb" });
+    expect(subscriptions[0]?.selector).toEqual({ kind: "task", id: "taskofweb" });
   });
 
   test.each([
@@ -93,7 +93,7 @@ describe("log requests", () => {
     const reply = await get(path);
     expect(reply.status).toBe(status);
     expect(reply.at("message")).toMatch(message);
-    expect(asked).toEqual([]);
+    expect(subscriptions).toEqual([]);
   });
 
   test("fail before the first byte when there are too many readers or there is no leader", async () => {

@@ -18,13 +18,13 @@ import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { NotLeader, type ReplicatedLog, Store, type Writer } from "../../src/store/index.js";
 
 /** What happens to a proposal. If `fail` is set, the writer gets this error instead of success. */
-export interface Fate {
+export interface WriteOutcome {
   readonly isApplied: boolean;
   readonly fail?: Error;
 }
 
 /** What happens to a request on its way to the leader. */
-export type LinkFate =
+export type LinkOutcome =
   | "arrives"
   /** The leader disappears before it reads the request. */
   | "lost"
@@ -33,13 +33,13 @@ export type LinkFate =
   /** There is never an answer. */
   | "hangs";
 
-export interface Asked {
+export interface ForwardedCall {
   readonly from: number;
   readonly to: number;
   readonly request: ForwardedRequest;
 }
 
-const refusing: Writer = {
+const rejectingWriter: Writer = {
   term: 0,
   update: () => Promise.reject(new NotLeader()),
   once: () => Promise.reject(new NotLeader()),
@@ -50,14 +50,14 @@ export class Managers {
   readonly random = new SeededRandom(1);
   readonly apis: readonly Api[];
   readonly nodes: readonly ManagerNode[];
-  readonly asked: Asked[] = [];
+  readonly asked: ForwardedCall[] = [];
   /** Each proposal takes the next fate. When none is left, all goes well. */
-  readonly fates: Fate[] = [];
-  readonly linkFates: LinkFate[] = [];
+  readonly writeOutcomes: WriteOutcome[] = [];
+  readonly linkOutcomes: LinkOutcome[] = [];
   readonly store: Store;
   leader: number | undefined;
   term = 0;
-  #writer: Writer = refusing;
+  #writer: Writer = rejectingWriter;
 
   private constructor(count: number) {
     const { clock } = this;
@@ -81,7 +81,7 @@ export class Managers {
   depose(): void {
     this.store.unlead();
     this.leader = undefined;
-    this.#writer = refusing;
+    this.#writer = rejectingWriter;
     for (const node of this.nodes) node.changed();
   }
 
@@ -149,20 +149,20 @@ export class Managers {
   /** Carries a request from one manager to another. */
   async link(from: number, to: number, request: ForwardedRequest): Promise<ApiResponse> {
     this.asked.push({ from, to, request });
-    const fate = this.linkFates.shift() ?? "arrives";
-    if (fate === "hangs") return untilAborted(request.closed());
-    if (fate === "lost") throw new SwarmError("Unavailable", "the connection is gone");
+    const outcome = this.linkOutcomes.shift() ?? "arrives";
+    if (outcome === "hangs") return untilAborted(request.closed());
+    if (outcome === "lost") throw new SwarmError("Unavailable", "the connection is gone");
     const answer = await this.apis[to]?.answer(request);
-    if (fate === "answer lost") throw new SwarmError("Unavailable", "the connection is gone");
+    if (outcome === "answer lost") throw new SwarmError("Unavailable", "the connection is gone");
     if (answer === undefined || "notLeading" in answer) throw new SwarmError("Unavailable", "not the leader");
     return answer;
   }
 
   async #propose(data: Uint8Array, term: number): Promise<void> {
     if (term !== this.term || this.leader === undefined) throw new NotLeader();
-    const fate = this.fates.shift() ?? { isApplied: true };
-    if (fate.isApplied) this.store.apply({ term, data });
-    if (fate.fail) throw fate.fail;
+    const outcome = this.writeOutcomes.shift() ?? { isApplied: true };
+    if (outcome.isApplied) this.store.apply({ term, data });
+    if (outcome.fail) throw outcome.fail;
   }
 
   #apiOf(node: ManagerNode): Api {
@@ -208,7 +208,7 @@ export class ManagerNode implements SwarmNode {
   constructor(managers: Managers, at: number) {
     this.#managers = managers;
     this.#at = at;
-    this.#local = managers.controlOver(refusing);
+    this.#local = managers.controlOver(rejectingWriter);
     const [nodeId, nodeAddr] = [`h${at}`, `10.0.0.${at}`];
     this.current = { local: "active", nodeId, nodeAddr, manager: "ready", managers: [] };
   }

@@ -105,7 +105,7 @@ afterAll(async () => {
 });
 
 /** Does the allocator's and the worker's part for a new network. */
-async function give(id: string): Promise<void> {
+async function assignNetwork(id: string): Promise<void> {
   await manager.writer.update((tx) => {
     const network = tx.table("network").get(id) as Network;
     const allocation = { vni: 4097, subnet: "10.0.1.0/24", gateway: "10.0.1.1", mtu: 1450 };
@@ -146,7 +146,7 @@ describe("overlay networks (R-1111)", () => {
     });
     expect(created).toMatchObject({ status: 201, json: { Id: expect.stringMatching(/^[0-9a-z]{25}$/), Warning: "" } });
     id = String(created.at("Id"));
-    await give(id);
+    await assignNetwork(id);
     const list = await manager.ask("GET", "/networks");
     expect(namesIn(list.json)).toEqual(["web", "bridge", "host", "none"]);
     expect(JSON.stringify((list.json as readonly Json[])[0])).toBe(

@@ -7,7 +7,7 @@ import { newTask, replicasOf } from "../../src/model/index.js";
 import { type Store, specOf, type Transaction, type Writer } from "../../src/store/index.js";
 
 /** Runs until `signal` aborts. Tasks of one revision replace those of another; a removed service's are deleted. */
-export async function playTasks(store: Store, writer: Writer, nodeId: string, signal: AbortSignal): Promise<void> {
+export async function simulateTasks(store: Store, writer: Writer, nodeId: string, signal: AbortSignal): Promise<void> {
   for await (const { changes } of store.watch({ tables: ["service"] }, signal)) {
     for (const { id } of changes) {
       await writer.update((tx) => {

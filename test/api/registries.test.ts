@@ -14,7 +14,7 @@ beforeAll(async () => {
 });
 afterAll(() => fixture.close());
 
-async function refusalOf(body: object): Promise<string> {
+async function errorMessageFor(body: object): Promise<string> {
   const { status, text } = await fixture.ask("POST", "/skep/v1/registries/login", { Registry: "r.example", ...body });
   expect(status).toBe(400);
   expect(text).not.toContain("hush");
@@ -32,10 +32,10 @@ test.each([
   ["from 1s to 24h", { Helper: "test", Refresh: 1e14 }],
   ["limited to 65536", { ...typed, Password: "hush".repeat(20_000) }],
 ])("a login is refused: %s", async (text, body) => {
-  expect(await refusalOf(body)).toContain(text);
+  expect(await errorMessageFor(body)).toContain(text);
 });
 
 test("no login is stored while a manager is too old", async () => {
   await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 1 }));
-  expect(await refusalOf({ ...typed, NoVerify: true })).toContain("needs a newer Skep on every manager");
+  expect(await errorMessageFor({ ...typed, NoVerify: true })).toContain("needs a newer Skep on every manager");
 });

@@ -58,7 +58,7 @@ describe("service create accepts and refuses the same input as docker, with the 
     const world = fakeWorld({
       transport: daemon(({ method, path, body }, bare) => {
         seen.push(`${method} ${path} ${body ?? ""}`.trimEnd());
-        return inventing(bare);
+        return stubListResponse(bare);
       }),
     });
     const given = value === "" && flags.includes("=") ? flags.split(" ") : [...flags.split(" "), value];
@@ -69,7 +69,7 @@ describe("service create accepts and refuses the same input as docker, with the 
 });
 
 /** Answers as if every requested network, secret and config existed. */
-function inventing(path: string) {
+function stubListResponse(path: string) {
   const named = JSON.parse(new URL(path, "http://daemon").searchParams.get("filters") ?? "{}") as {
     readonly name?: Readonly<Record<string, boolean>>;
   };

@@ -314,10 +314,15 @@ describe("service ps", () => {
   const hint = "\n'skep service explain web' shows why tasks are waiting, and suggests fixes.\n";
 
   it.each([
-    ["a person at a terminal is told how to learn more", { isTerminal: true }, [], hint],
-    ["a pipe is not", { isTerminal: false }, [], ""],
-    ["nor who asks for a format", { isTerminal: true }, ["--format", "json"], ""],
-    ["nor for a wait that has just begun", { isTerminal: true, nowMs: Date.parse("2026-11-20T11:59:02Z") }, [], ""],
+    ["prints the hint at a terminal", { isTerminal: true }, [], hint],
+    ["prints no hint into a pipe", { isTerminal: false }, [], ""],
+    ["prints no hint with --format", { isTerminal: true }, ["--format", "json"], ""],
+    [
+      "prints no hint for a wait that has just begun",
+      { isTerminal: true, nowMs: Date.parse("2026-11-20T11:59:02Z") },
+      [],
+      "",
+    ],
   ] as const)("%s", async (_, options, flags, err) => {
     expect(await run(["service", "ps", ...flags, "web"], answers, options)).toMatchObject({ exit: 0, err });
   });

@@ -72,11 +72,11 @@ describe("service logs", () => {
 
   it.each([
     [
-      "trouble in the stream",
+      "an error frame",
       [frame(3, "Error grabbing logs: gone\n")],
       "error from daemon in stream: Error grabbing logs: gone\n",
     ],
-    ["a stream that is none", [new TextEncoder().encode("hello, this is text")], /^the log stream is broken/],
+    ["a malformed stream", [new TextEncoder().encode("hello, this is text")], /^the log stream is broken/],
     ["a line without its ids", [frame(1, "plain text\n")], /^missing context in log line/],
   ])("fails at %s", async (_, parts, text) => {
     const { world } = logWorld(parts);

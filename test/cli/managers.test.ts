@@ -196,7 +196,7 @@ describe("system backup", () => {
   });
 
   it.each([
-    ["a daemon that cannot", answer(501, { message: "backups are not built yet" }), "/b", /not built yet/],
+    ["a daemon without backups", answer(501, { message: "backups are not built yet" }), "/b", /not built yet/],
     ["a folder that is not there", answer(200, "x"), "/missing/b", /^open \/missing\/b: no such file or directory\n$/],
     [
       "a daemon that dies",

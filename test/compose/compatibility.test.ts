@@ -234,7 +234,7 @@ describe("braces that are not a template", () => {
 
 describe("bounds", () => {
   /** Each of 30 levels includes the next level twice. */
-  function ladder(includes: (next: number) => string): Record<string, string> {
+  function includeChain(includes: (next: number) => string): Record<string, string> {
     const levels = Array.from({ length: 30 }, (_, at) => at);
     const files = levels.flatMap((at) => ["a", "b"].map((side) => [`${side}${at}`, `include: [${includes(at + 1)}]`]));
     return { "compose.yaml": "include: [a0]", ...Object.fromEntries(files), a30: web(""), b30: web("") };
@@ -244,12 +244,12 @@ describe("bounds", () => {
     ["the same file", (next: number) => `a${next}, {path: a${next}, project_directory: .}`],
     ["two files", (next: number) => `a${next}, b${next}`],
   ])("includes of %s are read once", async (_, includes) => {
-    expect((await read({ ...ladder(includes), ".env": "A=1" })).stack.services).toHaveLength(1);
+    expect((await read({ ...includeChain(includes), ".env": "A=1" })).stack.services).toHaveLength(1);
   });
 
   test("includes with ever new variables are refused", async () => {
     const variables = Array.from({ length: 31 }, (_, at) => [`vars${at}`, `V${at}=1`]);
-    const files = ladder((next) => `a${next}, {path: a${next}, env_file: vars${next}}`);
+    const files = includeChain((next) => `a${next}, {path: a${next}, env_file: vars${next}}`);
     await expect(read({ ...files, ...Object.fromEntries(variables) })).rejects.toThrow("includes files more than");
   });
 

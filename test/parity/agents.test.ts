@@ -119,7 +119,7 @@ function anAgent({ isReachable = true } = {}) {
 
 describe("R-1001 a node that is refused", () => {
   test.each([
-    ["because nobody knows it runs on and asks again", RefusalKind.NODE_UNKNOWN, 1],
+    ["as an unknown node keeps its containers and retries", RefusalKind.NODE_UNKNOWN, 1],
     ["because it was removed stops and removes its containers and does not come back", RefusalKind.NODE_REMOVED, 0],
   ])("%s", async (_, kind, containers) => {
     const { clock, engine, found, leaders, removed } = anAgent();
@@ -336,8 +336,8 @@ describe("R-1016 a container", () => {
 });
 
 test.each([
-  ["by a leader's word", true, 0],
-  ["without one after 5 s", false, 5_000],
+  ["when a leader confirms it", true, 0],
+  ["after 5 s without a leader", false, 5_000],
 ])("R-1017 after a reboot a task that ran restarts in its old container, %s", async (_, hasLeader, waitMs) => {
   const first = await Bench.start();
   await first.assign(anAssignment());

@@ -73,7 +73,12 @@ describe("R-206 a task stops at once", () => {
       undefined,
       "t1 SHUTDOWN + create 1 READY r1",
     ],
-    ["one of a global service, and nothing follows", old, { mode: { $case: "global", value: {} } }, "t1 SHUTDOWN"],
+    [
+      "a task of a global service, which gets no replacement",
+      old,
+      { mode: { $case: "global", value: {} } },
+      "t1 SHUTDOWN",
+    ],
   ])("%s", (_, drained, spec, expected) => {
     expect(look([drained], spec === undefined ? {} : { spec }).lines).toEqual([expected]);
   });

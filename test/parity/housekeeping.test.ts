@@ -18,11 +18,16 @@ import {
 describe("R-601, R-602 how much history a slot keeps", () => {
   test.each([
     { title: "5 by default", cluster: aCluster(), spec: {}, expected: 5 },
-    { title: "what the cluster says", cluster: aCluster({ historyLimit: 2 }), spec: {}, expected: 2 },
-    { title: "0 is a limit", cluster: aCluster({ historyLimit: 0 }), spec: {}, expected: 0 },
-    { title: "max_attempts and one", cluster: aCluster({ historyLimit: 2 }), spec: { maxAttempts: 7 }, expected: 8 },
-    { title: "all, while that is no danger", cluster: aCluster({ historyLimit: -1 }), spec: {}, expected: 1_000 },
-    { title: "a number beyond real use", cluster: aCluster({ historyLimit: 1e12 }), spec: {}, expected: 1_000 },
+    { title: "the cluster's history limit", cluster: aCluster({ historyLimit: 2 }), spec: {}, expected: 2 },
+    { title: "none with a limit of 0", cluster: aCluster({ historyLimit: 0 }), spec: {}, expected: 0 },
+    { title: "max_attempts plus one", cluster: aCluster({ historyLimit: 2 }), spec: { maxAttempts: 7 }, expected: 8 },
+    {
+      title: "at most 1,000 with a negative limit",
+      cluster: aCluster({ historyLimit: -1 }),
+      spec: {},
+      expected: 1_000,
+    },
+    { title: "at most 1,000 with a huge limit", cluster: aCluster({ historyLimit: 1e12 }), spec: {}, expected: 1_000 },
   ])("$title", ({ cluster, spec, expected }) => {
     expect(historyLimit(cluster, aServiceSpec(spec))).toBe(expected);
   });
@@ -39,15 +44,15 @@ describe("R-603 which tasks are deleted", () => {
   const rows: readonly { title: string; tasks: readonly Task[]; limit: number; gone: readonly string[] }[] = [
     { title: "nothing within the limit", tasks: [live, dead("a", 2), dead("b", 3)], limit: 3, gone: [] },
     { title: "the oldest", tasks: [dead("b", 3), live, dead("a", 2)], limit: 2, gone: ["a"] },
-    { title: "never what still runs", tasks: [live, dead("a", 2)], limit: 0, gone: ["a"] },
+    { title: "never a running task", tasks: [live, dead("a", 2)], limit: 0, gone: ["a"] },
     {
-      title: "what was never placed and is not wanted",
+      title: "a task that was never placed and is no longer desired",
       tasks: [live, aTask({ id: "p", state: "PENDING", desired: "SHUTDOWN", atMs: 2 })],
       limit: 1,
       gone: ["p"],
     },
     {
-      title: "not what is still stopping",
+      title: "not a task that is still stopping",
       tasks: [live, aTask({ id: "s", state: "RUNNING", desired: "SHUTDOWN", atMs: 2 })],
       limit: 1,
       gone: [],

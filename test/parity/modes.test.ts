@@ -199,9 +199,9 @@ describe("R-218 an update of a global service", () => {
   });
 
   test.each([
-    { title: "over: it follows alone", state: 3, expected: ["t-n1 SHUTDOWN + create n1 READY r2"] },
-    { title: "under way: the update will come to it", state: 1, expected: [] },
-    { title: "paused: it waits with the others", state: 2, expected: [] },
+    { title: "is over: the task is replaced at once", state: 3, expected: ["t-n1 SHUTDOWN + create n1 READY r2"] },
+    { title: "is under way: the update replaces the task later", state: 1, expected: [] },
+    { title: "is paused: the task waits with the others", state: 2, expected: [] },
   ])("reaches a node that is active again, when the update $title", ({ state, expected }) => {
     const after = { ...options(UpdateOrder.STOP_FIRST), updateStatus: { ...status, state } as never };
     expect(coverOne(after, "n1", on("n1"))).toEqual(expected);
@@ -224,13 +224,19 @@ describe("R-221 a replicated job", () => {
     tasks: readonly Task[];
     made: readonly number[];
   }[] = [
-    { title: "begins with as many as it may run", max: 2, total: 5, tasks: [], made: [1, 2] },
-    { title: "goes on when one completed", max: 2, total: 5, tasks: [done(1), ofJob(2)], made: [3] },
-    { title: "in the lowest free number", max: 3, total: 5, tasks: [done(1), ofJob(3)], made: [2, 4] },
-    { title: "never more than are missing", max: 5, total: 3, tasks: [done(1), ofJob(2)], made: [3] },
+    { title: "starts as many tasks as may run at once", max: 2, total: 5, tasks: [], made: [1, 2] },
+    { title: "starts the next task when one completes", max: 2, total: 5, tasks: [done(1), ofJob(2)], made: [3] },
+    { title: "uses the lowest free slot", max: 3, total: 5, tasks: [done(1), ofJob(3)], made: [2, 4] },
+    {
+      title: "starts no more tasks than completions are missing",
+      max: 5,
+      total: 3,
+      tasks: [done(1), ofJob(2)],
+      made: [3],
+    },
     { title: "ends", max: 2, total: 2, tasks: [done(1), done(2)], made: [] },
-    { title: "counts what is held back", max: 1, total: 2, tasks: [ofJob(1, { desired: "READY" })], made: [] },
-    { title: "asks for nothing at once", max: 0, total: 2, tasks: [], made: [] },
+    { title: "counts tasks that are held back", max: 1, total: 2, tasks: [ofJob(1, { desired: "READY" })], made: [] },
+    { title: "starts nothing with a concurrency of 0", max: 0, total: 2, tasks: [], made: [] },
   ];
   test.each(rows)("$title", ({ max, total, tasks, made }) => {
     const limits = { maxConcurrent: max, totalCompletions: total };
@@ -325,8 +331,16 @@ test("R-225 a task that is still stopping counts as running", () => {
 
 describe("R-226 with more running tasks than work left", () => {
   test.each([
-    { title: "fewer at a time", limits: { maxConcurrent: 1, totalCompletions: 3 }, gone: ["t2 REMOVE", "t3 REMOVE"] },
-    { title: "fewer in all", limits: { maxConcurrent: 3, totalCompletions: 2 }, gone: ["t3 REMOVE"] },
+    {
+      title: "a lower concurrency removes the surplus",
+      limits: { maxConcurrent: 1, totalCompletions: 3 },
+      gone: ["t2 REMOVE", "t3 REMOVE"],
+    },
+    {
+      title: "a lower total removes the surplus",
+      limits: { maxConcurrent: 3, totalCompletions: 2 },
+      gone: ["t3 REMOVE"],
+    },
     { title: "none", limits: { maxConcurrent: 0, totalCompletions: 0 }, gone: ["t1 REMOVE", "t2 REMOVE", "t3 REMOVE"] },
   ])("$title", ({ limits, gone }) => {
     expect([...run(limits, [ofJob(3), ofJob(1), ofJob(2)])].sort()).toEqual(gone);

@@ -67,9 +67,9 @@ const nodes = (...ids: string[]): string[] => ids.map((id) => leader.statusOf(id
 
 describe("R-1001 a session", () => {
   test.each([
-    ["of a node that joined is welcome", "n", undefined],
-    ["of one nobody knows is refused", "x", "NODE_UNKNOWN: node x is not a node of this swarm"],
-    ["of one that was removed is told so", "gone", "NODE_REMOVED: node gone was removed from swarm"],
+    ["of a node that joined is accepted", "n", undefined],
+    ["of an unknown node is refused", "x", "NODE_UNKNOWN: node x is not a node of this swarm"],
+    ["of a removed node is refused with that reason", "gone", "NODE_REMOVED: node gone was removed from swarm"],
   ])("%s", async (_, nodeId, refusal) => {
     await lead(["n", "gone"]);
     await remove("gone");
@@ -158,9 +158,9 @@ describe("R-1003 a node is DOWN three periods after its last heartbeat", () => {
 });
 
 test.each([
-  ["R-1004 three of four at once are not believed lost before 15 s", ["b", "c", "d"], 1_000, 15_000],
-  ["R-1004 nor before twice the grace", ["b", "c", "d"], 5_000, 30_000],
-  ["R-1004 two of four are", ["c", "d"], 1_000, 3_000],
+  ["R-1004 three of four nodes that go silent together are DOWN only after 15 s", ["b", "c", "d"], 1_000, 15_000],
+  ["R-1004 three of four silent nodes are not DOWN before twice the grace", ["b", "c", "d"], 5_000, 30_000],
+  ["R-1004 two of four silent nodes are DOWN after the usual grace", ["c", "d"], 1_000, 3_000],
 ])("%s", async (_, silent, periodMs, downMs) => {
   await lead(["a", "b", "c", "d"]);
   await setPeriod(periodMs);

@@ -47,14 +47,19 @@ function scaled(
 
 describe("R-201 missing replicas go into the lowest free slots", () => {
   test.each([
-    { title: "none there", there: [], replicas: 2, expected: ["create 1 RUNNING r1", "create 2 RUNNING r1"] },
+    {
+      title: "an empty service starts at slot 1",
+      there: [],
+      replicas: 2,
+      expected: ["create 1 RUNNING r1", "create 2 RUNNING r1"],
+    },
     {
       title: "a gap is filled first",
       there: ["2 n1", "4 n2"],
       replicas: 4,
       expected: ["create 1 RUNNING r1", "create 3 RUNNING r1"],
     },
-    { title: "enough there", there: ["1 n1", "2 n2"], replicas: 2, expected: [] },
+    { title: "nothing is created when all slots are filled", there: ["1 n1", "2 n2"], replicas: 2, expected: [] },
   ])("$title", ({ there, replicas, expected }) => {
     expect(scaled(replicas, tasksOf(...there))).toEqual(expected);
   });

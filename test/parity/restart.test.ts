@@ -83,10 +83,15 @@ describe("R-302 the delay", () => {
   });
 
   test.each([
-    { title: "held before", atMs: nowMs + 4 * second, lines: [], requeueAfterMs: second },
-    { title: "let go when it is over", atMs: nowMs + 5 * second, lines: ["t1 RUNNING"], requeueAfterMs: undefined },
+    { title: "holds the task until it is over", atMs: nowMs + 4 * second, lines: [], requeueAfterMs: second },
     {
-      title: "let go when the clock was set back by an hour",
+      title: "releases the task when it is over",
+      atMs: nowMs + 5 * second,
+      lines: ["t1 RUNNING"],
+      requeueAfterMs: undefined,
+    },
+    {
+      title: "releases the task when the clock was set back by an hour",
       atMs: nowMs - 60 * minute,
       lines: ["t1 RUNNING"],
       requeueAfterMs: undefined,
@@ -104,9 +109,9 @@ describe("R-302 the delay", () => {
 describe("R-303 max_attempts", () => {
   const starts = (count: number) => Array.from({ length: count }, (_, at) => wallTime(nowMs - (count - at) * minute));
   test.each([
-    { title: "none so far", count: 0, expected: restarted },
-    { title: "one to go", count: 2, expected: restarted },
-    { title: "used up", count: 3, expected: ended },
+    { title: "restarts after no attempts", count: 0, expected: restarted },
+    { title: "restarts with one attempt left", count: 2, expected: restarted },
+    { title: "stops when all attempts are used", count: 3, expected: ended },
   ])("of 3: $title", ({ count, expected }) => {
     const failed = task({ state: "FAILED", restart: record({ starts: starts(count) }) });
     expect(look([failed], { maxAttempts: 3 }).lines).toEqual(expected);
@@ -121,9 +126,13 @@ describe("R-303 max_attempts", () => {
 describe("R-304 the window", () => {
   const at = (agoMs: number) => wallTime(nowMs - agoMs);
   test.each([
-    { title: "two within it", starts: [at(20 * second), at(10 * second)], expected: ended },
-    { title: "one has left it", starts: [at(61 * second), at(10 * second)], expected: restarted },
-    { title: "one exactly at its edge has left it", starts: [at(60 * second), at(10 * second)], expected: restarted },
+    { title: "two attempts within it stop the restarts", starts: [at(20 * second), at(10 * second)], expected: ended },
+    { title: "an older attempt does not count", starts: [at(61 * second), at(10 * second)], expected: restarted },
+    {
+      title: "an attempt exactly at its edge does not count",
+      starts: [at(60 * second), at(10 * second)],
+      expected: restarted,
+    },
     { title: "one after the task ended does not count", starts: [at(10 * second), at(-second)], expected: restarted },
   ])("of 60 s with 2 attempts: $title", ({ starts, expected }) => {
     const failed = task({ state: "FAILED", restart: record({ starts }) });
@@ -177,7 +186,7 @@ describe("R-307 the back-off", () => {
   const rows = [
     { title: "the first failure waits the delay", policyMs: 5_000, record: undefined, waitMs: 5_000, nextMs: 10_000 },
     {
-      title: "the second twice as long",
+      title: "the second failure waits twice as long",
       policyMs: 5_000,
       record: record({ backoffMs: 10_000 }),
       waitMs: 10_000,
@@ -191,7 +200,7 @@ describe("R-307 the back-off", () => {
       nextMs: 300_000,
     },
     {
-      title: "and stays there",
+      title: "it stays at 5 minutes",
       policyMs: 5_000,
       record: record({ backoffMs: 300_000 }),
       waitMs: 300_000,
@@ -200,14 +209,14 @@ describe("R-307 the back-off", () => {
     { title: "without delay it grows from a second", policyMs: 0, record: undefined, waitMs: 0, nextMs: 1_000 },
     { title: "a longer delay is kept", policyMs: 3_600_000, record: undefined, waitMs: 3_600_000, nextMs: 3_600_000 },
     {
-      title: "5 minutes of running start it anew",
+      title: "5 minutes of running reset it",
       policyMs: 5_000,
       record: record({ backoffMs: 160_000, runningSince: wallTime(nowMs - 5 * minute) }),
       waitMs: 5_000,
       nextMs: 10_000,
     },
     {
-      title: "less does not",
+      title: "a shorter run does not reset it",
       policyMs: 5_000,
       record: record({ backoffMs: 160_000, runningSince: wallTime(nowMs - 4 * minute) }),
       waitMs: 160_000,

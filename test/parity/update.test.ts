@@ -357,10 +357,15 @@ describe("R-412 a task without progress", () => {
   };
 
   test.each([
-    { title: "not yet", idleMs: 9 * minutes, lines: [], requeueAfterMs: minutes },
+    { title: "is no failure before 10 minutes", idleMs: 9 * minutes, lines: [], requeueAfterMs: minutes },
     { title: "counts as a failure, once", idleMs: 10 * minutes, lines: ["count failure + record new1"] },
     // If progress lies an hour in the future, the clock was set back. It does not mean that the update stands still.
-    { title: "not by a clock that was set back", idleMs: -60 * minutes, lines: [], requeueAfterMs: 10 * minutes },
+    {
+      title: "is no failure when the clock was set back",
+      idleMs: -60 * minutes,
+      lines: [],
+      requeueAfterMs: 10 * minutes,
+    },
   ])("preparing: $title", ({ idleMs, lines: expected, requeueAfterMs }) => {
     expect(judged(late({ nodeId: "n1", state: "PREPARING", idleMs }))).toEqual({ lines: expected, requeueAfterMs });
   });
@@ -440,9 +445,14 @@ describe("R-413 the running tasks", () => {
     look(tasks, options).lines.flatMap((line) => /create (\d)/.exec(line)?.[1] ?? []);
 
   test.each([
-    { title: "a failed slot takes a place while it waits for its restart", parallelism: 1, agoMs: 1_000, slots: [] },
-    { title: "one of two", parallelism: 2, agoMs: 1_000, slots: ["2"] },
-    { title: "for ten minutes at most", parallelism: 1, agoMs: 10 * 60_000, slots: ["2"] },
+    {
+      title: "a failed slot counts against the parallelism while it waits for its restart",
+      parallelism: 1,
+      agoMs: 1_000,
+      slots: [],
+    },
+    { title: "a failed slot leaves one place with a parallelism of 2", parallelism: 2, agoMs: 1_000, slots: ["2"] },
+    { title: "a failed slot counts for ten minutes at most", parallelism: 1, agoMs: 10 * 60_000, slots: ["2"] },
   ])("$title", ({ parallelism, agoMs, slots }) => {
     const options = { ...tolerant, config: { ...tolerant.config, parallelism } };
     const begun = status({ failed: 1, startedAt: wallTime(nowMs - 11 * 60_000) });
@@ -496,21 +506,24 @@ describe("R-416 the order becomes stop-first while two tasks of a slot are wante
 
   test.each([
     { title: "the one that runs stays", tasks: [task(1), beside({})], expected: ["new1 SHUTDOWN"] },
-    { title: "also one that waits for a node goes", tasks: [task(1), beside({ state: "PENDING", nodeId: "" })] },
-    { title: "and one that is held", tasks: [task(1), beside({ state: "READY", desired: "READY" })] },
-    { title: "the one that got further", tasks: [task(1, { state: "STARTING" }), beside({ state: "READY" })] },
+    { title: "a task that waits for a node is stopped", tasks: [task(1), beside({ state: "PENDING", nodeId: "" })] },
     {
-      title: "of equals the one that is as asked for",
+      title: "a task that is held at READY is stopped",
+      tasks: [task(1), beside({ state: "READY", desired: "READY" })],
+    },
+    { title: "the task in the later state stays", tasks: [task(1, { state: "STARTING" }), beside({ state: "READY" })] },
+    {
+      title: "of two equal tasks, the up-to-date one stays",
       tasks: [task(1), updated(1, 0)],
       expected: ["old1 SHUTDOWN"],
     },
     {
-      title: "not one on a lost node",
+      title: "a task on a lost node is stopped",
       tasks: [task(1, { nodeId: "n9" }), beside({})],
       expected: ["old1 SHUTDOWN"],
     },
     {
-      title: "one that ended is no second",
+      title: "a task that has ended does not count as a second one",
       tasks: [task(1, { state: "FAILED" }), beside({})],
       expected: ["old1 SHUTDOWN"],
     },

@@ -17,15 +17,15 @@ import { convergenceProblem, resolveCandidate } from "../../src/sim/cluster/sett
 import { failureSignature, shrink } from "../../src/sim/cluster/shrink.js";
 import type { Rows, TableName, Transaction } from "../../src/store/index.js";
 
-/** An orchestrator whose tasks are changed by `bend`. `more` adds fields to each new task. */
-function bent(bend: (row: Task) => Task, more?: (row: Task) => Task): Pick<SimClusterOptions, "plant"> {
+/** An orchestrator whose tasks are changed by `mutate`. `more` adds fields to each new task. */
+function withMutation(mutate: (row: Task) => Task, more?: (row: Task) => Task): Pick<SimClusterOptions, "plant"> {
   return {
     plant: (part, tx) => {
       if (part !== "orchestrator") return tx;
       const { cluster, version: revision } = tx;
       const put = <T extends TableName>(table: T, row: Rows[T]): void => {
         const isNew = table === "task" && !tx.table(table).get(row.id);
-        tx.put(table, table === "task" ? (bend(row as Task) as Rows[T]) : row);
+        tx.put(table, table === "task" ? (mutate(row as Task) as Rows[T]) : row);
         if (isNew && more) tx.put("task", more(row as Task));
       };
       const setStatus: Transaction["setStatus"] = (...args) => tx.setStatus(...args);
@@ -42,10 +42,10 @@ function bent(bend: (row: Task) => Task, more?: (row: Task) => Task): Pick<SimCl
 }
 
 const same = (row: Task): Task => row;
-const hurried = (row: Task): Task => ({ ...row, desiredState: TaskState.RUNNING });
-const twinId = (id: string): string => `twin${id.slice(4)}`;
+const desiredRunning = (row: Task): Task => ({ ...row, desiredState: TaskState.RUNNING });
+const duplicateId = (id: string): string => `twin${id.slice(4)}`;
 
-async function found(options: SimClusterOptions, wish: SimServiceOptions, ms = 10_000): Promise<string> {
+async function violationFor(options: SimClusterOptions, wish: SimServiceOptions, ms = 10_000): Promise<string> {
   const cluster = await SimCluster.start(options);
   const run = async (): Promise<void> => {
     await cluster.do(cluster.user.create({ stopGraceMs: 1_000, ...wish }));
@@ -62,17 +62,21 @@ describe("all modes", () => {
   const everywhere = { name: "all", mode: "global" } as const;
 
   test("the checks find nothing without a planted bug", async () => {
-    expect(await found({}, { ...job, restart: "ON_FAILURE" })).toBe("nothing was found");
-    expect(await found({}, everywhere)).toBe("nothing was found");
+    expect(await violationFor({}, { ...job, restart: "ON_FAILURE" })).toBe("nothing was found");
+    expect(await violationFor({}, everywhere)).toBe("nothing was found");
   });
 
   test("a job that exceeds its max-concurrent is found", async () => {
-    const plant = bent(same, (row) => ({ ...row, id: twinId(row.id), slot: row.slot + 10 }));
-    expect(await found(plant, { ...job, restart: "ON_FAILURE" })).toMatch(/job \w+ runs [34] at once, and not 2/);
+    const plant = withMutation(same, (row) => ({ ...row, id: duplicateId(row.id), slot: row.slot + 10 }));
+    expect(await violationFor(plant, { ...job, restart: "ON_FAILURE" })).toMatch(
+      /job \w+ runs [34] at once, and not 2/,
+    );
   });
 
   test("a node that runs two tasks of a global service is found", async () => {
-    const cluster = await SimCluster.start(bent((row) => (row.desiredState === TaskState.READY ? hurried(row) : row)));
+    const cluster = await SimCluster.start(
+      withMutation((row) => (row.desiredState === TaskState.READY ? desiredRunning(row) : row)),
+    );
     await cluster.do(cluster.user.create({ ...everywhere, sim: "hang=stop", stopGraceMs: 3_000 }));
     await cluster.advance(3_000);
     await cluster.do(cluster.user.setImage("all", "nginx:2"));

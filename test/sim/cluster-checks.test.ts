@@ -83,20 +83,20 @@ describe("task states only move forward", () => {
 });
 
 /** The row that a part with a planted bug writes instead of the task. */
-type Bend = (task: Task, tx: Transaction) => Task | undefined;
+type Mutation = (task: Task, tx: Transaction) => Task | undefined;
 
 /** A part whose task writes are changed. */
-function bent(guilty: string, bend: Bend): Pick<SimClusterOptions, "plant"> {
+function withMutation(faultyPart: string, mutate: Mutation): Pick<SimClusterOptions, "plant"> {
   return {
     plant: (part, tx) => {
-      if (part !== guilty) return tx;
+      if (part !== faultyPart) return tx;
       const put = <T extends TableName>(table: T, row: Rows[T]): void => {
-        const bentRow = table === "task" ? bend(row as Task, tx) : row;
+        const bentRow = table === "task" ? mutate(row as Task, tx) : row;
         if (bentRow) tx.put(table, bentRow as Rows[T]);
       };
       const setStatus: Transaction["setStatus"] = (taskId, newOne) => {
         const before = tx.table("task").get(taskId);
-        const after = before && bend({ ...before, status: newOne }, tx);
+        const after = before && mutate({ ...before, status: newOne }, tx);
         if (after) tx.put("task", after);
       };
       const { cluster, version: revision } = tx;
@@ -113,7 +113,7 @@ function bent(guilty: string, bend: Bend): Pick<SimClusterOptions, "plant"> {
 }
 
 /** Creates a service in a swarm with a planted bug, runs the events, and returns the messages of the checks. */
-async function found(
+async function violationFor(
   options: SimClusterOptions,
   wish: Partial<SimServiceOptions>,
   happens: (cluster: SimCluster) => Promise<unknown> = (cluster) => cluster.advance(10_000),
@@ -133,25 +133,25 @@ function nodeNamed(tx: Transaction, hostname: string): Node {
   return [...tx.table("node").by("hostname", hostname)][0] ?? expect.unreachable();
 }
 
-const toW1: Bend = (row, tx) => (row.nodeId === "" ? row : { ...row, nodeId: nodeNamed(tx, "w1").id });
+const toW1: Mutation = (row, tx) => (row.nodeId === "" ? row : { ...row, nodeId: nodeNamed(tx, "w1").id });
 
 describe("a bug planted into a running swarm is found", () => {
   test("the checks find nothing without a planted bug", async () => {
-    expect(await found({}, {})).toBe("nothing was found");
+    expect(await violationFor({}, {})).toBe("nothing was found");
   });
 
   test("a dispatcher that wants tasks stopped", async () => {
-    const plant = bent("dispatcher", (row) => ({ ...row, desiredState: TaskState.SHUTDOWN }));
-    expect(await found(plant, {})).toContain("one writer per field: dispatcher changed task.desiredState");
+    const plant = withMutation("dispatcher", (row) => ({ ...row, desiredState: TaskState.SHUTDOWN }));
+    expect(await violationFor(plant, {})).toContain("one writer per field: dispatcher changed task.desiredState");
   });
 
   test("a dispatcher that moves a status backwards", async () => {
     const back = { ...newStatus, state: TaskState.ACCEPTED };
-    const plant = bent("dispatcher", (row) =>
+    const plant = withMutation("dispatcher", (row) =>
       row.status?.state === TaskState.RUNNING ? { ...row, status: back } : row,
     );
     // Only a slow start is reported as STARTING.
-    expect(await found({ ...plant, engine: { startMs: 1_000 } }, {})).toMatch(
+    expect(await violationFor({ ...plant, engine: { startMs: 1_000 } }, {})).toMatch(
       /only forward: task \w+: status went back from starting to accepted/,
     );
   });
@@ -162,38 +162,44 @@ describe("a bug planted into a running swarm is found", () => {
       await cluster.do(cluster.user.scale("web", 5));
       await cluster.advance(5_000);
     };
-    expect(await found(bent("scheduler", toW1), {}, drain)).toContain("placement fits: task");
+    expect(await violationFor(withMutation("scheduler", toW1), {}, drain)).toContain("placement fits: task");
   });
 
   test("a scheduler that gives a host port twice", async () => {
-    expect(await found(bent("scheduler", toW1), { hostPort: 8080 })).toContain("a host port is given once");
+    expect(await violationFor(withMutation("scheduler", toW1), { hostPort: 8080 })).toContain(
+      "a host port is given once",
+    );
   });
 
   test("a scheduler that counts no resources", async () => {
     const engine = { cpus: 2 };
-    expect(await found({ engine, ...bent("scheduler", toW1) }, { nanoCpus: 1e9 })).toContain(
+    expect(await violationFor({ engine, ...withMutation("scheduler", toW1) }, { nanoCpus: 1e9 })).toContain(
       "nanoCpus 3000000000 are too many",
     );
   });
 
   test("a scheduler that ignores constraints", async () => {
     const constraints = ["node.hostname==w2"];
-    expect(await found(bent("scheduler", toW1), { constraints })).toContain("it does not satisfy node.hostname==w2");
+    expect(await violationFor(withMutation("scheduler", toW1), { constraints })).toContain(
+      "it does not satisfy node.hostname==w2",
+    );
   });
 
   test("a scheduler that ignores the limit of replicas per node", async () => {
-    expect(await found(bent("scheduler", toW1), { maxReplicasPerNode: 1 })).toContain("3 replicas are more than 1");
+    expect(await violationFor(withMutation("scheduler", toW1), { maxReplicasPerNode: 1 })).toContain(
+      "3 replicas are more than 1",
+    );
   });
 
   test("a scheduler that gives no reason", async () => {
-    const plant = bent("scheduler", (row) => (row.wait ? undefined : row));
-    expect(await found(plant, { constraints: ["node.hostname==w9"] })).toMatch(
+    const plant = withMutation("scheduler", (row) => (row.wait ? undefined : row));
+    expect(await violationFor(plant, { constraints: ["node.hostname==w9"] })).toMatch(
       /nothing waits silently: task \w+ has been pending for [\d.]+ ms without a reason/,
     );
   });
 
   test("an orchestrator that does not wait for the old task of a slot to stop", async () => {
-    const plant = bent("orchestrator", (row) =>
+    const plant = withMutation("orchestrator", (row) =>
       row.desiredState === TaskState.READY ? { ...row, desiredState: TaskState.RUNNING } : row,
     );
     const update = async (cluster: SimCluster): Promise<void> => {
@@ -201,7 +207,9 @@ describe("a bug planted into a running swarm is found", () => {
       await cluster.do(cluster.user.setImage("web", "nginx:2"));
       await cluster.advance(10_000);
     };
-    expect(await found(plant, { sim: "hang=stop" }, update)).toMatch(/one task per slot: slot \w+\/1 runs \w+ and \w+/);
+    expect(await violationFor(plant, { sim: "hang=stop" }, update)).toMatch(
+      /one task per slot: slot \w+\/1 runs \w+ and \w+/,
+    );
   });
 
   test("a reaper that deletes a running task", async () => {
@@ -227,13 +235,13 @@ describe("a bug planted into a running swarm is found", () => {
       await cluster.do(cluster.user.remove("web"));
       await cluster.advance(3_000);
     };
-    expect(await found({ plant }, {}, remove)).toMatch(
+    expect(await violationFor({ plant }, {}, remove)).toMatch(
       /one task per slot: a container runs on w\d for task \w+, which is gone/,
     );
   });
 
   test("an orchestrator that stops a running task", async () => {
-    const plant = bent("orchestrator", (row) =>
+    const plant = withMutation("orchestrator", (row) =>
       row.status?.state === TaskState.RUNNING ? { ...row, desiredState: TaskState.SHUTDOWN } : row,
     );
     const restart = async (cluster: SimCluster): Promise<void> => {
@@ -241,14 +249,16 @@ describe("a bug planted into a running swarm is found", () => {
       cluster.killContainer("web");
       await cluster.advance(10_000);
     };
-    expect(await found(plant, {}, restart)).toContain("nothing is stopped without a reason: task");
+    expect(await violationFor(plant, {}, restart)).toContain("nothing is stopped without a reason: task");
   });
 
   test.each<[string, (task: Task) => boolean]>([
     ["goes Down", ({ outage }) => outage !== undefined],
     ["returns", ({ outage }) => outage?.endedAt !== undefined],
   ])("an orchestrator that stops a task when its node %s", async (_, isHit) => {
-    const plant = bent("orchestrator", (row) => (isHit(row) ? { ...row, desiredState: TaskState.SHUTDOWN } : row));
+    const plant = withMutation("orchestrator", (row) =>
+      isHit(row) ? { ...row, desiredState: TaskState.SHUTDOWN } : row,
+    );
     const freeze = async (cluster: SimCluster): Promise<void> => {
       await cluster.advance(3_000);
       cluster.host("w1").pauseDaemon();
@@ -257,8 +267,8 @@ describe("a bug planted into a running swarm is found", () => {
       await cluster.advance(5_000);
     };
     const pinned = { constraints: ["node.hostname==w1"] };
-    expect(await found({}, pinned, freeze)).toBe("nothing was found");
-    expect(await found(plant, pinned, freeze)).toContain("a short outage restarts nothing: task");
+    expect(await violationFor({}, pinned, freeze)).toBe("nothing was found");
+    expect(await violationFor(plant, pinned, freeze)).toContain("a short outage restarts nothing: task");
   });
 
   test("a dispatcher that marks a node as down without a cause", async () => {
@@ -287,14 +297,16 @@ describe("a bug planted into a running swarm is found", () => {
       await cluster.do(cluster.host("w2").stopDaemon());
       await cluster.advance(10_000);
     };
-    expect(await found({ plant }, {}, restart)).toContain("a node is given up for a reason: w1 has long been well");
+    expect(await violationFor({ plant }, {}, restart)).toContain(
+      "a node is given up for a reason: w1 has long been well",
+    );
   });
 
   test("a part of the manager that throws", async () => {
-    const plant = bent("allocator", () => {
+    const plant = withMutation("allocator", () => {
       throw new Error("planted");
     });
-    expect(await found(plant, {})).toMatch(/no part fails: component failed .*allocator.*planted/);
+    expect(await violationFor(plant, {})).toMatch(/no part fails: component failed .*allocator.*planted/);
   });
 
   test("a second container of a task", async () => {
@@ -306,7 +318,7 @@ describe("a bug planted into a running swarm is found", () => {
       await cluster.do(cluster.host("w2").engine.create("twin", machine.config, never));
       await cluster.advance(100);
     };
-    expect(await found({}, {}, plant)).toMatch(/one container per task: task \w+ has a second container/);
+    expect(await violationFor({}, {}, plant)).toMatch(/one container per task: task \w+ has a second container/);
   });
 
   test("a manager that acknowledges before its disk has synced", async () => {
@@ -324,7 +336,7 @@ describe("a bug planted into a running swarm is found", () => {
       await cluster.eventually("w1 is down", () => cluster.node("w1").status?.state === NodeState.DOWN);
       await cluster.advance(3_000);
     };
-    expect(await found({}, {}, cut)).toBe("nothing was found");
+    expect(await violationFor({}, {}, cut)).toBe("nothing was found");
   });
 });
 

@@ -92,8 +92,10 @@ describe("a bug planted into the scheduler is found", () => {
     [...tx.table("node").by("hostname", "w1"), ...tx.table("node").by("hostname", "w2")].find((node) => node.id !== id)
       ?.id ?? "";
 
-  /** `bend` returns the row to write instead. */
-  async function found(bend: (table: string, row: never, tx: Transaction) => object | undefined): Promise<string> {
+  /** `mutate` returns the row to write instead. */
+  async function violationFor(
+    mutate: (table: string, row: never, tx: Transaction) => object | undefined,
+  ): Promise<string> {
     const plant = (part: string, tx: Transaction): Transaction => {
       if (part !== "scheduler") return tx;
       return {
@@ -103,8 +105,8 @@ describe("a bug planted into the scheduler is found", () => {
         delete: (table, id) => tx.delete(table, id),
         setStatus: (id, status) => tx.setStatus(id, status),
         put: (table, row) => {
-          const bent = bend(table, row as never, tx);
-          if (bent) tx.put(table, bent as never);
+          const withMutation = mutate(table, row as never, tx);
+          if (withMutation) tx.put(table, withMutation as never);
         },
       };
     };
@@ -119,22 +121,22 @@ describe("a bug planted into the scheduler is found", () => {
   }
 
   test("the checks find nothing without a planted bug", async () => {
-    expect(await found((_table, row) => row)).toBe("nothing was found");
+    expect(await violationFor((_table, row) => row)).toBe("nothing was found");
   });
 
   test("it places a task away from its home", async () => {
     const away = (table: string, row: Task, tx: Transaction) =>
       table === "task" && row.nodeId !== "" && row.revision > 1 ? { ...row, nodeId: otherNode(tx, row.nodeId) } : row;
-    expect(await found(away)).toMatch(/no task starts away from its home unasked: .* its volume data is on/);
+    expect(await violationFor(away)).toMatch(/no task starts away from its home unasked: .* its volume data is on/);
   });
 
   test("it writes no home", async () => {
-    expect(await found((table, row) => (table === "volume" ? undefined : row))).toContain("data got no home");
+    expect(await violationFor((table, row) => (table === "volume" ? undefined : row))).toContain("data got no home");
   });
 
   test("it changes a home", async () => {
     const moved = (table: string, row: Volume, tx: Transaction) =>
       table === "volume" && row.service === "heir" ? { ...row, home: otherNode(tx, row.home) } : row;
-    expect(await found(moved)).toContain("volume data lost its home");
+    expect(await violationFor(moved)).toContain("volume data lost its home");
   });
 });

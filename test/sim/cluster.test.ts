@@ -7,9 +7,9 @@ import { drawSeeds } from "../support/seeds.js";
 
 const transcriptTail = 40;
 /** With fewer seeds, the averages mean nothing. */
-const judgedSeeds = 20;
+const seedsForAverages = 20;
 /** The least that a seed must contain on average. */
-const least = { faults: 4, requests: 4, revisions: 40, nodes: 3, managers: 1.2 } as const;
+const minimumAverages = { faults: 4, requests: 4, revisions: 40, nodes: 3, managers: 1.2 } as const;
 
 describe("seeds", () => {
   test("a seed gives the same run every time", async () => {
@@ -35,8 +35,8 @@ describe("seeds", () => {
     process.stdout.write(
       `${totals.seeds} cluster seeds, from ${first} on, none failed\n${totals.lines().join("\n")}\n`,
     );
-    if (totals.seeds < judgedSeeds) return;
-    for (const [what, count] of Object.entries(least)) {
+    if (totals.seeds < seedsForAverages) return;
+    for (const [what, count] of Object.entries(minimumAverages)) {
       expect([what, totals.of(what) / totals.seeds]).toEqual([what, expect.toSatisfy((each: number) => each >= count)]);
     }
   });

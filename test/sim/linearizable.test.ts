@@ -32,20 +32,28 @@ test.each<[string, boolean, readonly string[]]>([
   ["a read after a write", true, ["a 1..2 w x", "b 3..4 r x"]],
   ["a read of nothing after a write", false, ["a 1..2 w x", "b 3..4 r -"]],
   ["a read during a write finds the old or the new", true, ["a 1..9 w x", "b 2..3 r -", "b 4..5 r x"]],
-  ["but not the old after the new", false, ["a 1..9 w x", "b 2..3 r x", "c 4..5 r -"]],
+  ["a read of the old value after a read of the new one", false, ["a 1..9 w x", "b 2..3 r x", "c 4..5 r -"]],
   ["two reads at once may differ", true, ["a 1..9 w x", "b 2..6 r x", "c 3..5 r -"]],
   ["a stale read", false, ["a 1..2 w x", "a 3..4 w y", "b 5..6 r x"]],
-  ["writes at once have one order for everybody", false, ["a 1..9 w x", "b 1..9 w y", "c 10..11 r x", "d 12..13 r y"]],
+  [
+    "concurrent writes have one order for all clients",
+    false,
+    ["a 1..9 w x", "b 1..9 w y", "c 10..11 r x", "d 12..13 r y"],
+  ],
   ["a read of what nobody wrote", false, ["a 1..2 w x", "b 3..4 r z"]],
   ["a read before the write it shows", false, ["b 1..2 r x", "a 3..4 w x"]],
   ["an unknown write may never have happened", true, ["a 1..? w x", "b 2..3 r -", "b 8..9 r -"]],
-  ["or happen late", true, ["a 1..? w x", "b 2..3 r -", "b 8..9 r x"]],
-  ["but once: not, and then not any more", false, ["a 1..? w x", "b 2..3 r x", "b 4..5 w y", "b 6..7 r x"]],
-  ["nor before its call", false, ["b 2..3 r x", "a 4..? w x"]],
+  ["an unknown write may take effect late", true, ["a 1..? w x", "b 2..3 r -", "b 8..9 r x"]],
+  ["an unknown write cannot take effect twice", false, ["a 1..? w x", "b 2..3 r x", "b 4..5 w y", "b 6..7 r x"]],
+  ["an unknown write cannot take effect before its call", false, ["b 2..3 r x", "a 4..? w x"]],
   ["two swaps of one value", false, ["a 1..2 w x", "b 3..9 s x y +", "c 3..9 s x z +"]],
   ["one of two swaps", true, ["a 1..2 w x", "b 3..9 s x y +", "c 3..9 s x z -"]],
   ["a swap refused for no reason", false, ["a 1..2 w x", "b 3..9 s x y -"]],
-  ["a swap that an unknown one explains", true, ["a 1..2 w x", "b 3..? s x y +", "c 4..5 s x z -", "d 6..7 r y"]],
+  [
+    "a swap result that an unknown operation explains",
+    true,
+    ["a 1..2 w x", "b 3..? s x y +", "c 4..5 s x z -", "d 6..7 r y"],
+  ],
 ])("%s: %s", (_, ok, lines) => {
   expect(checkLinearizable(history(...lines), registers).ok).toBe(ok);
 });
@@ -78,7 +86,7 @@ test("the checker gives no verdict beyond its limit", () => {
  * A correct register that several clients use at once. Each call takes effect at some time between its start and its
  * end.
  */
-function drawn(random: SeededRandom, count: number, clients: number): Call[] {
+function randomHistory(random: SeededRandom, count: number, clients: number): Call[] {
   let value: string | undefined;
   const freeAt = Array.from({ length: clients }, () => 0);
   const moments: { at: number; run: () => void }[] = [];
@@ -114,13 +122,13 @@ function drawn(random: SeededRandom, count: number, clients: number): Call[] {
 }
 
 /** The simple implementation tries every order. */
-function isLinearizableDumbly(calls: readonly Call[], value?: string): boolean {
+function isLinearizableByBruteForce(calls: readonly Call[], value?: string): boolean {
   if (calls.every(({ returned }) => !returned)) return true;
   return calls.some((call) => {
     if (calls.some(({ returned }) => (returned?.at ?? Infinity) < call.calledAt)) return false;
     const { state, output } = registers.apply(value, call.input);
     if (call.returned && call.returned.output !== output) return false;
-    return isLinearizableDumbly(
+    return isLinearizableByBruteForce(
       calls.filter((other) => other !== call),
       state,
     );
@@ -130,13 +138,13 @@ function isLinearizableDumbly(calls: readonly Call[], value?: string): boolean {
 describe("random histories", () => {
   test("a long history of a correct register is linearizable", () => {
     for (let seed = 1; seed <= 20; seed++) {
-      expect(checkLinearizable(drawn(new SeededRandom(seed), 500, 5), registers)).toEqual({ ok: true });
+      expect(checkLinearizable(randomHistory(new SeededRandom(seed), 500, 5), registers)).toEqual({ ok: true });
     }
   });
 
   test("a planted stale read is found", () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const calls = drawn(new SeededRandom(seed), 100, 5);
+      const calls = randomHistory(new SeededRandom(seed), 100, 5);
       const endMs = Math.max(...calls.map(({ returned, calledAt }) => returned?.at ?? calledAt));
       const later = (at: number, input: RegisterInput, output: RegisterOutput): Call => {
         return { client: "late", input, calledAt: endMs + at, returned: { at: endMs + at, output } };
@@ -151,11 +159,11 @@ describe("random histories", () => {
     const said = { good: 0, bad: 0 };
     for (let seed = 1; seed <= 1500; seed++) {
       const random = new SeededRandom(seed);
-      const calls = drawn(random, 6, 3).map((call) => {
+      const calls = randomHistory(random, 6, 3).map((call) => {
         const isSpoilt = call.returned && call.input.kind === "read" && random.chance(0.5);
         return isSpoilt ? { ...call, returned: { at: call.returned.at, output: String(random.int(3)) } } : call;
       });
-      const expected = isLinearizableDumbly(calls);
+      const expected = isLinearizableByBruteForce(calls);
       expect([seed, checkLinearizable(calls, registers).ok]).toEqual([seed, expected]);
       const misled = calls.map((call) => ({ ...call, likelyAt: random.next() }));
       expect([seed, checkLinearizable(misled, registers).ok]).toEqual([seed, expected]);

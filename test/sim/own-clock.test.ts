@@ -6,16 +6,16 @@ import { OwnClock } from "../../src/sim/own-clock.js";
 
 let clock: VirtualClock;
 let own: OwnClock;
-let came: number[];
+let fired: number[];
 
 beforeEach(() => {
   clock = new VirtualClock(0);
   own = new OwnClock(clock);
-  came = [];
+  fired = [];
 });
 
 function wait(ms: number): ReturnType<OwnClock["after"]> {
-  return own.after(ms, () => came.push(clock.monotonic()));
+  return own.after(ms, () => fired.push(clock.monotonic()));
 }
 
 describe("a clock at another speed", () => {
@@ -27,7 +27,7 @@ describe("a clock at another speed", () => {
     own.skew(rate);
     wait(600);
     await clock.advance(3_000);
-    expect([came, own.monotonic(), own.gainedMs, own.isAccurate]).toEqual([[comesAt], shows, gained, rate === 1]);
+    expect([fired, own.monotonic(), own.gainedMs, own.isAccurate]).toEqual([[comesAt], shows, gained, rate === 1]);
   });
 
   test("fires a timer at its own time, whenever the speed changes", async () => {
@@ -37,7 +37,7 @@ describe("a clock at another speed", () => {
     await clock.advance(600);
     own.skew(1);
     await clock.advance(5_000);
-    expect(came).toEqual([1_400]);
+    expect(fired).toEqual([1_400]);
   });
 
   test("does not revive a cancelled timer when the speed changes", async () => {
@@ -45,7 +45,7 @@ describe("a clock at another speed", () => {
     timer.cancel();
     own.skew(0.5);
     await clock.advance(5_000);
-    expect(came).toEqual([]);
+    expect(fired).toEqual([]);
   });
 
   test("lets a timer that fires slightly early make progress", async () => {
@@ -69,7 +69,7 @@ test("shows a leap at once, and moves neither wall time nor timers", async () =>
   own.leap(10_000);
   expect([own.monotonic(), own.now(), own.gainedMs]).toEqual([10_000, 0, 10_000]);
   await clock.advance(600);
-  expect(came).toEqual([600]);
+  expect(fired).toEqual([600]);
 });
 
 test("may have an offset in wall time", () => {

@@ -16,11 +16,11 @@ import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { type Connection, MemoryState, Worker } from "../../src/worker/index.js";
 import { anAssignment } from "./support.js";
 
-type Says = NonNullable<ManagerMessage["message"]>;
+type ManagerMessageBody = NonNullable<ManagerMessage["message"]>;
 
 /** The manager's end of a connection, controlled by the test. */
 class FakeSession {
-  readonly heard: NonNullable<AgentMessage["message"]>[] = [];
+  readonly received: NonNullable<AgentMessage["message"]>[] = [];
   readonly #out = new Queue<ManagerMessage>("fake manager", 1_000);
   isClosed = false;
   answersBeats = true;
@@ -32,7 +32,7 @@ class FakeSession {
   readonly connection: Connection = {
     send: ({ message }) => {
       if (this.isClosed) return Promise.reject(new SwarmError("Unavailable", "closed"));
-      if (message) this.#hear(message);
+      if (message) this.#receive(message);
       return Promise.resolve();
     },
     messages: this.#out,
@@ -43,22 +43,22 @@ class FakeSession {
   };
 
   get open(): AgentOpen {
-    const first = this.heard[0];
+    const first = this.received[0];
     if (first?.$case !== "open") throw new Error("the first message is no open");
     return first.value;
   }
 
   /** The kinds of the received messages, in order. */
   get kinds(): string[] {
-    return this.heard.map(({ $case }) => $case);
+    return this.received.map(({ $case }) => $case);
   }
 
-  say(message: Says): void {
+  send(message: ManagerMessageBody): void {
     this.#out.push({ message });
   }
 
   welcome(state: DeepPartial<SessionState> = {}): void {
-    this.say({
+    this.send({
       $case: "welcome",
       value: { sessionId: "x", clusterId: "cluster1", state: SessionState.fromPartial(state as SessionState) },
     });
@@ -66,22 +66,22 @@ class FakeSession {
 
   assign(update: ReturnType<typeof anAssignment>[], remove: string[] = [], skip = 0): void {
     this.#assignments += 1 + skip;
-    this.say({ $case: "assignments", value: { number: this.#assignments, update, remove, firstSetComplete: true } });
+    this.send({ $case: "assignments", value: { number: this.#assignments, update, remove, firstSetComplete: true } });
   }
 
   refuse(kind: RefusalKind, leaderAddr = ""): void {
-    this.say({ $case: "refusal", value: Refusal.fromPartial({ kind, message: "because", leaderAddr }) });
+    this.send({ $case: "refusal", value: Refusal.fromPartial({ kind, message: "because", leaderAddr }) });
   }
 
   end(): void {
     this.#out.end();
   }
 
-  #hear(message: NonNullable<AgentMessage["message"]>): void {
-    this.heard.push(message);
-    if (message.$case === "heartbeat" && this.answersBeats) this.say(message);
+  #receive(message: NonNullable<AgentMessage["message"]>): void {
+    this.received.push(message);
+    if (message.$case === "heartbeat" && this.answersBeats) this.send(message);
     if (message.$case === "statuses" && this.answersReports) {
-      this.say({ $case: "statuses", value: { number: message.value.number } });
+      this.send({ $case: "statuses", value: { number: message.value.number } });
     }
     if (message.$case === "goodbye" && this.answersGoodbye) this.end();
   }
@@ -124,7 +124,7 @@ function aWorker(options: { readonly connects?: (tries: number) => Error | undef
   const running = worker.run(abort.signal);
   running.catch(() => undefined);
   const session = async (number: number): Promise<FakeSession> => {
-    await clock.runUntil(() => sessions.length >= number && (sessions[number - 1]?.heard.length ?? 0) > 0, 60_000);
+    await clock.runUntil(() => sessions.length >= number && (sessions[number - 1]?.received.length ?? 0) > 0, 60_000);
     const found = sessions[number - 1];
     if (!found) throw new Error("no session");
     return found;
@@ -149,7 +149,7 @@ describe("an agent's session", () => {
     await clock.advance(6_000);
     expect(first.kinds.filter((kind) => kind === "heartbeat")).toHaveLength(4);
     expect(states).toMatchObject([{ certificateGeneration: 4 }]);
-    first.say({ $case: "state", value: SessionState.fromPartial({ certificateGeneration: 5 }) });
+    first.send({ $case: "state", value: SessionState.fromPartial({ certificateGeneration: 5 }) });
     await clock.settle();
     expect(states.at(-1)).toMatchObject({ certificateGeneration: 5 });
   });
@@ -183,7 +183,7 @@ describe("an agent's session", () => {
     engine.killProcess(engine.containers[0]?.id ?? "");
     await clock.advance(10_000);
     expect(statesOf(first)).toHaveLength(1);
-    first.say({ $case: "statuses", value: { number: 1 } });
+    first.send({ $case: "statuses", value: { number: 1 } });
     await clock.settle();
     expect(statesOf(first)).toEqual([RUNNING, FAILED]);
   });
@@ -279,7 +279,7 @@ describe("an agent's session", () => {
     first.assign([anAssignment()]);
     await clock.advance(1_000);
     await clock.finish(worker.restarting(), 1_000);
-    expect(first.heard.at(-1)).toEqual({ $case: "goodbye", value: { reason: GoodbyeReason.RESTART } });
+    expect(first.received.at(-1)).toEqual({ $case: "goodbye", value: { reason: GoodbyeReason.RESTART } });
     await clock.advance(5_000);
     expect(sessions).toHaveLength(1);
     abort.abort(new Error("the daemon ends"));
@@ -313,7 +313,7 @@ describe("an agent's session", () => {
     await clock.advance(1_000);
     engine.crash();
     await clock.advance(1_000);
-    const told = first.heard.filter(({ $case }) => $case === "engine").at(-1);
+    const told = first.received.filter(({ $case }) => $case === "engine").at(-1);
     expect(told).toMatchObject({ value: { error: "Cannot connect to the embedded engine. Is it running?" } });
     expect(told?.$case === "engine" && told.value.silentFor).toBeDefined();
     first.end();
@@ -323,7 +323,7 @@ describe("an agent's session", () => {
     second.welcome();
     engine.recover();
     await clock.advance(1_000);
-    expect(second.heard.filter(({ $case }) => $case === "engine").at(-1)).toMatchObject({
+    expect(second.received.filter(({ $case }) => $case === "engine").at(-1)).toMatchObject({
       value: { silentFor: undefined },
     });
   });
@@ -342,7 +342,9 @@ describe("an agent's session", () => {
     expect(second.kinds).toEqual(["open"]);
     second.welcome();
     await clock.advance(1_000);
-    expect(second.heard.filter(({ $case }) => $case === "engine")).toMatchObject([{ value: { silentFor: undefined } }]);
+    expect(second.received.filter(({ $case }) => $case === "engine")).toMatchObject([
+      { value: { silentFor: undefined } },
+    ]);
   });
 
   test("a task told to stop while no leader is there stops when the next one says so", async () => {
@@ -363,7 +365,7 @@ describe("an agent's session", () => {
 
 /** The states that were reported in this session, in order. */
 function statesOf(session: FakeSession): TaskState[] {
-  return session.heard.flatMap((message) =>
+  return session.received.flatMap((message) =>
     message.$case === "statuses" ? message.value.tasks.map(({ status }) => status?.state ?? 0) : [],
   );
 }

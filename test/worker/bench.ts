@@ -42,7 +42,7 @@ export class Bench {
     this.state = options.state ?? new MemoryState();
     const reporter = new Reporter();
     reporter.attach(({ number, tasks }) => {
-      for (const { taskId, status } of tasks) if (status) this.#hear(taskId, status);
+      for (const { taskId, status } of tasks) if (status) this.#recordReport(taskId, status);
       reporter.acknowledge(number);
     });
     const modules = {
@@ -112,7 +112,7 @@ export class Bench {
     return this.engine.containers.filter(({ phase }) => phase.kind === state).map(({ name }) => name);
   }
 
-  #hear(taskId: string, status: TaskStatus): void {
+  #recordReport(taskId: string, status: TaskStatus): void {
     const name = Object.entries(TaskState).find(([, value]) => value === status.state)?.[0];
     this.told.push([taskId, name, status.message, status.err].filter((part) => part !== "").join(" "));
     this.statuses.set(taskId, status);

@@ -5,7 +5,7 @@ import { EmbeddedEngine } from "../../src/engine/index.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { EngineWatch } from "../../src/worker/engine-watch.js";
 
-async function watched() {
+async function watchFixture() {
   const clock = new VirtualClock();
   const real = new EmbeddedEngine({}, { clock, random: new SeededRandom(1) });
   const fake = { read: { nanoCpus: 4e9, memoryBytes: 2 ** 30 }, calls: [] as string[], isOff: false };
@@ -25,7 +25,7 @@ async function watched() {
 }
 
 test("an engine that cannot read its host's size any more keeps the size it had", async () => {
-  const { clock, fake, watch } = await watched();
+  const { clock, fake, watch } = await watchFixture();
   fake.read = { nanoCpus: 0, memoryBytes: 0 };
   await clock.advance(20_000);
   expect(watch.info).toMatchObject({ nanoCpus: 4e9, memoryBytes: 2 ** 30 });
@@ -35,7 +35,7 @@ test("an engine that cannot read its host's size any more keeps the size it had"
 });
 
 test("an engine's info is read every 20 s, and at once when it seems unhealthy", async () => {
-  const { clock, fake, watch } = await watched();
+  const { clock, fake, watch } = await watchFixture();
   await clock.advance(20_000);
   watch.checkNow();
   await clock.settle();
@@ -43,7 +43,7 @@ test("an engine's info is read every 20 s, and at once when it seems unhealthy",
 });
 
 test("a ping detects a silent engine within 5 s, and a successful info ends the outage", async () => {
-  const { clock, fake, watch } = await watched();
+  const { clock, fake, watch } = await watchFixture();
   fake.isOff = true;
   await clock.advance(5_000);
   expect(watch.isUnresponsive).toBe(true);

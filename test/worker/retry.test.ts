@@ -18,37 +18,37 @@ function waitsAfter(ends: readonly End[], random = latest): number[] {
 
 const table: readonly { title: string; ends: readonly End[]; waits: readonly number[] }[] = [
   {
-    title: "failures make it come ever more seldom, every 3 s at last: a new leader's grace is 5 s",
+    title: "backs off after failures up to 3 s, which is below a new leader's grace of 5 s",
     ends: Array.from({ length: 7 }, () => "failed" as const),
     waits: [100, 200, 400, 800, 1_600, 3_000, 3_000],
   },
   {
-    title: "an election is soon over, unless it is not",
+    title: "retries quickly during an election, and backs off if it lasts",
     ends: Array.from({ length: 10 }, () => "leaderless" as const),
     waits: [100, 150, 225, 338, 506, 759, 1_139, 1_709, 2_563, 3_000],
   },
   {
-    title: "an election has nothing to do with failures before it",
+    title: "counts leaderless answers separately from earlier failures",
     ends: ["failed", "failed", "failed", "leaderless", "failed"],
     waits: [100, 200, 400, 100, 800],
   },
   {
-    title: "a manager that names another is followed at once, three times",
+    title: "follows three redirects without a delay",
     ends: ["redirected", "redirected", "redirected", "redirected", "redirected"],
     waits: [0, 0, 0, 100, 200],
   },
   {
-    title: "a welcome is no reason to hurry: an overloaded manager may welcome and lose it again and again",
+    title: "keeps backing off after short sessions, because an overloaded manager may drop each one",
     ends: ["failed", "failed", ["failed", 2_100], ["failed", 4_999]],
     waits: [100, 200, 400, 800],
   },
   {
-    title: "who was welcome is there again before three beats of silence are over",
+    title: "reconnects after an accepted session before three heartbeats are missed",
     ends: ["failed", "failed", "failed", "failed", "failed", ["failed", 400], ["failed", 400], "failed"],
     waits: [100, 200, 400, 800, 1_600, 800, 800, 1_600],
   },
   {
-    title: "a session that lasted does",
+    title: "resets the backoff after a stable session",
     ends: ["failed", "failed", "leaderless", "redirected", ["failed", 5_000], "failed", "leaderless"],
     waits: [100, 200, 100, 0, 100, 200, 100],
   },

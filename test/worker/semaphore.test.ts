@@ -4,7 +4,7 @@ import { Semaphore } from "../../src/worker/semaphore.js";
 const never = new AbortController().signal;
 
 /** Enters the semaphore and stays until told to leave. */
-function visitor(semaphore: Semaphore, order: number, entered: number[], signal = never) {
+function startCall(semaphore: Semaphore, order: number, entered: number[], signal = never) {
   let leave = (): void => {};
   const left = semaphore.run(
     order,
@@ -24,7 +24,7 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 test("admits callers up to its capacity, and then the lowest order first", async () => {
   const semaphore = new Semaphore(() => 2);
   const entered: number[] = [];
-  const visitors = [5, 4, 9, 1, 3].map((order) => visitor(semaphore, order, entered));
+  const visitors = [5, 4, 9, 1, 3].map((order) => startCall(semaphore, order, entered));
   await turn();
   expect(entered).toEqual([5, 4]);
   visitors[0]?.leave();
@@ -38,9 +38,9 @@ test("a cancelled wait takes no permit, and an admitted caller is not evicted", 
   const semaphore = new Semaphore(() => 1);
   const entered: number[] = [];
   const abort = new AbortController();
-  const inside = visitor(semaphore, 1, entered, abort.signal);
-  const waiting = visitor(semaphore, 2, entered, abort.signal);
-  const next = visitor(semaphore, 3, entered);
+  const inside = startCall(semaphore, 1, entered, abort.signal);
+  const waiting = startCall(semaphore, 2, entered, abort.signal);
+  const next = startCall(semaphore, 3, entered);
   await turn();
   abort.abort(new Error("stop"));
   await expect(waiting.left).rejects.toThrow("stop");

@@ -8,7 +8,7 @@ const open = {
   $case: "open",
   value: { format: 1, tasks: [], advertiseAddr: "", description: undefined, engine: undefined, networks: [] },
 } as const;
-const silentEvents = {
+const noopEvents = {
   onWelcome: () => {},
   networksChanged: () => {},
   assigned: () => {},
@@ -28,14 +28,14 @@ const removal: ManagerMessage = {
 
 describe("a session in which nothing can be sent", () => {
   test("ends with the manager's error, and not with the failure to send", async () => {
-    const session = sessionThatHears(async function* () {
+    const session = sessionReceiving(async function* () {
       yield removal;
     });
     await expect(session.over).rejects.toBeInstanceOf(SessionRefused);
   });
 
   test("ends with the failure when the manager says nothing more", async () => {
-    const session = sessionThatHears(async function* () {
+    const session = sessionReceiving(async function* () {
       await new Promise(() => {});
       yield removal;
     });
@@ -90,21 +90,21 @@ function aSession() {
   const end = (): void => {
     endedAtMs = clock.monotonic();
   };
-  const session = new AgentSession(connection, clock, silentEvents);
+  const session = new AgentSession(connection, clock, noopEvents);
   session.run(open, { timeoutFactor: 1, signal: new AbortController().signal }).then(end, end);
   const say = (message: ManagerMessage["message"]): void => said.push({ message });
   say({ $case: "welcome", value: { sessionId: "s", clusterId: "c", state: undefined } });
   return { clock, send: say, beatsAtMs, endedAtMs: () => endedAtMs };
 }
 
-function sessionThatHears(messages: () => AsyncGenerator<ManagerMessage>) {
+function sessionReceiving(messages: () => AsyncGenerator<ManagerMessage>) {
   const clock = new VirtualClock();
   const connection = {
     send: () => Promise.reject(new SwarmError("Unavailable", "cannot send")),
     messages: messages(),
     close: () => {},
   };
-  const over = new AgentSession(connection, clock, silentEvents).run(open, {
+  const over = new AgentSession(connection, clock, noopEvents).run(open, {
     timeoutFactor: 1,
     signal: new AbortController().signal,
   });

@@ -41,13 +41,13 @@ const paused = container({ kind: "paused", pid: 7, startedAt: "", health: "none"
 const unknown: ObservedContainer = { kind: "unknown" };
 const absent: ObservedContainer = { kind: "absent" };
 
-const says = (state: TaskState): Step => ({ kind: "report", report: { state, message: messageOf[state] ?? "" } });
+const reports = (state: TaskState): Step => ({ kind: "report", report: { state, message: messageOf[state] ?? "" } });
 const fails = (state: TaskState, message: string, err: string): Step => ({
   kind: "report",
   report: { state, message, err },
 });
 const wait: Step = { kind: "wait" };
-const look: Step = { kind: "look" };
+const inspect: Step = { kind: "look" };
 const stop: Step = { kind: "stop", isUnhealthy: false };
 
 interface Row {
@@ -65,52 +65,94 @@ const removed = { isRemoved: true };
 
 const rows: readonly Row[] = [
   // ST1: the desired state is SHUTDOWN or REMOVE.
-  { rule: "never begun", desired: SHUTDOWN, state: ASSIGNED, container: unknown, step: says(SHUTDOWN) },
-  { rule: "a container may be there: look", desired: SHUTDOWN, state: PREPARING, container: unknown, step: look },
-  { rule: "created only", desired: SHUTDOWN, state: READY, container: created, step: says(SHUTDOWN) },
+  {
+    rule: "a task that never began reports SHUTDOWN",
+    desired: SHUTDOWN,
+    state: ASSIGNED,
+    container: unknown,
+    step: reports(SHUTDOWN),
+  },
+  {
+    rule: "a container that may exist is inspected",
+    desired: SHUTDOWN,
+    state: PREPARING,
+    container: unknown,
+    step: inspect,
+  },
+  {
+    rule: "a container that never started needs no stop",
+    desired: SHUTDOWN,
+    state: READY,
+    container: created,
+    step: reports(SHUTDOWN),
+  },
   { rule: "running", desired: SHUTDOWN, state: RUNNING, container: running(), step: stop },
   { rule: "paused", desired: SHUTDOWN, state: RUNNING, container: paused, step: stop },
-  { rule: "stopped", desired: SHUTDOWN, state: RUNNING, container: exited(137), step: says(SHUTDOWN) },
-  { rule: "vanished", desired: SHUTDOWN, state: RUNNING, container: absent, step: says(SHUTDOWN) },
+  { rule: "stopped", desired: SHUTDOWN, state: RUNNING, container: exited(137), step: reports(SHUTDOWN) },
+  { rule: "vanished", desired: SHUTDOWN, state: RUNNING, container: absent, step: reports(SHUTDOWN) },
   {
-    rule: "also without a leader",
+    rule: "a shutdown needs no leader",
     desired: SHUTDOWN,
     state: RUNNING,
     container: running(),
     but: unconfirmed,
     step: stop,
   },
-  { rule: "history is kept", desired: SHUTDOWN, state: SHUTDOWN, container: exited(0), step: wait },
-  { rule: "history needs no look", desired: SHUTDOWN, state: FAILED, container: unknown, step: wait },
-  { rule: "history does not run", desired: SHUTDOWN, state: FAILED, container: running(), step: stop },
-  { rule: "orphans stop", desired: SHUTDOWN, state: ORPHANED, container: running(), step: stop },
+  { rule: "an ended task keeps its container", desired: SHUTDOWN, state: SHUTDOWN, container: exited(0), step: wait },
+  { rule: "an ended task is not inspected", desired: SHUTDOWN, state: FAILED, container: unknown, step: wait },
+  {
+    rule: "a running container of a failed task is stopped",
+    desired: SHUTDOWN,
+    state: FAILED,
+    container: running(),
+    step: stop,
+  },
+  { rule: "an orphaned task is stopped", desired: SHUTDOWN, state: ORPHANED, container: running(), step: stop },
   { rule: "to be deleted: stop", desired: REMOVE, state: RUNNING, container: running(), step: stop },
-  { rule: "to be deleted: say so", desired: REMOVE, state: RUNNING, container: exited(0), step: says(SHUTDOWN) },
+  {
+    rule: "to be deleted: report SHUTDOWN",
+    desired: REMOVE,
+    state: RUNNING,
+    container: exited(0),
+    step: reports(SHUTDOWN),
+  },
   { rule: "to be deleted: remove", desired: REMOVE, state: SHUTDOWN, container: exited(0), step: { kind: "remove" } },
   { rule: "to be deleted: nothing left", desired: REMOVE, state: SHUTDOWN, container: absent, step: wait },
 
   // ST2: a task does not go beyond its desired state.
   { rule: "held at READY", desired: READY, state: READY, container: created, step: wait },
   { rule: "ended", desired: RUNNING, state: COMPLETE, container: exited(0), step: wait },
-  { rule: "ended, seen by nobody", desired: RUNNING, state: FAILED, container: unknown, step: wait },
-  { rule: "ended, but it runs", desired: RUNNING, state: FAILED, container: running(), step: stop },
+  {
+    rule: "a failed task with an unknown container waits",
+    desired: RUNNING,
+    state: FAILED,
+    container: unknown,
+    step: wait,
+  },
+  {
+    rule: "a failed task whose container runs is stopped",
+    desired: RUNNING,
+    state: FAILED,
+    container: running(),
+    step: stop,
+  },
 
   // ST4: some states only need a report.
-  { rule: "accept", desired: RUNNING, state: ASSIGNED, container: unknown, step: says(ACCEPTED) },
-  { rule: "prepare", desired: READY, state: ACCEPTED, container: unknown, step: says(PREPARING) },
-  { rule: "released", desired: RUNNING, state: READY, container: created, step: says(STARTING) },
+  { rule: "accept", desired: RUNNING, state: ASSIGNED, container: unknown, step: reports(ACCEPTED) },
+  { rule: "prepare", desired: READY, state: ACCEPTED, container: unknown, step: reports(PREPARING) },
+  { rule: "released", desired: RUNNING, state: READY, container: created, step: reports(STARTING) },
 
   // ST3: preparing.
   { rule: "create", desired: RUNNING, state: PREPARING, container: unknown, step: { kind: "prepare" } },
   { rule: "create again", desired: RUNNING, state: PREPARING, container: absent, step: { kind: "prepare" } },
-  { rule: "created", desired: RUNNING, state: PREPARING, container: created, step: says(READY) },
+  { rule: "created", desired: RUNNING, state: PREPARING, container: created, step: reports(READY) },
 
   // ST3, ST5: starting.
-  { rule: "adopted while starting", desired: RUNNING, state: STARTING, container: unknown, step: look },
+  { rule: "adopted while starting", desired: RUNNING, state: STARTING, container: unknown, step: inspect },
   { rule: "start", desired: RUNNING, state: STARTING, container: created, step: { kind: "start" } },
-  { rule: "runs", desired: RUNNING, state: STARTING, container: running(), step: says(RUNNING) },
+  { rule: "runs", desired: RUNNING, state: STARTING, container: running(), step: reports(RUNNING) },
   { rule: "waits for health", desired: RUNNING, state: STARTING, container: running("starting"), step: wait },
-  { rule: "healthy", desired: RUNNING, state: STARTING, container: running("healthy"), step: says(RUNNING) },
+  { rule: "healthy", desired: RUNNING, state: STARTING, container: running("healthy"), step: reports(RUNNING) },
   {
     rule: "unhealthy",
     desired: RUNNING,
@@ -118,7 +160,13 @@ const rows: readonly Row[] = [
     container: running("unhealthy"),
     step: { kind: "stop", isUnhealthy: true },
   },
-  { rule: "quick success did start", desired: RUNNING, state: STARTING, container: exited(0), step: says(RUNNING) },
+  {
+    rule: "a container that exits with 0 at once is reported RUNNING first",
+    desired: RUNNING,
+    state: STARTING,
+    container: exited(0),
+    step: reports(RUNNING),
+  },
   {
     rule: "quick failure",
     desired: RUNNING,
@@ -127,7 +175,7 @@ const rows: readonly Row[] = [
     step: fails(FAILED, "starting", "task: non-zero exit (3)"),
   },
   {
-    rule: "stopped for its health",
+    rule: "stopped because it was unhealthy",
     desired: RUNNING,
     state: STARTING,
     container: exited(137),
@@ -143,19 +191,31 @@ const rows: readonly Row[] = [
   },
 
   // ST3, ST4: running.
-  { rule: "runs on", desired: RUNNING, state: RUNNING, container: running("healthy"), step: wait },
-  { rule: "paused runs on", desired: RUNNING, state: RUNNING, container: paused, step: wait },
-  { rule: "adopted", desired: RUNNING, state: RUNNING, container: unknown, step: look },
-  { rule: "ends well", desired: RUNNING, state: RUNNING, container: exited(0), step: says(COMPLETE) },
   {
-    rule: "ends badly",
+    rule: "a healthy container keeps running",
+    desired: RUNNING,
+    state: RUNNING,
+    container: running("healthy"),
+    step: wait,
+  },
+  { rule: "a paused container counts as running", desired: RUNNING, state: RUNNING, container: paused, step: wait },
+  { rule: "adopted", desired: RUNNING, state: RUNNING, container: unknown, step: inspect },
+  {
+    rule: "exit code 0 completes the task",
+    desired: RUNNING,
+    state: RUNNING,
+    container: exited(0),
+    step: reports(COMPLETE),
+  },
+  {
+    rule: "another exit code fails the task",
     desired: RUNNING,
     state: RUNNING,
     container: exited(1),
     step: fails(FAILED, "started", "task: non-zero exit (1)"),
   },
   {
-    rule: "the engine knows why",
+    rule: "the failure includes the engine's error",
     desired: RUNNING,
     state: RUNNING,
     container: exited(127, { error: "exec: not found" }),
@@ -199,30 +259,51 @@ const rows: readonly Row[] = [
   },
 
   // Without a leader, tasks are observed but not started.
-  { rule: "no accept", desired: RUNNING, state: ASSIGNED, container: unknown, but: unconfirmed, step: wait },
-  { rule: "no create", desired: RUNNING, state: PREPARING, container: unknown, but: unconfirmed, step: wait },
-  { rule: "no start", desired: RUNNING, state: STARTING, container: created, but: unconfirmed, step: wait },
   {
-    rule: "but seen running",
+    rule: "an unconfirmed task is not accepted",
+    desired: RUNNING,
+    state: ASSIGNED,
+    container: unknown,
+    but: unconfirmed,
+    step: wait,
+  },
+  {
+    rule: "an unconfirmed task gets no container",
+    desired: RUNNING,
+    state: PREPARING,
+    container: unknown,
+    but: unconfirmed,
+    step: wait,
+  },
+  {
+    rule: "an unconfirmed task is not started",
+    desired: RUNNING,
+    state: STARTING,
+    container: created,
+    but: unconfirmed,
+    step: wait,
+  },
+  {
+    rule: "an unconfirmed task that runs is reported RUNNING",
     desired: RUNNING,
     state: STARTING,
     container: running(),
     but: unconfirmed,
-    step: says(RUNNING),
+    step: reports(RUNNING),
   },
   {
-    rule: "and seen ending",
+    rule: "the exit of an unconfirmed task is reported",
     desired: RUNNING,
     state: RUNNING,
     container: exited(0),
     but: unconfirmed,
-    step: says(COMPLETE),
+    step: reports(COMPLETE),
   },
 
   // After a reboot, tasks that ran are started again, with or without a leader.
   { rule: "again", desired: RUNNING, state: RUNNING, container: exited(137), but: rebooted, step: { kind: "start" } },
   {
-    rule: "again from starting",
+    rule: "an interrupted STARTING task is started again",
     desired: RUNNING,
     state: STARTING,
     container: exited(0),
@@ -230,29 +311,57 @@ const rows: readonly Row[] = [
     step: { kind: "start" },
   },
   {
-    rule: "again, never run",
+    rule: "an interrupted container that never ran is started",
     desired: RUNNING,
     state: STARTING,
     container: created,
     but: rebooted,
     step: { kind: "start" },
   },
-  { rule: "runs already", desired: RUNNING, state: RUNNING, container: running(), but: rebooted, step: wait },
-  { rule: "not what ended before", desired: RUNNING, state: COMPLETE, container: exited(0), but: rebooted, step: wait },
   {
-    rule: "not what is to stop",
+    rule: "an interrupted task that runs is not started again",
+    desired: RUNNING,
+    state: RUNNING,
+    container: running(),
+    but: rebooted,
+    step: wait,
+  },
+  {
+    rule: "a task that ended before the reboot is not started again",
+    desired: RUNNING,
+    state: COMPLETE,
+    container: exited(0),
+    but: rebooted,
+    step: wait,
+  },
+  {
+    rule: "a task that must stop is not started again",
     desired: SHUTDOWN,
     state: RUNNING,
     container: exited(0),
     but: rebooted,
-    step: says(SHUTDOWN),
+    step: reports(SHUTDOWN),
   },
 
   // ST6: removed assignments.
-  { rule: "removed, unseen", desired: RUNNING, state: RUNNING, container: unknown, but: removed, step: look },
-  { rule: "removed, running", desired: RUNNING, state: RUNNING, container: running(), but: removed, step: stop },
   {
-    rule: "removed, stopped",
+    rule: "a removed task with an unknown container is inspected",
+    desired: RUNNING,
+    state: RUNNING,
+    container: unknown,
+    but: removed,
+    step: inspect,
+  },
+  {
+    rule: "a removed task that runs is stopped",
+    desired: RUNNING,
+    state: RUNNING,
+    container: running(),
+    but: removed,
+    step: stop,
+  },
+  {
+    rule: "the stopped container of a removed task is removed",
     desired: SHUTDOWN,
     state: SHUTDOWN,
     container: exited(0),
@@ -260,7 +369,7 @@ const rows: readonly Row[] = [
     step: { kind: "remove" },
   },
   {
-    rule: "removed, gone",
+    rule: "a removed task without a container is forgotten",
     desired: SHUTDOWN,
     state: SHUTDOWN,
     container: absent,

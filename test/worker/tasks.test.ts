@@ -27,7 +27,7 @@ const stopped = (assignment: TaskAssignment, desiredState: TaskState = SHUTDOWN)
 });
 
 /** A wrapper of the engine that overrides some calls. */
-const seen =
+const withOverrides =
   (overrides: (engine: EmbeddedEngine) => Partial<Engine>) =>
   (engine: EmbeddedEngine): Engine =>
     new Proxy<Engine>(engine, {
@@ -263,7 +263,7 @@ describe("whose container", () => {
   });
 
   test.each([
-    ["stopped in good order", (engine: EmbeddedEngine) => engine.shutDown(), {}, 2],
+    ["stopped cleanly", (engine: EmbeddedEngine) => engine.shutDown(), {}, 2],
     ["killed, and its containers when it is back", (engine: EmbeddedEngine) => engine.crash(), { killed: true }, 1],
   ])("containers that end with their engine are started again: %s", async (_, goAway, back, rounds) => {
     const bench = await Bench.start();
@@ -519,7 +519,7 @@ describe("an engine that is away", () => {
   });
 
   test("an exit whose event was lost is found by the sweep", async () => {
-    const silent = seen((engine) => ({
+    const silent = withOverrides((engine) => ({
       events: (labels, signal) => {
         const events = engine.events(labels, signal);
         return (async function* () {
@@ -559,7 +559,7 @@ describe("images", () => {
 
   test("tasks of one update share one pull, and its progress is reported", async () => {
     let pullsTotal = 0;
-    const counting = seen((engine) => ({
+    const counting = withOverrides((engine) => ({
       pull: (...args) => {
         pullsTotal += 1;
         return engine.pull(...args);
@@ -593,7 +593,7 @@ describe("images", () => {
   });
 
   test("a registry that does not answer is waited for 2 s, and not again for a while", async () => {
-    const hanging = seen(() => ({ pull: () => new Promise<never>(() => {}) }));
+    const hanging = withOverrides(() => ({ pull: () => new Promise<never>(() => {}) }));
     const bench = await Bench.start({ seenAs: hanging });
     bench.engine.addImage("busybox");
     await bench.assign(task("t1"));
@@ -606,7 +606,7 @@ describe("images", () => {
   });
 
   test("a local digest and an image id are never pulled", async () => {
-    const refusing = seen(() => ({ pull: () => Promise.reject(new SwarmError("Internal", "pulled")) }));
+    const refusing = withOverrides(() => ({ pull: () => Promise.reject(new SwarmError("Internal", "pulled")) }));
     const bench = await Bench.start({ seenAs: refusing });
     const pinned = `busybox@sha256:${"a".repeat(64)}`;
     bench.engine.addImage(pinned);

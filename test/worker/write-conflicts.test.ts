@@ -113,7 +113,7 @@ describe("a daemon that restarts while the old container stops", () => {
   test.each([
     ["remembers the old task", (bench: Bench) => bench.assign(task("old", { desiredState: stopped })), true],
     ["has forgotten the old task", (bench: Bench) => bench.remove("old"), true],
-    ["has lost its memory", () => Promise.resolve(), false],
+    ["has lost its local state", () => Promise.resolve(), false],
   ])("%s", async (_, stop, hasMemory) => {
     const first = await withOld();
     await stop(first);

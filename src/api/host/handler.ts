@@ -13,12 +13,12 @@ export async function answerFromHandler(
   engine: EngineAddress,
   { path, query }: Target,
 ): Promise<void> {
-  const gone = new AbortController();
-  response.once("close", () => gone.abort(new Error("the client has gone")));
+  const disconnected = new AbortController();
+  response.once("close", () => disconnected.abort(new Error("the client has gone")));
   // The engine does not need the body, but it must be read before the answer can be sent.
   message.resume();
   const answer = await engineHttp(engine)
-    .fetch({ method: message.method ?? "GET", path, query, signal: gone.signal })
+    .fetch({ method: message.method ?? "GET", path, query, signal: disconnected.signal })
     .catch((error: unknown) => messageOf(error));
   if (typeof answer === "string") return respond(response, errorResponse(503, answer), {});
   const headers = { "content-type": "application/json", ...answer.headers };

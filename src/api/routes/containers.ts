@@ -15,9 +15,9 @@ export const containerRoutes: readonly Route[] = [here("GET", "/containers/json"
 type Filters = ReturnType<typeof readFilters>;
 
 async function list(call: Call): Promise<HandlerResult> {
-  const asked = call.query.get("filters");
-  if (!asked.includes("is-task") && !asked.includes('"network"')) return passToEngine;
-  const given = readFilters(asked);
+  const requested = call.query.get("filters");
+  if (!requested.includes("is-task") && !requested.includes('"network"')) return passToEngine;
+  const given = readFilters(requested);
   const { network } = given;
   const filters: Filters = network
     ? { ...given, network: await engineNetworkFilter(network, call.shared.aliases) }
@@ -43,8 +43,8 @@ async function withoutTasks(call: Call, filters: Filters): Promise<HandlerResult
   const path = enginePath(request.path, shared.probe.facts.apiVersion);
   // `limit` counts the remaining containers, and includes stopped ones.
   const all = limit > 0 ? { all: "1", limit: undefined } : {};
-  const asked = { method: "GET", path, query: queryWith(call, filters, all), signal: request.closed() };
-  const { status, text } = await fetchText(shared.modules.engine, asked);
+  const requested = { method: "GET", path, query: queryWith(call, filters, all), signal: request.closed() };
+  const { status, text } = await fetchText(shared.modules.engine, requested);
   if (status !== 200) return errorResponse(status, (JSON.parse(text) as { readonly message: string }).message);
   const rows = JSON.parse(await withSwarmNetworks(text, shared.aliases)) as readonly {
     readonly Labels: Readonly<Record<string, string>> | null;

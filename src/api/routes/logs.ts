@@ -19,8 +19,8 @@ export const logRoutes: readonly Route[] = [
   logRoute("task", (call) => {
     const { view } = call.control;
     const task = findTask(view, call.id);
-    const made = view.table("revision").get(revisionId(task.serviceId, task.revision))?.spec;
-    return logs(call, { kind: "task", id: task.id }, made?.task?.container?.tty ?? false);
+    const revisionSpec = view.table("revision").get(revisionId(task.serviceId, task.revision))?.spec;
+    return logs(call, { kind: "task", id: task.id }, revisionSpec?.task?.container?.tty ?? false);
   }),
 ];
 
@@ -34,7 +34,7 @@ function logRoute(object: "service" | "task", handle: (call: LeaderCall) => ApiR
   return { ...atLeader("GET", `/${object}s/{id}/logs`, ["read", object, "logs"], handle), finish: endingWithError };
 }
 
-/** If another manager gave the stream and broke off, the stream still ends with an error for the client. */
+/** If another manager serves the stream and disconnects, the stream still ends with an error for the client. */
 function endingWithError(answer: ApiResponse): ApiResponse {
   const { body, headers } = answer;
   if (body.kind !== "stream") return answer;

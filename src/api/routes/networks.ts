@@ -161,13 +161,13 @@ interface Owner {
 async function findOwner(call: Call): Promise<Owner> {
   const { id: input } = call;
   const known = swarmNetwork(call, input);
-  const asked = await engineNetwork(call, input).catch(() => undefined);
-  const found = asked && "found" in asked ? asked.found : undefined;
+  const engineResult = await engineNetwork(call, input).catch(() => undefined);
+  const found = engineResult && "found" in engineResult ? engineResult.found : undefined;
   const swarmId = found && swarmIdOf(found);
   if (found && !swarmIdOf(found) && found.Name === known?.name) throw ambiguous(call);
   if (known) return { id: known.id };
   if (found) return swarmId ? { id: swarmId, bridge: found } : { id: undefined };
-  const isUnknown = asked !== undefined && "refusal" in asked && asked.refusal.status === 404;
+  const isUnknown = engineResult !== undefined && "refusal" in engineResult && engineResult.refusal.status === 404;
   if (!isUnknown) return { id: undefined };
   if (isManager(call)) return { id: input };
   const bridge = await namedBridge(call, input);

@@ -32,9 +32,9 @@ async function rotate(kind: PayloadKind, { control, id, query, request }: Leader
   const body = specBody(kind, request);
   const { data, annotations, templating } = decodePayloadSpec(kind, body);
   const labels = body.has("Labels") ? annotations?.labels : undefined;
-  const wish = { data, labels, templating, except: new Set(query.get("except").split(",")) };
-  if (query.flag("dryRun")) return { ...answer(control.rotations.rehearse(kind, id, wish)), logFields: [] };
-  return answer(await control.rotations.rotate(request.id, kind, id, wish));
+  const rotationRequest = { data, labels, templating, except: new Set(query.get("except").split(",")) };
+  if (query.flag("dryRun")) return { ...answer(control.rotations.rehearse(kind, id, rotationRequest)), logFields: [] };
+  return answer(await control.rotations.rotate(request.id, kind, id, rotationRequest));
 }
 
 async function rollback(kind: PayloadKind, { control, id, request }: LeaderCall): Promise<ApiResponse> {

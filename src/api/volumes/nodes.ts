@@ -28,8 +28,8 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
   const stored = () => view.table("volume");
   const rows = () => (names ? [...new Set(names)].flatMap((name) => stored().get(name) ?? []) : [...stored().all()]);
   const withinMs = measure ? measureTimeoutMs : listTimeoutMs;
-  const asked = rows();
-  const folders = asked.filter(({ id }) => isBindFolder(id));
+  const queriedRows = rows();
+  const folders = queriedRows.filter(({ id }) => isBindFolder(id));
   const [named, bound] = await Promise.all([
     volumes.list({ names: names?.filter((name) => !isBindFolder(name)), measure, withinMs }),
     volumes.list({
@@ -39,7 +39,7 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
       withinMs,
     }),
   ]);
-  const ids = new Set(asked.map(({ id }) => id));
+  const ids = new Set(queriedRows.map(({ id }) => id));
   const rowsOf = (isFolder: boolean) => rows().filter(({ id }) => ids.has(id) && isBindFolder(id) === isFolder);
   return {
     Volumes: [...buildSurvey(view, rowsOf(false), named), ...buildSurvey(view, rowsOf(true), bound)],

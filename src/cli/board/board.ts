@@ -74,8 +74,8 @@ export function toSnapshotUpdate(board: Board): Required<BoardUpdate> {
 /** Adds a removal for each row of the board that `all` lacks. */
 export function withRemovals(board: Board, all: readonly OverviewChange[]): readonly OverviewChange[] {
   const kept = new Set(all.map(({ ID }) => ID));
-  const gone = tableNames.flatMap((Table) =>
+  const removals = tableNames.flatMap((Table) =>
     [...board[Table].keys()].filter((ID) => !kept.has(ID)).map((ID) => ({ Table, ID })),
   );
-  return [...all, ...gone];
+  return [...all, ...removals];
 }

@@ -42,11 +42,11 @@ export interface Stack {
 }
 
 export function groupByStack(board: Tables): readonly Stack[] {
-  const made = groupBy(board.networks.values(), ({ Stack }) => Stack);
+  const networksByStack = groupBy(board.networks.values(), ({ Stack }) => Stack);
   return [...groupBy(byName(board.services.values()), ({ Stack }) => Stack)]
     .sort(([a], [b]) => Number(a === "") - Number(b === "") || compareNatural(a, b))
     .map(([name, services]) => {
       const used = services.flatMap(({ NetworkIDs }) => NetworkIDs.flatMap((id) => board.networks.get(id) ?? []));
-      return { name, services, networks: byName(new Set([...used, ...((name && made.get(name)) || [])])) };
+      return { name, services, networks: byName(new Set([...used, ...((name && networksByStack.get(name)) || [])])) };
     });
 }

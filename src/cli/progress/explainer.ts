@@ -7,7 +7,7 @@ import { CliError } from "../errors.js";
 import type { World } from "../world.js";
 import type { ProgressView } from "./render.js";
 
-/** After this long without progress the user is reported why. */
+/** After this long without progress the command explains why. */
 const explainAfterMs = 5000;
 
 interface ExplainerContext {

@@ -212,11 +212,11 @@ export class SimCluster {
   /** Runs until `predicate` holds, and returns how long that took. Fails after `withinMs`. */
   async eventually(what: string, predicate: () => boolean, withinMs = 30_000): Promise<number> {
     const startMs = this.clock.monotonic();
-    const asked = (): boolean => {
+    const isSatisfied = (): boolean => {
       this.#runChecks();
       return this.checks.violations.length > 0 || predicate();
     };
-    await this.#awaitChecked(this.clock.runUntil(asked, withinMs, what));
+    await this.#awaitChecked(this.clock.runUntil(isSatisfied, withinMs, what));
     return this.clock.monotonic() - startMs;
   }
 

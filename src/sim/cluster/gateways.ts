@@ -6,7 +6,7 @@ export class SimGateways {
   /** The engine's id of the network that has this bridge. */
   readonly #engineBridge: (vni: number) => string | undefined;
   readonly #bridges = new Map<number, { readonly id: string; readonly mtu: number }>();
-  #made = 0;
+  #createdCount = 0;
   #hasRouting = false;
 
   constructor(engineBridge: (vni: number) => string | undefined) {
@@ -37,8 +37,11 @@ export class SimGateways {
   make(change: GatewayChange, hasUplink: boolean): string | undefined {
     switch (change.kind) {
       case "set bridge":
-        this.#made += 1;
-        this.#bridges.set(change.vni, { id: this.deviceOf(change.vni) ?? `device ${this.#made}`, mtu: change.mtu });
+        this.#createdCount += 1;
+        this.#bridges.set(change.vni, {
+          id: this.deviceOf(change.vni) ?? `device ${this.#createdCount}`,
+          mtu: change.mtu,
+        });
         return undefined;
       case "remove bridge":
         return this.#bridges.delete(change.vni) ? undefined : "Cannot find device";

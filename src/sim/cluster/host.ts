@@ -75,7 +75,7 @@ export interface SimHostModules extends LinkEvents {
 interface Daemon {
   readonly program: SimProgram;
   readonly worker: Worker;
-  readonly life: AbortController;
+  readonly controller: AbortController;
   readonly over: Promise<void>;
 }
 
@@ -141,7 +141,7 @@ export class SimHost {
     return this.#connector.managers;
   }
 
-  /** Ids of the tasks the node's own memory holds. */
+  /** Ids of the tasks the local state holds. */
   async storedTaskIds(): Promise<readonly string[]> {
     return (await this.#state.load()).tasks.map(({ assignment }) => assignment.id);
   }
@@ -253,11 +253,11 @@ export class SimHost {
     this.#starts += 1;
     const program = new SimProgram(`${this.name} ${this.#starts}`, this.clock);
     const worker = this.#makeWorker(program);
-    const life = new AbortController();
-    const over = worker.run(life.signal).catch((error: unknown) => {
-      if (!life.signal.aborted && !program.isDead) this.#modules.onBroken(error);
+    const controller = new AbortController();
+    const over = worker.run(controller.signal).catch((error: unknown) => {
+      if (!controller.signal.aborted && !program.isDead) this.#modules.onBroken(error);
     });
-    this.#daemon = { program, worker, life, over };
+    this.#daemon = { program, worker, controller, over };
     void this.#modules.onDaemon?.("started");
   }
 
@@ -289,11 +289,11 @@ export class SimHost {
     this.#leavingDaemon = daemon;
     this.disturb();
     const isOver = new Promise<void>((resolve) => daemon.program.onEnd(resolve));
-    const { worker, life, program } = daemon;
-    const left = worker.leaving().then(() => program.call(() => worker.removeAll(life.signal)));
+    const { worker, controller, program } = daemon;
+    const left = worker.leaving().then(() => program.call(() => worker.removeAll(controller.signal)));
     await Promise.race([left.catch(() => undefined), isOver]);
-    if (this.#daemon !== daemon || life.signal.aborted) return false;
-    life.abort(new Error("the node left"));
+    if (this.#daemon !== daemon || controller.signal.aborted) return false;
+    controller.abort(new Error("the node left"));
     await daemon.over;
     this.killDaemon();
     this.#hasLeft = true;
@@ -308,14 +308,14 @@ export class SimHost {
     this.disturb();
     await daemon.worker[reason]();
     await this.#modules.onDaemon?.("stopping");
-    daemon.life.abort(new Error("the daemon was told to stop"));
+    daemon.controller.abort(new Error("the daemon was told to stop"));
     await daemon.over;
     await daemon.worker.flushed();
     daemon.program.kill();
     if (this.#daemon === daemon) this.#daemon = undefined;
   }
 
-  /** Cuts the power: everything stops, and nobody is told. */
+  /** Cuts the power: everything stops, and no peer is notified. */
   powerOff(): void {
     if (!this.#isPowered) return;
     this.#isPowered = false;

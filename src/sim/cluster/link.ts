@@ -83,7 +83,7 @@ export class Link {
     return this.#wires.size;
   }
 
-  /** From now on nothing arrives, and nobody is told. */
+  /** From now on nothing arrives, and neither end is notified. */
   cut(): void {
     this.#isCut = true;
   }

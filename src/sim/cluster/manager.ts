@@ -272,9 +272,9 @@ export class SimManager {
   async #start(beginning: Bootstrap = {}): Promise<void> {
     this.#incarnations += 1;
     const { program, manager, isReportedRemoved } = this.#newProcess(beginning);
-    const life = new AbortController();
-    program.onEnd(() => life.abort(new Error("the process died")));
-    this.#modules.onStore(manager.store, life.signal);
+    const controller = new AbortController();
+    program.onEnd(() => controller.abort(new Error("the process died")));
+    this.#modules.onStore(manager.store, controller.signal);
     this.#running = { program, manager };
     try {
       await program.call(() => manager.start());
@@ -301,7 +301,7 @@ export class SimManager {
         address,
         nodeId: this.#nodeId,
         raftId: this.#raftId,
-        life: this.#incarnations,
+        incarnation: this.#incarnations,
         ...beginning,
         peers: this.#peers,
         isJoining: this.#isJoining,

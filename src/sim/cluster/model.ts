@@ -31,7 +31,7 @@ export class Model {
     return `s${this.#createdCount}`;
   }
 
-  /** The names of services without open requests or doubts. */
+  /** The names of services whose state is known and that have no open request. */
   get idle(): readonly string[] {
     return [...this.services.keys()].filter((name) => !this.#busy.has(name) && !this.uncertain.has(name));
   }
@@ -64,7 +64,7 @@ export class Model {
 
   /** A request that changes service `name` to `next`; undefined: removes it. */
   async becomes(name: string, next: Candidate, request: Promise<unknown>): Promise<void> {
-    const asked = request.then(
+    const tracked = request.then(
       () => this.set(name, next),
       (error: unknown) => {
         if (!(error instanceof RequestAbandoned)) throw error;
@@ -72,7 +72,7 @@ export class Model {
       },
     );
     this.#pending.add(next);
-    await this.busyWith(name, asked).finally(() => this.#pending.delete(next));
+    await this.busyWith(name, tracked).finally(() => this.#pending.delete(next));
   }
 
   set(name: string, next: Candidate): void {
@@ -80,7 +80,7 @@ export class Model {
     else this.services.delete(name);
   }
 
-  /** The user looked, so the state is known again. */
+  /** The user read the service, so the state is known again. */
   known(name: string, actual: Candidate): void {
     this.uncertain.delete(name);
     this.set(name, actual);

@@ -65,15 +65,15 @@ export class Observer {
   /** What differs from the rows last seen. */
   #difference(store: Store): readonly RowChange[] {
     const changes: RowChange[] = [];
-    const gone = new Map(this.#rows);
+    const missingRows = new Map(this.#rows);
     for (const table of tableNames) {
       for (const row of store.table(table).all()) {
         const previous = this.#rows.get(`${table} ${row.id}`);
-        gone.delete(`${table} ${row.id}`);
+        missingRows.delete(`${table} ${row.id}`);
         if (previous?.meta?.version !== row.meta?.version) changes.push(change(table, row.id, row, previous));
       }
     }
-    for (const [key, previous] of gone) changes.push(change(tableOf(key), previous.id, undefined, previous));
+    for (const [key, previous] of missingRows) changes.push(change(tableOf(key), previous.id, undefined, previous));
     return changes;
   }
 }

@@ -27,7 +27,7 @@ export interface ProcessOptions extends Bootstrap {
   readonly nodeId: string;
   readonly raftId: number;
   /** The number of this process. */
-  readonly life: number;
+  readonly incarnation: number;
   readonly peers: readonly KnownManager[];
   /** Whether the manager has never been part of the consensus yet. */
   readonly isJoining: boolean;
@@ -72,8 +72,8 @@ export interface Process {
 
 /** Not started yet. */
 export function newProcess(options: ProcessOptions, modules: ProcessModules): Process {
-  const { name, raftId, life } = options;
-  const program = new SimProgram(`manager ${name} ${life}`, modules.ownClock);
+  const { name, raftId, incarnation } = options;
+  const program = new SimProgram(`manager ${name} ${incarnation}`, modules.ownClock);
   const manager = newManager(options, program, modules);
   reportAppliedEntries(manager, program, modules);
   let isReportedRemoved = false;

@@ -28,7 +28,7 @@ export function publishOver(
     () =>
       new Promise<void>((resolve, reject) => {
         const toManager = new Queue<LogBatch>("log batches to the manager", queueMax);
-        const gone = new AbortController();
+        const disconnected = new AbortController();
         let answered = (): void => {};
         let isOver = false;
         const end = (settle: () => void): void => {
@@ -43,7 +43,7 @@ export function publishOver(
           end(() => reject(signal.reason as Error));
         };
         const abandon = (reason: unknown): void => {
-          gone.abort(reason);
+          disconnected.abort(reason);
           toManager.end(asError(reason));
         };
         signal.addEventListener("abort", disconnect, { once: true });
@@ -57,7 +57,7 @@ export function publishOver(
           manager.run(() => {
             accept(
               read(toManager, () => transmit("inbound", () => agent.run(answered))),
-              gone.signal,
+              disconnected.signal,
             ).then(
               () => transmit("inbound", () => agent.run(() => isOver || end(resolve))),
               (error: Error) => transmit("inbound", () => agent.run(() => isOver || end(() => reject(error)))),

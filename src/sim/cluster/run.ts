@@ -121,7 +121,7 @@ class Run {
   #forced = 0;
   #endedMs = 0;
   #mismatchSinceMs: number | undefined;
-  #seen: Observation = { happened: Number.NaN, atMs: 0, problem: undefined, mismatch: undefined };
+  #lastObservation: Observation = { happened: Number.NaN, atMs: 0, problem: undefined, mismatch: undefined };
   #faultEnds: { readonly atMs: number; readonly what: string; readonly end: EndFault }[] = [];
 
   constructor(cluster: SimCluster) {
@@ -291,16 +291,16 @@ class Run {
     });
   }
 
-  /** Gives room or a node to services that have none, and calms services that never rest. */
+  /** Gives capacity or a node to services that lack it, and stabilizes crash-looping services. */
   async #makeSchedulable(): Promise<void> {
     const { cluster } = this;
     const { user } = cluster;
-    const asked: Promise<void>[] = cluster.members.map(({ nodeId }) => user.setAvailability(nodeId, "ACTIVE"));
+    const requests: Promise<void>[] = cluster.members.map(({ nodeId }) => user.setAvailability(nodeId, "ACTIVE"));
     const [first] = cluster.members.filter(({ name }) => name !== "m1");
     const needsZone = [...this.#model.services.values()].some(
       ({ options: serviceOptions }) => eligible(serviceOptions, cluster).length === 0,
     );
-    await cluster.do(Promise.all(asked));
+    await cluster.do(Promise.all(requests));
     if (first && needsZone) await cluster.do(user.setLabel(first.nodeId, zoneLabel, "a"));
     await this.#freeAddresses();
     for (const [name, wanted] of this.#model.services) {
@@ -323,7 +323,7 @@ class Run {
     }
   }
 
-  /** A node may report that a task is held back only after the user has looked. False: no task is held back. */
+  /** A node may report that a task is held back only after the user has checked. False: no task is held back. */
   async #forceHeldBack(): Promise<boolean> {
     const { cluster } = this;
     const held = [...cluster.store.table("service").all()].filter(({ name, revision }) =>
@@ -382,17 +382,18 @@ class Run {
 
   #observe(): Observation {
     const { happened, clock } = this.cluster;
-    const isOld = happened !== this.#seen.happened || clock.monotonic() >= this.#seen.atMs + recheckMs;
+    const isOld =
+      happened !== this.#lastObservation.happened || clock.monotonic() >= this.#lastObservation.atMs + recheckMs;
     if (isOld) {
       const problem = convergenceProblem(this.cluster, this.#model);
-      this.#seen = {
+      this.#lastObservation = {
         happened,
         atMs: clock.monotonic(),
         problem,
         mismatch: problem ?? unsettledNetworks(this.cluster, this.#model),
       };
     }
-    return this.#seen;
+    return this.#lastObservation;
   }
 
   #throwOnRejectedRequests(): void {

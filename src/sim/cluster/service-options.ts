@@ -32,7 +32,7 @@ export const zones = ["a", "b"] as const;
 /** The longest stop grace period of a service. */
 export const longestGraceMs = 90_000;
 
-/** Whether the containers never rest for long. */
+/** Whether the containers keep failing. */
 export function isCrashLooping({ sim = "" }: SimServiceOptions): boolean {
   return /exit=1|health=bad/.test(sim);
 }

@@ -125,8 +125,8 @@ function leftovers(cluster: SimCluster, { services }: Model): string | undefined
   const lost = containers.find(({ taskId }) => !store.table("task").get(taskId));
   if (lost) return `a container is left on ${lost.host} of a task that is gone`;
   const tasks = [...store.table("task").all()];
-  const gone = tasks.find(({ serviceId }) => !store.table("service").get(serviceId));
-  if (gone) return `task ${gone.id} is left of a service that is gone`;
+  const orphan = tasks.find(({ serviceId }) => !store.table("service").get(serviceId));
+  if (orphan) return `task ${orphan.id} is left of a service that is gone`;
   const revisions = [...store.table("revision").all()].length;
   if (revisions > services.size * (revisionsMax + 1) + tasks.length) return `${revisions} revisions are kept`;
   return tasks.length > tasksMax(tasks, services) ? `${tasks.length} tasks are kept` : undefined;

@@ -131,10 +131,10 @@ function createNetwork(cluster: SimCluster, model: Model, random: SeededRandom):
   const name = model.newNetworkName();
   const number = Number(name.slice(1));
   const subnet = random.chance(0.5) ? `10.200.${Math.floor(number / 16) % 250}.${(number % 16) * 16}/28` : undefined;
-  const made = cluster.user.createNetwork(name, subnet).then(() => {
+  const created = cluster.user.createNetwork(name, subnet).then(() => {
     model.networks.set(name, subnet === undefined ? largeNetwork : smallNetwork);
   });
-  return model.busyWith(name, made);
+  return model.busyWith(name, created);
 }
 
 function removeNetwork(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {

@@ -37,8 +37,8 @@ interface MemberObservation {
 const entryContent = ({ kind, data }: Entry): string => `${kind}:${Buffer.from(data).toString("latin1")}`;
 
 export class Checks {
-  readonly #seen = new Map<number, MemberObservation>();
-  /** By term: the member that led, and its life. */
+  readonly #observations = new Map<number, MemberObservation>();
+  /** By term: the member that led, and its incarnation. */
   readonly #leaders = new Map<number, string>();
   /** By index and term: the content, and the term of the entry before. */
   readonly #entries = new Map<string, string>();
@@ -70,10 +70,10 @@ export class Checks {
   /** Checks the current state of one member. */
   check(id: number, simProcess: number, core: CoreView): void {
     const { commit, lastIndex } = core;
-    let seen = this.#seen.get(id);
+    let seen = this.#observations.get(id);
     if (seen?.process !== simProcess) {
       seen = { process: simProcess, term: 0, commit: 0, lastIndex: 0, terms: [] };
-      this.#seen.set(id, seen);
+      this.#observations.set(id, seen);
       if (core.term < (this.#promised.get(id) ?? 0)) {
         fail("terms are kept", `member ${id} spoke in term ${this.#promised.get(id)} and came back in ${core.term}`);
       }

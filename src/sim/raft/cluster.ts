@@ -59,7 +59,7 @@ export class RaftCluster {
   }
 
   /**
-   * Whether one member may be lost for good while the others continue. No other member may be lost or in doubt, and no
+   * Whether one member may be lost for good while the others continue. No other member may be lost or damaged, and no
    * change may be under way. And all must know the same voters.
    */
   get mayLoseOne(): boolean {
@@ -124,7 +124,7 @@ export class RaftCluster {
     again.start();
   }
 
-  /** Makes one step towards the plan, if a leader accepts it. An impatient operator asks for another one meanwhile. */
+  /** Makes one step towards the plan, if a leader accepts it. With `overlapsChanges`, steps may overlap. */
   operate(): void {
     const { overlapsChanges } = this.#modules.plan;
     if (this.#changing > 0 && !overlapsChanges) return;

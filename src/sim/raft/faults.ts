@@ -68,7 +68,7 @@ export class Faults {
     const { cluster } = this.#modules;
     const random = new SeededRandom(detail);
     const leader = cluster.leaders.at(-1);
-    // Half of the faults strike the leader, because that has the largest effect.
+    // Half of the faults target the leader, because that has the largest effect.
     const victim = random.chance(0.5) && leader ? leader : random.pick([...cluster.members.values()]);
     if (!victim) return;
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);

@@ -45,7 +45,7 @@ export interface Fault {
 export interface Plan {
   readonly seed: number;
   readonly members: number;
-  /** The virtual time in which faults strike and clients make calls. */
+  /** The virtual time in which faults occur and clients make calls. */
   readonly safetyMs: number;
   readonly network: Mix;
   /** Whether messages are encoded and decoded, instead of being passed on as objects. */

@@ -21,9 +21,10 @@ import { templateFacts } from "./templates.js";
  * is then rejected with that text.
  */
 export function containerConfig(task: TaskAssignment, node: NodeFacts, joining: Joining = notJoining): CreateContainer {
-  const asked = task.spec?.container;
-  if (!asked || asked.image === "") throw new SwarmError("InvalidArgument", "dockerexec: image required");
-  const spec = expandContainer(asked, templateFacts(task, node));
+  const containerSpec = task.spec?.container;
+  if (!containerSpec || containerSpec.image === "")
+    throw new SwarmError("InvalidArgument", "dockerexec: image required");
+  const spec = expandContainer(containerSpec, templateFacts(task, node));
   const ports = task.endpoint?.ports ?? [];
   const networks = { ...endpoints(joining.places), ...nodeLocalEndpoints(task) };
   const grace = stopGraceSeconds(task);

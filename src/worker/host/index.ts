@@ -1,4 +1,4 @@
-/** The node's memory on a real disk, the files of its volumes, and the host's part in overlay networks. */
+/** The node's local state on a real disk, the files of its volumes, and the host's part in overlay networks. */
 export { openHostNetwork } from "../network/host/index.js";
 export { HostVolumeFiles } from "../transfer/host/volume-files.js";
 export { RealFiles, remoteFiles } from "./files.js";

@@ -1,4 +1,4 @@
-// The node's memory on disk, in LevelDB. Its keys are `format`, `boot`, `assignment/<task id>`, `status/<task id>` and
+// The node's local state on disk, in LevelDB. Its keys are `format`, `boot`, `assignment/<task id>`, `status/<task id>` and
 // `interrupted/<task id>`. `network/<network id>` holds a network's head, and each of its rows has a key below that.
 // Registry logins are never stored. `login/<task id>` marks a task whose login was left out.
 
@@ -29,7 +29,7 @@ export class LevelState implements LocalState {
     this.#db = db;
   }
 
-  /** Opens or creates the memory in `folder`. It holds the specs of tasks, so the caller keeps the folder private. */
+  /** Opens or creates the database in `folder`. It holds the specs of tasks, so the caller keeps the folder private. */
   static async open(folder: string): Promise<LevelState> {
     const db = new Level<string, Uint8Array>(folder, { valueEncoding: "view" });
     await db.open();

@@ -1,5 +1,5 @@
 // Packs lines into messages of bounded size, and sends them at a bounded speed. While there are no lines, it sends
-// empty messages as a sign of life.
+// empty messages as keepalives.
 
 import { atMost, type Clock, sleep } from "../../base/index.js";
 import type { LogBatch, LogFailure, LogLine } from "../../gen/skep/v1/logs.js";
@@ -10,7 +10,7 @@ const batchBytesMax = 32 * 1024;
 const bytesPerSecondMax = 10 * 1024 * 1024;
 /** Waits that are shorter than this are added up before the reader pauses. */
 const pauseMinMs = 50;
-/** Time between two signs of life. The leader gives up a node after five without one. */
+/** Time between two keepalives. The leader gives up a node after five without one. */
 const keepaliveMs = 1_000;
 /** If the engine sends nothing for this long, no more lines are expected. */
 const engineIdleTimeoutMs = 10_000;

@@ -79,17 +79,17 @@ export class LogReaders {
       failureMessage: "sending logs to the manager failed",
       recoveryMessage: "sending logs to the manager recovered",
     } as const;
-    const trouble = new ProblemLog(texts, log);
+    const problemLog = new ProblemLog(texts, log);
     while (!signal.aborted) {
       const attempt = childController(signal);
       try {
         const own = { labels: this.#labels, readers: this.#readers };
         const reading = new LogReader(running.subscription, { ...this.#modules, ...own });
         await publish(reading.batches(attempt.signal), attempt.signal);
-        return trouble.recovered();
+        return problemLog.recovered();
       } catch (error) {
         if (signal.aborted) return;
-        trouble.failed({ error: messageOf(error), retryMs });
+        problemLog.failed({ error: messageOf(error), retryMs });
       } finally {
         attempt.abort(new Error("the log stream has ended"));
       }

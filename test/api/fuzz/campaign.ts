@@ -47,12 +47,12 @@ export class Campaign {
     this.statuses.set(reply.status, (this.statuses.get(reply.status) ?? 0) + 1);
     if (reply.status < 400) this.accepted.add(input.route);
     if (letsTimePass) await swarm.advance(2_000);
-    return swarm.errors[0] ?? faultOf(reply);
+    return swarm.errors[0] ?? findFault(reply);
   }
 }
 
 /** Docker answers these mistakes with 500, and clients compare status and text. Each text names the mistake. */
-const dockers500 = [
+const dockerInternalErrors = [
   /update out of sequence$/,
   /desc = name conflicts with an existing object: network /,
   /desc = (constraint expected one operator|key '|value ')/,
@@ -62,18 +62,19 @@ const dockers500 = [
   /^Invalid (role|membership|desired-state) filter/,
   /^invalid join token$/,
 ];
-const ofJavaScript =
+const runtimeErrorPattern =
   /\[object |Cannot (read|convert)|is not (a function|iterable)|\bNaN\b|call stack|Invalid (\w+ length|time value)|native code|undefined(?! variable)/;
 const secrets = [planted, btoa(planted)];
 
-export function faultOf({ status, text, isJson, hasWritten }: Reply): string | undefined {
+export function findFault({ status, text, isJson, hasWritten }: Reply): string | undefined {
   if (secrets.some((secret) => text.includes(secret))) return `the answer shows a secret: ${text}`;
   const json: unknown = isJson ? JSON.parse(text) : { message: text };
   if (status < 400) return undefined;
   const { message = "" } = json as { readonly message?: string };
   if (hasWritten) return `a refused request changed the store: ${message}`;
-  if (message === "" || message.length > 1_000 || ofJavaScript.test(message)) return `a useless message: ${message}`;
-  if (status === 500 && !dockers500.some((pattern) => pattern.test(message))) return `status 500: ${message}`;
+  if (message === "" || message.length > 1_000 || runtimeErrorPattern.test(message))
+    return `a useless message: ${message}`;
+  if (status === 500 && !dockerInternalErrors.some((pattern) => pattern.test(message))) return `status 500: ${message}`;
   return undefined;
 }
 

@@ -1,7 +1,7 @@
 // A short run of the API's fuzzer. `npm run fuzz:api` makes long runs, and repeats a seed.
 
 import { expect, test } from "vitest";
-import { Campaign, faultOf } from "./campaign.js";
+import { Campaign, findFault } from "./campaign.js";
 import { planted } from "./examples.js";
 import { routeNames } from "./inputs.js";
 
@@ -19,5 +19,5 @@ test.each([
   [400, "invalid name", true, "changed the store"],
   [200, planted, false, "shows a secret"],
 ])("the answer %i %j is a fault", (status, text, hasWritten, fault) => {
-  expect(faultOf({ status, text, hasWritten, isJson: false })).toContain(fault);
+  expect(findFault({ status, text, hasWritten, isJson: false })).toContain(fault);
 });

@@ -35,7 +35,7 @@ export interface Reply {
 }
 
 /** Longer than every bound of the API. */
-const hangsMs = 180_000;
+const hangTimeoutMs = 180_000;
 const tables = {
   services: "service",
   tasks: "task",
@@ -66,7 +66,7 @@ export class FuzzedSwarm {
     const trial = { clock: memory.clock, pki: simPki() };
     const { control } = await swarmOfTwo(leading.signal, memory, (asked) => settingsFor(memory.store, asked, trial));
     await memory.writer.update((tx) => {
-      for (const node of [...tx.table("node").all()]) tx.put("node", ableNode(node));
+      for (const node of [...tx.table("node").all()]) tx.put("node", capableNode(node));
       const home = [...tx.table("node").all()][0]?.id ?? "";
       for (const id of ["data", "logs"]) tx.put("volume", Volume.fromPartial({ id, home }));
     });
@@ -137,7 +137,7 @@ export class FuzzedSwarm {
   async ask(input: Input): Promise<Reply> {
     this.#node.current = input.state === undefined ? this.#active : { local: input.state, nodeAddr: "" };
     this.#node.leading = input.state === undefined ? this.#control : undefined;
-    return this.#loops.clock.finish(this.#answer(input), hangsMs, "the answer");
+    return this.#loops.clock.finish(this.#answer(input), hangTimeoutMs, "the answer");
   }
 
   /** Lets the loops work. Then an agent must be able to make a container of each task, or refuse it with a reason. */
@@ -181,7 +181,7 @@ export class FuzzedSwarm {
     if ("passToEngine" in answer) return { status: 0, text: "", isJson: false, hasWritten };
     const isStream = answer.body.kind === "stream";
     if (isStream) clock.after(10, () => client.abort(new Error("the client has gone")));
-    const text = await textOf(answer.body);
+    const text = await bodyText(answer.body);
     if (input.route.endsWith("/exec") && answer.status === 201)
       this.#lastExecId = (JSON.parse(text) as { ID: string }).ID;
     if (isStream && input.route.endsWith("/restore")) this.#lastRestoreId = /"ID":"(\w+)"/.exec(text)?.[1] ?? "missing";
@@ -207,13 +207,13 @@ const daemonParts = {
 
 async function* nothing(): AsyncGenerator<never> {}
 
-function ableNode(node: Node): Node {
+function capableNode(node: Node): Node {
   const kinds: readonly string[] = allowances;
   const description = { ...node.description, level: newestLevel, overlay: { dataPathAddr: "10.0.0.1" } };
   return Node.fromPartial({ ...node, description, spec: { ...node.spec, allow: { kinds } } });
 }
 
-async function textOf(body: ApiBody): Promise<string> {
+async function bodyText(body: ApiBody): Promise<string> {
   const pieces = body.kind === "bytes" ? [body.bytes] : body.kind === "pieces" ? [...body.pieces] : [];
   if (body.kind === "stream") for await (const piece of body.stream) pieces.push(piece);
   return Buffer.concat(pieces).toString();

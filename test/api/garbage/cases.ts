@@ -372,7 +372,7 @@ export const cases: readonly GarbageCase[] = [
 
   get("path", "nothing of ours", "/swarm/nope"),
   get("path", "a slash too many", "/services/"),
-  { kind: "path", what: "a method nobody has", method: "PATCH", url: "/services" },
+  { kind: "path", what: "an unknown method", method: "PATCH", url: "/services" },
   get("path", "half an escape", "/services/%zz"),
   get("path", "an old version", "/v1.23/services"),
   get("path", "a version of the future", "/v1.99/services"),
@@ -410,7 +410,7 @@ export const cases: readonly GarbageCase[] = [
   get("GET /networks", "an unknown filter", `/networks?filters=${encodeURIComponent('{"color":["red"]}')}`),
   {
     kind: "POST /networks/prune",
-    what: "a time that is none",
+    what: "an invalid time",
     method: "POST",
     url: `/networks/prune?filters=${encodeURIComponent('{"until":["tomorrow"]}')}`,
   },
@@ -455,7 +455,7 @@ export const casesOutside: readonly GarbageCase[] = [
   get("swarm", "a backup of no swarm", "/skep/v1/backup"),
   {
     kind: "swarm",
-    what: "restoring to an address that is none",
+    what: "restoring to an invalid address",
     method: "POST",
     url: "/skep/v1/restore?advertiseAddr=example",
     body: "x",

@@ -82,7 +82,7 @@ describe("invalid input", () => {
       "POST /services/create HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
     ],
     [
-      "a chunk that is none",
+      "a malformed chunk",
       "400",
       "POST /services/create HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
     ],

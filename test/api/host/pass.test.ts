@@ -16,7 +16,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { apiFixture, type Fixture, fastClock } from "../fixture.js";
 
-interface Seen {
+interface ReceivedRequest {
   readonly method: string;
   readonly url: string;
   readonly headers: IncomingMessage["headers"];
@@ -27,14 +27,19 @@ interface Seen {
 class FakeEngine {
   readonly folder = mkdtempSync(join(tmpdir(), "skep-fake-engine-"));
   readonly path = join(this.folder, "docker.sock");
-  readonly seen: Seen[] = [];
+  readonly seen: ReceivedRequest[] = [];
   readonly #server: Server;
   /** How many bytes of `/endless` the kernel or the reader took. */
   endlessBytes = 0;
 
   constructor() {
     this.#server = createServer({ maxHeaderSize: 1 << 20 }, (request, response) => {
-      const seen: Seen = { method: request.method ?? "", url: request.url ?? "", headers: request.headers, body: 0 };
+      const seen: ReceivedRequest = {
+        method: request.method ?? "",
+        url: request.url ?? "",
+        headers: request.headers,
+        body: 0,
+      };
       this.seen.push(seen);
       const path = (seen.url.split("?")[0] ?? "").replace(/^\/v1\.\d+(?=\/(events|info|version)$)/, "");
       const common = {
@@ -140,7 +145,7 @@ describe("passing through to the engine", () => {
     await engine.close();
   });
 
-  const last = (): Seen | undefined => engine.seen.findLast((seen) => seen.url !== "/_ping");
+  const last = (): ReceivedRequest | undefined => engine.seen.findLast((seen) => seen.url !== "/_ping");
 
   test("method, path, query, headers and answer pass unchanged", async () => {
     const reply = await fixture.ask("PUT", "/v1.40/containers/x/archive?path=%2Ftmp&a=b+c", "data", { "X-Mine": "1" });

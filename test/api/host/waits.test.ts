@@ -13,7 +13,7 @@ beforeAll(async () => {
 afterAll(() => fixture.close());
 
 /** Returns the server's text up to the end of the connection, and how long that took. */
-function say(text: string): Promise<{ readonly answer: string; readonly tookMs: number }> {
+function sendRaw(text: string): Promise<{ readonly answer: string; readonly tookMs: number }> {
   return new Promise((resolve, reject) => {
     const startedMs = performance.now();
     let answer = "";
@@ -40,7 +40,7 @@ describe("the server times out a client that stops sending", () => {
       /408 [^]*did not arrive within 0.3 s/,
     ],
   ])("%s", async (_, text, expected) => {
-    const { answer, tookMs } = await say(text);
+    const { answer, tookMs } = await sendRaw(text);
     expect(answer).toMatch(expected);
     expect(tookMs).toBeGreaterThanOrEqual(250);
     expect(tookMs).toBeLessThan(5_000);

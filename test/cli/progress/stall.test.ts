@@ -27,13 +27,13 @@ function explanation(reason: string): Explanation {
   };
 }
 
-interface Scene {
+interface Scenario {
   readonly tasks: (elapsedMs: number) => readonly Task[];
   readonly why?: (elapsedMs: number) => string;
   readonly service?: Service;
 }
 
-function play({ tasks, why, service = aService() }: Scene): FakeWorld {
+function play({ tasks, why, service = aService() }: Scenario): FakeWorld {
   const world: FakeWorld = fakeWorld({
     transport: async (address, request) => {
       const elapsedMs = world.elapsedMs();

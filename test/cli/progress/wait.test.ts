@@ -4,7 +4,7 @@ import type { Service, Task, TaskState } from "../../../src/docker/index.js";
 import { aNode, aService, aTask } from "../support/objects.js";
 import { answer, daemon, fakeWorld } from "../support/world.js";
 
-interface Scene {
+interface Scenario {
   readonly service?: Partial<Service>;
   readonly tasks: readonly Task[];
   /** An error that the daemon returns instead of an answer. */
@@ -13,11 +13,11 @@ interface Scene {
 
 /** A leader of an older release: each poll sees the next scene. The last scene stays. */
 function play(
-  scenes: readonly Scene[],
+  scenes: readonly Scenario[],
   options: { isTerminal?: boolean; columns?: number; onLook?: (look: number) => void } = {},
 ) {
   let look = -1;
-  const scene = (): Scene => scenes[Math.min(Math.max(look, 0), scenes.length - 1)] ?? { tasks: [] };
+  const scenario = (): Scenario => scenes[Math.min(Math.max(look, 0), scenes.length - 1)] ?? { tasks: [] };
   const world = fakeWorld({
     ...options,
     transport: daemon((request, path) => {
@@ -28,11 +28,11 @@ function play(
         return answer(404, { message: "page not found" });
       }
       if (path.startsWith("/services/")) {
-        const { trouble } = scene();
+        const { trouble } = scenario();
         if (trouble !== undefined && look >= 0) return answer(trouble.status, { message: trouble.message });
-        return answer(200, aService(scene().service));
+        return answer(200, aService(scenario().service));
       }
-      return answer(200, path.startsWith("/tasks") ? scene().tasks : [aNode(1), aNode(2), aNode(3)]);
+      return answer(200, path.startsWith("/tasks") ? scenario().tasks : [aNode(1), aNode(2), aNode(3)]);
     }),
   });
   return world;

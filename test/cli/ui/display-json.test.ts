@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { displayJson } from "../../../src/cli/ui/display-json.js";
 
-const signs = Object.entries({
+const controlPictures = Object.entries({
   "\0": "␀",
   "\x1b": "␛",
   "\r": "␍",
@@ -13,7 +13,7 @@ const signs = Object.entries({
 const unchanged = ["\\", '"', "\n", "\t", "r", "u001b", "<b>", "ü", "🐝", "\ud800"].map((text) => [text, text]);
 
 test("invisible characters in keys and values become signs, and all other text stays", () => {
-  const property = fc.property(fc.array(fc.constantFrom<string[]>(...signs, ...unchanged)), (parts) => {
+  const property = fc.property(fc.array(fc.constantFrom<string[]>(...controlPictures, ...unchanged)), (parts) => {
     const [text = "", shown = ""] = [0, 1].map((at) => parts.map((part) => part[at]).join(""));
     expect(JSON.parse(displayJson({ [text]: text }))).toEqual({ [shown]: shown });
   });

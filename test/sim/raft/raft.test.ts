@@ -75,8 +75,8 @@ function both(first: Plants, second: Plants): Plants {
 }
 
 /** A disk whose syncs do nothing. */
-function forgetful(disk: Disk): Disk {
-  const deaf = (file: DiskFile): DiskFile => ({
+function withoutSync(disk: Disk): Disk {
+  const ignoringSync = (file: DiskFile): DiskFile => ({
     write: (data, offset) => file.write(data, offset),
     read: (length, offset) => file.read(length, offset),
     size: () => file.size(),
@@ -85,7 +85,7 @@ function forgetful(disk: Disk): Disk {
     close: () => file.close(),
   });
   return {
-    open: async (name, options) => deaf(await disk.open(name, options)),
+    open: async (name, options) => ignoringSync(await disk.open(name, options)),
     readFile: (name) => disk.readFile(name),
     replaceFile: (name, data) => disk.replaceFile(name, data),
     list: (folder) => disk.list(folder),
@@ -145,7 +145,7 @@ const planted: readonly (readonly [bug: string, plants: Plants, found: RegExp])[
   ],
   ["a read asks no leader", { isReadLocal: true }, /^linearizability/],
   ["nobody can be elected", changed("voteAnswer", () => ({ isGranted: false })), /^liveness/],
-  ["syncs do nothing", { disk: forgetful }, /terms are kept|leader completeness|does not start|committed|lost/],
+  ["syncs do nothing", { disk: withoutSync }, /terms are kept|leader completeness|does not start|committed|lost/],
   ["an entry is applied twice", applying(isTenth, 2), /applied once, in order/],
   [
     "one member applies something else",

@@ -37,9 +37,9 @@ function diffText(old: unknown, now: unknown, show: Formatter, paint: Paint): st
   const [before, after] = [old ?? [], now ?? []];
   if ((Array.isArray(old) || Array.isArray(now)) && Array.isArray(before) && Array.isArray(after)) {
     const [was, is] = [before.map(show), after.map(show)];
-    const gone = without(was, is).map((each) => paint.bad(`-${each}`));
+    const removedValues = without(was, is).map((each) => paint.bad(`-${each}`));
     const addedValues = without(is, was).map((each) => paint.good(`+${each}`));
-    if (gone.length + addedValues.length > 0) return [...gone, ...addedValues].join(" ");
+    if (removedValues.length + addedValues.length > 0) return [...removedValues, ...addedValues].join(" ");
     return `${was.join(" ")} → ${is.join(" ")}`;
   }
   return `${old === undefined ? "(none)" : show(old)} → ${now === undefined ? "(none)" : show(now)}`;

@@ -102,9 +102,9 @@ function changedCdi(
 
 /** A new option replaces the option with the same key. Only `label` may occur several times. */
 function changedOptions(before: readonly string[], added: readonly string[], removed: readonly string[]): string[] {
-  const keyOf = (option: string): string => option.split(/[=:]/, 1)[0] ?? "";
-  const gone = [...removed, ...added.map(keyOf).filter((key) => key !== "label")];
-  const kept = before.filter((option) => !gone.includes(option) && !gone.includes(keyOf(option)));
+  const optionKey = (option: string): string => option.split(/[=:]/, 1)[0] ?? "";
+  const droppedKeys = [...removed, ...added.map(optionKey).filter((key) => key !== "label")];
+  const kept = before.filter((option) => !droppedKeys.includes(option) && !droppedKeys.includes(optionKey(option)));
   return [...new Set([...kept, ...added])];
 }
 

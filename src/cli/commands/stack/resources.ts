@@ -138,14 +138,14 @@ export async function applyResources(
   { client, world }: StackContext,
 ): Promise<ReadonlyMap<string, string>> {
   const ids = new Map(changes.ids);
-  const made: { readonly title: string; readonly path: string }[] = [];
+  const created: { readonly title: string; readonly path: string }[] = [];
   const create = async (kind: string, object: StackNetwork | StackPayload, body: unknown): Promise<string> => {
     world.stdout.write(`Creating ${kind} ${object.name}\n`);
     const { Id = "", ID = Id } = await withErrorOrigin(
       object,
       client.post<{ Id?: string; ID?: string }>(`/${kind}s/create`, { body }),
     );
-    made.push({ title: `${kind} ${object.name}`, path: `/${kind}s/${ID}` });
+    created.push({ title: `${kind} ${object.name}`, path: `/${kind}s/${ID}` });
     return ID;
   };
   try {
@@ -154,7 +154,7 @@ export async function applyResources(
       ids.set(payloadKey(each.kind, each.name), await create(each.kind, each, { Name: each.name, ...each.spec }));
     }
   } catch (error) {
-    for (const { title, path } of made) {
+    for (const { title, path } of created) {
       world.stdout.write(`Removing ${title}\n`);
       await client.delete(path).catch(({ message }: Error) => world.stderr.write(`${message}\n`));
     }

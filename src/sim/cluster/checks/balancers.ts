@@ -21,7 +21,7 @@ export class BalancersCheck {
   #serving = new Map<string, string[]>();
   /** The version at which the store last gave up a backend that had crashed, by "host frontend". */
   readonly #crashed = new Map<string, number>();
-  readonly #seen = new WeakMap<SimHost, BalancerRules | undefined>();
+  readonly #lastRules = new WeakMap<SimHost, BalancerRules | undefined>();
 
   committed(changes: readonly RowChange[], view: View, hosts: readonly SimHost[]): void {
     for (const change of changes) {
@@ -48,8 +48,8 @@ export class BalancersCheck {
 
   /** The host's daemon has changed the kernel. */
   changed(host: SimHost, view: View): readonly string[] {
-    const [before, now] = [this.#seen.get(host), host.kernel.balancerRules];
-    this.#seen.set(host, now);
+    const [before, now] = [this.#lastRules.get(host), host.kernel.balancerRules];
+    this.#lastRules.set(host, now);
     if (!before || !now || before === now || host.isLeaving || !view.table("node").get(host.nodeId)) return [];
     return [...before.frontends]
       .filter(
@@ -67,7 +67,7 @@ export class BalancersCheck {
   }
 }
 
-/** Each front of the service, with each address of its serving tasks. */
+/** Each frontend of the service, with each address of its serving tasks. */
 function* backendsOf(view: View, { id, endpoint }: Service): Iterable<readonly [frontend: string, ip: string]> {
   const addresses = view.table("address");
   for (const address of addresses.by("owner", id)) {

@@ -35,7 +35,7 @@ export class NetworkCheck {
   /** The nodes that ever had an address in a network, by its VXLAN id. */
   readonly #nodes = new Map<number, Set<string>>();
   readonly #ended = new Map<string, ReleasedAddress>();
-  readonly #seen = new WeakMap<object, number>();
+  readonly #lastChangeCounts = new WeakMap<object, number>();
 
   committed(changes: readonly RowChange[], view: View, instant: Instant): readonly string[] {
     const wrong: string[] = [];
@@ -75,8 +75,8 @@ export class NetworkCheck {
 
   #entriesOf({ name, nodeId, kernel }: Host, containers: readonly SimContainer[]): readonly string[] {
     const own = containers.filter(({ host, isRunning, places }) => host === name && isRunning && places.length > 0);
-    if (own.length === 0 && this.#seen.get(kernel) === kernel.changes) return [];
-    this.#seen.set(kernel, kernel.changes);
+    if (own.length === 0 && this.#lastChangeCounts.get(kernel) === kernel.changes) return [];
+    this.#lastChangeCounts.set(kernel, kernel.changes);
     const wrong: string[] = [];
     const { networks } = kernel;
     for (const vni of networks.keys()) {

@@ -21,7 +21,7 @@ export class WritersCheck {
   readonly #owners = new Map<string, Owner>();
   /** The store's version until which each service had the order start-first. */
   readonly #startFirstUntil = new Map<string, number>();
-  readonly #seen = new WeakMap<SimHost, number>();
+  readonly #lastChangeCounts = new WeakMap<SimHost, number>();
 
   committed(changes: readonly RowChange[], view: View): void {
     for (const change of changes) {
@@ -40,8 +40,8 @@ export class WritersCheck {
     if (this.#owners.size === 0) return [];
     const wrong: string[] = [];
     for (const host of hosts) {
-      if (this.#seen.get(host) === host.engine.changes) continue;
-      this.#seen.set(host, host.engine.changes);
+      if (this.#lastChangeCounts.get(host) === host.engine.changes) continue;
+      this.#lastChangeCounts.set(host, host.engine.changes);
       wrong.push(...this.#doubleWriters(host));
     }
     return wrong;

@@ -20,7 +20,7 @@ export interface Target {
   readonly random: SeededRandom;
 }
 
-/** Strikes a random member. */
+/** Targets a random member. */
 export function onHost(fault: (target: Target) => ReturnType<Fault>): Fault {
   return (cluster, random) => {
     const host = random.pick(cluster.members);

@@ -1,4 +1,4 @@
-// Faults of managers. Half of them strike the leader, because that has the largest effect.
+// Faults of managers. Half of them target the leader, because that has the largest effect.
 
 import { graceTimeouts } from "../../../raft/index.js";
 import type { SimCluster } from "../cluster.js";
@@ -72,7 +72,7 @@ function failedDisk({ manager, cluster, random }: ManagerTarget): ReturnType<Fau
   return { what: `the next ${kind} of manager ${manager.name} fails`, end: () => repair(cluster, manager) };
 }
 
-/** The manager forgets its promises. So this strikes only one at a time, while the others do not need it. */
+/** The manager forgets its promises. So this targets only one at a time, while the others do not need it. */
 function wipeLog({ manager, host, cluster }: ManagerTarget): ReturnType<Fault> {
   if (!cluster.managers.mayLose(manager) || !host.isDaemonUp) return undefined;
   manager.wipe();

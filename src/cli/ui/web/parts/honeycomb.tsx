@@ -16,7 +16,7 @@ const healthLabels: Readonly<Record<Health, string>> = {
   idle: "stopping",
 };
 
-/** Of more tasks, the running tasks are left out first. */
+/** The most cells shown. Above this number, running tasks are left out first. */
 const cellsMax = 600;
 const [cellWidth, rowHeight] = [24, 21];
 const hexagon = "m0-11 9.5 5.5v11l-9.5 5.5-9.5-5.5v-11z";
