@@ -37,4 +37,4 @@ export type {
   SwarmNodeState,
   UsageSource,
 } from "./modules.js";
-export { joinTimeout, locked, managerStarting } from "./texts.js";
+export { joinTimeout, lockedText, managerStarting } from "./texts.js";

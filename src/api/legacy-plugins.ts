@@ -24,7 +24,7 @@ export async function mayBeLegacyPlugin(call: Call, driver: string): Promise<boo
 export async function refuseLegacyPlugin(call: Call, driver: string): Promise<void> {
   if (!(await mayBeLegacyPlugin(call, driver))) return;
   const info = await fetchFromEngine<{ readonly Plugins?: { readonly Network?: string[] } }>(call, "GET", "/info", "");
-  if ("found" in info && info.found.Plugins?.Network?.includes(driver)) throw unsupported(driver);
+  if ("found" in info && info.found.Plugins?.Network?.includes(driver)) throw unsupportedError(driver);
 }
 
 /** Only a network shows the scope of its plugin. So the engine makes the network, and removes it if it is global. */
@@ -32,19 +32,19 @@ export async function createUnlessGlobal(call: Call, driver: string): Promise<Ap
   const answer = await relayToEngine(call, "POST", "/networks/create", Buffer.from(call.request.body).toString());
   const text = await collect(answer.body);
   // Engine 20.10 refuses a global network outside its own swarm mode. Only Docker's fixed text tells this 500 apart.
-  if (text.includes(JSON.stringify(notInSwarm))) throw unsupported(driver);
+  if (text.includes(JSON.stringify(notInSwarm))) throw unsupportedError(driver);
   if (answer.status === 201) {
     const { Id: id } = JSON.parse(text) as { readonly Id: string };
     const created = await engineNetwork(call, id);
     if ("found" in created && created.found.Scope !== "local") {
       await relayToEngine(call, "DELETE", `/networks/${id}`);
-      throw unsupported(driver);
+      throw unsupportedError(driver);
     }
   }
   return { ...answer, body: textBody(text) };
 }
 
-function unsupported(driver: string): SwarmError {
+function unsupportedError(driver: string): SwarmError {
   const why = `legacy plugin ${printable(driver)} of type NetworkDriver is not supported in swarm mode`;
   return new SwarmError("InvalidArgument", `rpc error: code = InvalidArgument desc = ${why}`);
 }

@@ -7,9 +7,9 @@ import type { Pieces } from "./rows.js";
 /** Above this number, sorting all rows at once would block the event loop. */
 const sortedAtOnceMax = 2_000;
 
-const opening = bytesOf("[");
+const openBracket = bytesOf("[");
 const comma = bytesOf(",");
-const closing = bytesOf("]\n");
+const closeBracket = bytesOf("]\n");
 
 /** `[]` when there are none, never null. */
 export function listResponse<Row extends { readonly id: string }>(
@@ -28,13 +28,13 @@ function* listPieces<Row extends { readonly id: string }>(
   encode: (row: Row) => Pieces,
 ): Iterable<Uint8Array> {
   let first = true;
-  yield opening;
+  yield openBracket;
   for (const row of sortedById(rows)) {
     if (!first) yield comma;
     first = false;
     yield* encode(row);
   }
-  yield closing;
+  yield closeBracket;
 }
 
 /** Sorts by id. Many rows are first divided by the start of their id, and each part is sorted when it is needed. */

@@ -15,7 +15,7 @@ const lookupsMax = 16;
 /** The bound for all these calls to the engine. */
 const engineTimeoutMs = 1_000;
 
-const predefined: ReadonlySet<unknown> = new Set(["bridge", "host", "none"]);
+const predefinedNetworks: ReadonlySet<unknown> = new Set(["bridge", "host", "none"]);
 const target = /"Target"\s*:\s*"([0-9a-f]{12,64})"/gi;
 const anyTarget = /"Target"/i;
 const namedTarget = /"Target"\s*:\s*"(?![0-9a-f]{12,64}")(\w[\w.-]*)"/gi;
@@ -45,10 +45,10 @@ function targetsIn({ body }: ApiRequest, pattern: RegExp): readonly string[] {
 
 /** A stack file with `driver: bridge` makes a network in the engine, and gives its name to the services. */
 async function refuseEngineNetworks(call: Call): Promise<void> {
-  for (const asked of targetsIn(call.request, namedTarget)) {
-    if (predefined.has(asked) || swarmNetwork(call, asked)) continue;
-    const { name, swarmId } = await lookUpInEngine(call.shared, asked);
-    if (name === asked && swarmId === undefined) throw notForServices(name);
+  for (const requested of targetsIn(call.request, namedTarget)) {
+    if (predefinedNetworks.has(requested) || swarmNetwork(call, requested)) continue;
+    const { name, swarmId } = await lookUpInEngine(call.shared, requested);
+    if (name === requested && swarmId === undefined) throw notForServices(name);
   }
 }
 
@@ -75,7 +75,7 @@ export async function swarmNameOf(shared: SharedState, id: string): Promise<stri
   if (!/^[0-9a-f]{12,64}$/i.test(id)) return undefined;
   const { name, swarmId } = await lookUpInEngine(shared, id);
   if (swarmId !== undefined) return swarmId;
-  if (name === undefined || predefined.has(name)) return name;
+  if (name === undefined || predefinedNetworks.has(name)) return name;
   throw notForServices(name);
 }
 

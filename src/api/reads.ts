@@ -25,8 +25,8 @@ export class StaleLeaderError extends SwarmError {
 }
 
 /**
- * Asks the other managers whether this one still leads, within a bound. Rejects with StaleLeaderError if it does not, or they
- * do not answer.
+ * Asks the other managers whether this one still leads. Rejects with StaleLeaderError if it does not,
+ * or if they do not answer in time.
  */
 export async function awaitReadIndex({ request, shared }: Call, limitMs: number): Promise<void> {
   const { node, clock } = shared.modules;

@@ -25,7 +25,7 @@ import { bytesOf } from "./http.js";
  */
 const cacheBytesMax = 64 * 1024 * 1024;
 
-const closing = bytesOf("}");
+const closeBrace = bytesOf("}");
 const noSpec = bytesOf(toJson({ ForceUpdate: 0 }));
 
 /** Pieces of one object's JSON. */
@@ -44,8 +44,8 @@ export class RowJsonCache {
 
   service(view: View, service: Service, counts?: ServiceCounts): Pieces {
     const encode = (): Pieces => [bytesOf(this.#serviceText(view, withVirtualIps(view, service)))];
-    const [text = closing] = this.#cached(service, encode, addressRows(view, service.id));
-    if (counts === undefined) return [text, closing];
+    const [text = closeBrace] = this.#cached(service, encode, addressRows(view, service.id));
+    if (counts === undefined) return [text, closeBrace];
     return [text, bytesOf(`,"ServiceStatus":${toJson(encodeCounts(counts))}}`)];
   }
 
@@ -54,7 +54,7 @@ export class RowJsonCache {
     const service = withVirtualIps(view, row);
     const spec = revisionIn(view, service.id, service.revision)?.spec;
     const previous = this.#previousText(view, service);
-    return [bytesOf(serviceText(service, toJson(spec && encodeServiceSpec(withDefaults(spec))), previous)), closing];
+    return [bytesOf(serviceText(service, toJson(spec && encodeServiceSpec(withDefaults(spec))), previous)), closeBrace];
   }
 
   task(view: View, task: Task): Pieces {
@@ -68,14 +68,14 @@ export class RowJsonCache {
     const encode = (): Pieces => taskPieces({ ...task, waits, attached: taskAttachments(view, task) });
     const places = addressRows(view, task.id, task.networkIds);
     const basis = waits === undefined ? places : [...places, ...Object.values<unknown>({ ...waits })];
-    const [head = closing, tail = closing] = this.#cached(task, encode, basis);
+    const [head = closeBrace, tail = closeBrace] = this.#cached(task, encode, basis);
     const revision = revisionIn(view, task.serviceId, task.revision);
     return [head, revision ? this.#taskSpec(revision) : noSpec, tail];
   }
 
   node(node: Node, manager: ManagerStatus | undefined): Pieces {
-    const [text = closing] = this.#cached(node, () => [bytesOf(toJson(encodeNode(node)).slice(0, -1))]);
-    if (manager === undefined) return [text, closing];
+    const [text = closeBrace] = this.#cached(node, () => [bytesOf(toJson(encodeNode(node)).slice(0, -1))]);
+    if (manager === undefined) return [text, closeBrace];
     return [text, bytesOf(`,"ManagerStatus":${toJson(encodeManagerStatus(manager))}}`)];
   }
 

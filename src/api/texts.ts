@@ -9,7 +9,7 @@ export const workerOnly = `${notManager}Worker nodes can't be used to view or mo
 export const managerStarting = `${notManager}Manager is being prepared or has trouble connecting to the cluster.`;
 export const alreadyInSwarm = `This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.`;
 export const notPartOfSwarm = "This node is not part of a swarm";
-export const locked = `Swarm is encrypted and needs to be unlocked before it can be used. Please use "docker swarm unlock" to unlock it.`;
+export const lockedText = `Swarm is encrypted and needs to be unlocked before it can be used. Please use "docker swarm unlock" to unlock it.`;
 export const leaveLocked =
   "Swarm is encrypted and locked. Please unlock it first or use `--force` to ignore this message.";
 /** A manager's answer to a wrong token. Without any token the API gives the same answer. */

@@ -15,7 +15,7 @@ import { noLeaderText } from "./no-leader.js";
 import { leaderPath } from "./older-leader.js";
 import { awaitReadIndex, isLinearizable, isReadOnly, StaleLeaderError } from "./reads.js";
 import { type LeaderRoute } from "./route.js";
-import { locked, managerStarting, notInSwarm, unavailable, workerOnly } from "./texts.js";
+import { lockedText, managerStarting, notInSwarm, unavailable, workerOnly } from "./texts.js";
 
 /** A call without a leader waits this long for one: elections take less. */
 const leaderWaitMs = 3_000;
@@ -128,7 +128,7 @@ function nonManagerError(node: SwarmNode): string | undefined {
     case "error":
       return `This node cannot take part in its swarm: ${state.error}`;
     case "locked":
-      return locked;
+      return lockedText;
     case "pending":
       return managerStarting;
     case "active":

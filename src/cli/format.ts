@@ -50,8 +50,9 @@ function resolveTemplate<T>(
   if (format === "raw" && listing.raw !== undefined)
     return { isTable: false, template: quiet ? rawQuiet(listing) : listing.raw };
   if (format === "table") return { isTable: !quiet, template: quiet ? listing.quiet : listing.table };
-  if (format.startsWith("table")) return { isTable: true, template: unescaped(format.slice("table".length).trim()) };
-  return { isTable: false, template: unescaped(format) };
+  if (format.startsWith("table"))
+    return { isTable: true, template: unescapeFormat(format.slice("table".length).trim()) };
+  return { isTable: false, template: unescapeFormat(format) };
 }
 
 function rawQuiet<T>(listing: Listing<T>): string {
@@ -59,7 +60,7 @@ function rawQuiet<T>(listing: Listing<T>): string {
 }
 
 /** A shell passes `\t` as two characters. */
-function unescaped(template: string): string {
+function unescapeFormat(template: string): string {
   return template.replaceAll("\\t", "\t").replaceAll("\\n", "\n");
 }
 

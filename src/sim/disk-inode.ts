@@ -17,7 +17,7 @@ export function diskError(code: SimDiskError["code"], what: string): SimDiskErro
 }
 
 /** The error of operations on a dead machine; nobody sees it. */
-export function crashed(): SimDiskError {
+export function crashedError(): SimDiskError {
   return diskError("CRASHED", "disk operation");
 }
 
@@ -66,7 +66,7 @@ export class Inode {
   sync(changes: number): void {
     const covered = this.#unsynced.splice(0, Math.max(0, changes - this.#syncedChanges));
     this.#syncedChanges += covered.length;
-    for (const change of covered) this.#durable = applied(this.#durable, change);
+    for (const change of covered) this.#durable = applyChange(this.#durable, change);
   }
 
   /**
@@ -82,8 +82,8 @@ export class Inode {
     const left = this.#unsynced.splice(0);
     if (survival !== "nothing") {
       for (const change of left) {
-        if (survival === "everything") this.#durable = applied(this.#durable, change);
-        else for (const part of torn(change, random)) this.#durable = applied(this.#durable, part);
+        if (survival === "everything") this.#durable = applyChange(this.#durable, change);
+        else for (const part of tornWrite(change, random)) this.#durable = applyChange(this.#durable, part);
       }
     }
     this.#content = this.#durable.slice();
@@ -114,7 +114,7 @@ export class Inode {
 }
 
 /** `bytes` after the change. They are changed in place if the length allows. */
-function applied(bytes: Uint8Array, change: Unsynced): Uint8Array {
+function applyChange(bytes: Uint8Array, change: Unsynced): Uint8Array {
   const length =
     change.kind === "truncate" ? change.length : Math.max(bytes.length, change.offset + change.data.length);
   let out = bytes;
@@ -127,7 +127,7 @@ function applied(bytes: Uint8Array, change: Unsynced): Uint8Array {
 }
 
 /** The part that reached the disk: a prefix, or any subset of the sectors. */
-function torn(change: Unsynced, random: SeededRandom): Unsynced[] {
+function tornWrite(change: Unsynced, random: SeededRandom): Unsynced[] {
   if (change.kind === "truncate") return random.chance(0.5) ? [change] : [];
   const { data, offset } = change;
   if (random.chance(0.5)) return [{ kind: "write", offset, data: data.subarray(0, random.int(data.length + 1)) }];

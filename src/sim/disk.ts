@@ -2,7 +2,7 @@
 // which unsynced writes survive. Tests can also flip bits, limit the space, and let operations take virtual time.
 
 import { type Clock, type Disk, type DiskFile, invariant, sleep } from "../base/index.js";
-import { crashed, diskError, Inode, type Survival } from "./disk-inode.js";
+import { crashedError, diskError, Inode, type Survival } from "./disk-inode.js";
 import type { SeededRandom } from "./random.js";
 
 export type { Survival } from "./disk-inode.js";
@@ -97,7 +97,7 @@ export class SimDisk implements Disk {
   mount(): Disk {
     const generation = this.#generation;
     const alive = async <T>(operation: () => Promise<T>): Promise<T> => {
-      if (generation !== this.#generation) throw crashed();
+      if (generation !== this.#generation) throw crashedError();
       return operation();
     };
     return {
@@ -209,7 +209,7 @@ export class SimDisk implements Disk {
   #handle(inode: Inode): DiskFile {
     const generation = this.#generation;
     const alive = (): void => {
-      if (generation !== this.#generation) throw crashed();
+      if (generation !== this.#generation) throw crashedError();
     };
     return {
       write: async (data, offset) => {
@@ -258,13 +258,13 @@ export class SimDisk implements Disk {
   #begin(operation: DiskOperation): boolean {
     this.counts[operation] += 1;
     this.#work.count += 1;
-    if (this.isDead) throw crashed();
+    if (this.isDead) throw crashedError();
     this.#operations += 1;
     return this.isDead;
   }
 
   async #end(operation: DiskOperation, dies: boolean): Promise<void> {
-    if (dies) throw crashed();
+    if (dies) throw crashedError();
     const generation = this.#generation;
     const delayMs = this.delayMs[operation] ?? 0;
     if (delayMs > 0) {
@@ -273,7 +273,7 @@ export class SimDisk implements Disk {
     } else {
       await Promise.resolve();
     }
-    if (generation !== this.#generation || this.isDead) throw crashed();
+    if (generation !== this.#generation || this.isDead) throw crashedError();
     if (this.failNext !== operation) return;
     this.failNext = undefined;
     throw diskError("EIO", operation);

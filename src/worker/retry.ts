@@ -29,7 +29,7 @@ const keptFailures = 3;
 /** After a failed try the next one waits this many times as long for an answer. */
 const timeoutFactorMax = 2;
 
-/** "redirected": to another manager; "leaderless": a manager answered, but knows no leader; "failed": everything else. */
+/** "redirected": to another manager; "leaderless": the manager knows no leader; "failed": everything else. */
 export type SessionEnd = "redirected" | "leaderless" | "failed";
 
 export class ReconnectPolicy {

@@ -120,7 +120,7 @@ export class AgentSession {
   }
 
   /**
-   * Runs the session to its end, and always rejects with the reason. The welcome may take `timeoutFactor` times its bound.
+   * Runs the session, and always rejects with the reason. The welcome may take `timeoutFactor` times its bound.
    */
   async run(
     open: AgentMessageBody,

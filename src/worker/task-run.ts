@@ -174,7 +174,7 @@ export class TaskRun {
     this.#wake.notify();
   }
 
-  /** Something happened to the container. A task that is told to stop ignores this, because an inspect follows its stop. */
+  /** Something happened to the container. A stopping task ignores this, because an inspect follows its stop. */
   onContainerEvent(): void {
     if (this.#isDesired) this.#invalidate();
   }

@@ -161,7 +161,7 @@ export class Tasks {
   }
 
   /** Loads what the node remembers. Call it before anything else. */
-  recall({ bootId, tasks }: LocalContent): void {
+  restore({ bootId, tasks }: LocalContent): void {
     const isRebooted = Boolean(bootId) && this.#options.bootId !== "" && bootId !== this.#options.bootId;
     for (const task of tasks) this.#restoreTask(task, isRebooted);
     // The same batch marks the tasks that the reboot interrupted.

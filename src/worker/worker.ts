@@ -221,10 +221,10 @@ export class Worker {
    */
   async run(signal: AbortSignal): Promise<void> {
     this.#runSignal = signal;
-    await this.#tasks.payloads.recall();
+    await this.#tasks.payloads.restore();
     const content = await this.#modules.state.load();
     this.#networks.recall(content.networks);
-    this.#tasks.recall(content);
+    this.#tasks.restore(content);
     await Promise.all([
       this.#engineWatch.run(signal),
       this.#networks.run(signal),

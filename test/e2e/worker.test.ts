@@ -58,7 +58,7 @@ class Life {
 
   static async start(dockerd: Dockerd, folder: string): Promise<Life> {
     const life = new Life(dockerd, await LevelState.open(folder));
-    life.#tasks.recall(await life.#state.load());
+    life.#tasks.restore(await life.#state.load());
     life.#running.push(life.#tasks.run(life.#abort.signal));
     for (const running of life.#running) running.catch(() => undefined);
     return life;

@@ -5,10 +5,12 @@ import { SimCluster } from "../../src/sim/cluster/index.js";
 import type { SimServiceOptions } from "../../src/sim/cluster/spec.js";
 
 /** One task on w1 with a published port, for which w2 balances, too. */
-async function serving(wish: Partial<SimServiceOptions> = {}): Promise<SimCluster> {
+async function serving(serviceOptions: Partial<SimServiceOptions> = {}): Promise<SimCluster> {
   const cluster = await SimCluster.start({ hosts: 2, isSilent: true });
   await cluster.do(cluster.user.createNetwork("back"));
-  await cluster.do(cluster.user.create({ name: "web", ports: [8080], constraints: ["node.hostname==w1"], ...wish }));
+  await cluster.do(
+    cluster.user.create({ name: "web", ports: [8080], constraints: ["node.hostname==w1"], ...serviceOptions }),
+  );
   await cluster.eventually("it runs", () => cluster.running("web").length === 1);
   await cluster.advance(500);
   return cluster;
@@ -34,8 +36,8 @@ describe("a task that should stop (R-1122, R-1123)", () => {
     ["its stop grace period is short", 1_000, { stopGraceMs: 1_000 }, busy],
     ["clients may have cached its address", 1_500, { ports: [], networks: ["back"], isDnsrr: true }, calm],
     ["it has no overlay network", 0, { ports: [] }, busy],
-  ])("when %s, waits %i ms", async (_title, waitMs, wish, prepare) => {
-    const cluster = await serving(wish);
+  ])("when %s, waits %i ms", async (_title, waitMs, serviceOptions, prepare) => {
+    const cluster = await serving(serviceOptions);
     prepare(cluster);
     await cluster.do(cluster.user.scale("web", 0));
     const tookMs = await untilStopped(cluster);

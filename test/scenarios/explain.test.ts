@@ -20,13 +20,13 @@ async function planned(cluster: SimCluster, change: (spec: ServiceSpec) => Servi
   const service = [...store.table("service").all()].find(({ name }) => name === "web");
   if (leading === undefined || service === undefined) throw new Error("nobody leads");
   const before = store.version;
-  const wish = {
+  const serviceOptions = {
     service: "web",
     version: undefined,
     spec: change(specOf(store, service)),
     options: { rollback: false, registryAuthFrom: "spec" as const, nowMs: cluster.clock.now() },
   };
-  const answer = await plan(leading.control, wish, cluster.clock.now(), async () => undefined);
+  const answer = await plan(leading.control, serviceOptions, cluster.clock.now(), async () => undefined);
   expect(store.version).toBe(before);
   return planText({ ...answer.plan, Changes: [] }, plainPaint);
 }

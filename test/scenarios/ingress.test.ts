@@ -7,9 +7,9 @@ import { SimCluster } from "../../src/sim/cluster/index.js";
 import { type SimServiceOptions, serviceSpec } from "../../src/sim/cluster/spec.js";
 import { ingressOf } from "../../src/store/index.js";
 
-async function create(cluster: SimCluster, wish: SimServiceOptions): Promise<void> {
-  await cluster.do(cluster.user.create(wish));
-  await cluster.eventually(`${wish.name} runs`, () => cluster.running(wish.name).length === 1);
+async function create(cluster: SimCluster, serviceOptions: SimServiceOptions): Promise<void> {
+  await cluster.do(cluster.user.create(serviceOptions));
+  await cluster.eventually(`${serviceOptions.name} runs`, () => cluster.running(serviceOptions.name).length === 1);
 }
 
 function portsOf({ store }: SimCluster, name: string): readonly number[] {

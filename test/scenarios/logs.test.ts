@@ -141,8 +141,8 @@ describe("following", () => {
 async function withService(replicas: number, script: string) {
   const cluster = await SimCluster.start();
   const command = ["sh", "-c", script];
-  const wish = { name: "web", image: "busybox:latest", replicas, command, stopGraceMs: 1_000 };
-  const serviceId = await cluster.do(cluster.user.create(wish));
+  const serviceOptions = { name: "web", image: "busybox:latest", replicas, command, stopGraceMs: 1_000 };
+  const serviceId = await cluster.do(cluster.user.create(serviceOptions));
   await cluster.eventually("all run", () => cluster.running("web").length === replicas, 10_000);
   return { cluster, serviceId };
 }

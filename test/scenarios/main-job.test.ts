@@ -13,12 +13,12 @@ const placingMs = 500;
 const nodeLossMs = 3_000;
 
 async function withService(
-  wish: Partial<SimServiceOptions> = {},
+  serviceOptions: Partial<SimServiceOptions> = {},
   options: SimClusterOptions = {},
 ): Promise<SimCluster> {
   const cluster = await SimCluster.start(options);
-  const { replicas = 3 } = wish;
-  await cluster.do(cluster.user.create({ name: "web", replicas, stopGraceMs: 1_000, ...wish }));
+  const { replicas = 3 } = serviceOptions;
+  await cluster.do(cluster.user.create({ name: "web", replicas, stopGraceMs: 1_000, ...serviceOptions }));
   await runs(cluster, replicas, 5_000 + replicas * 100);
   return cluster;
 }

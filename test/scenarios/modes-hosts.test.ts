@@ -4,9 +4,9 @@ import { describe, expect, test } from "vitest";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 
-async function withService(wish: Partial<SimServiceOptions>): Promise<SimCluster> {
+async function withService(serviceOptions: Partial<SimServiceOptions>): Promise<SimCluster> {
   const cluster = await SimCluster.start();
-  await cluster.do(cluster.user.create({ name: "web", stopGraceMs: 1_000, ...wish }));
+  await cluster.do(cluster.user.create({ name: "web", stopGraceMs: 1_000, ...serviceOptions }));
   return cluster;
 }
 
@@ -68,13 +68,13 @@ describe("a global service", () => {
 
 describe("jobs", () => {
   test("a replicated job reaches its completions and keeps its concurrency limit, whichever node dies", async () => {
-    const wish: Partial<SimServiceOptions> = {
+    const serviceOptions: Partial<SimServiceOptions> = {
       mode: "replicated-job",
       replicas: 12,
       maxConcurrent: 3,
       sim: "exit=0@2s",
     };
-    const cluster = await withService(wish);
+    const cluster = await withService(serviceOptions);
     await cluster.eventually("three are done", () => completed(cluster) >= 3);
     await cluster.restartManager();
     await cluster.eventually("six are done", () => completed(cluster) >= 6);
@@ -85,13 +85,13 @@ describe("jobs", () => {
   });
 
   test("a replicated job runs three at a time", async () => {
-    const wish: Partial<SimServiceOptions> = {
+    const serviceOptions: Partial<SimServiceOptions> = {
       mode: "replicated-job",
       replicas: 9,
       maxConcurrent: 3,
       sim: "exit=0@2s",
     };
-    const cluster = await withService(wish);
+    const cluster = await withService(serviceOptions);
     await cluster.throughout("at most three", () => cluster.running("web").length <= 3, 20_000);
     expect(completed(cluster)).toBe(9);
   });

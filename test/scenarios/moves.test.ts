@@ -10,7 +10,7 @@ import type { Leading } from "../../src/manager/leading.js";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 
 /** A cluster in which the service `db` runs on the volume `data`. */
-async function database(wish: Partial<SimServiceOptions> = {}, options: SimClusterOptions = {}) {
+async function database(serviceOptions: Partial<SimServiceOptions> = {}, options: SimClusterOptions = {}) {
   const cluster = await SimCluster.start(options);
   const created = {
     name: "db",
@@ -18,10 +18,10 @@ async function database(wish: Partial<SimServiceOptions> = {}, options: SimClust
     dataPolicy: "follow",
     sim: "hang=stop",
     stopGraceMs: 1_000,
-    ...wish,
+    ...serviceOptions,
   } as const;
   await cluster.do(cluster.user.create(created));
-  await cluster.eventually("db runs", () => cluster.running("db").length === (wish.replicas ?? 1));
+  await cluster.eventually("db runs", () => cluster.running("db").length === (serviceOptions.replicas ?? 1));
   await cluster.advance(1_000);
   const [first] = cluster.running("db");
   const home = first?.host ?? "";
@@ -130,8 +130,8 @@ describe("a drain under follow", () => {
   });
 
   test("moves the members of a service one at a time", async () => {
-    const wish = { volume: "data{{.Task.Slot}}", replicas: 12, sim: "start=2s" };
-    const { cluster, home, hostsOf, drain } = await database(wish, { hosts: 2 });
+    const serviceOptions = { volume: "data{{.Task.Slot}}", replicas: 12, sim: "start=2s" };
+    const { cluster, home, hostsOf, drain } = await database(serviceOptions, { hosts: 2 });
     await cluster.advance(5_000);
     await drain();
     await cluster.throughout("at most one member is down", () => hostsOf().length >= 11, 60_000);

@@ -7,14 +7,14 @@ import { WriteGate } from "../../src/worker/write-gate.js";
 import { commandLineOf } from "../cli/support/cluster.js";
 
 /** Creates db on w1, with the volume data. Its containers take 25 s to stop. */
-async function create(cluster: SimCluster, wish: Partial<SimServiceOptions> = {}): Promise<void> {
+async function create(cluster: SimCluster, serviceOptions: Partial<SimServiceOptions> = {}): Promise<void> {
   const db = { name: "db", image: "db:1", constraints: ["node.hostname==w1"], stopGraceMs: 25_000, sim: "hang=stop" };
-  await cluster.do(cluster.user.create({ ...db, volume: "data", ...wish }));
+  await cluster.do(cluster.user.create({ ...db, volume: "data", ...serviceOptions }));
 }
 
-async function start(wish: Partial<SimServiceOptions> = {}) {
+async function start(serviceOptions: Partial<SimServiceOptions> = {}) {
   const cluster = await SimCluster.start({ hosts: 2 });
-  await create(cluster, wish);
+  await create(cluster, serviceOptions);
   await cluster.eventually("db runs", () => cluster.running("db").length === 1);
   await cluster.advance(1_000);
   const [old] = cluster.running("db");

@@ -12,9 +12,9 @@ const pinned = { constraints: ["node.hostname==w1"] };
 const slow = { sim: "start=20s" };
 
 /** A cluster in which the service `app` runs, with the ids of its containers and the host of the first. */
-async function running(wish: Partial<SimServiceOptions>, options: SimClusterOptions = {}) {
+async function running(serviceOptions: Partial<SimServiceOptions>, options: SimClusterOptions = {}) {
   const cluster = await SimCluster.start(options);
-  await cluster.do(cluster.user.create({ name: "app", stopGraceMs: 1_000, ...wish }));
+  await cluster.do(cluster.user.create({ name: "app", stopGraceMs: 1_000, ...serviceOptions }));
   const runs = (): boolean =>
     cluster.tasks("app").length > 0 && cluster.tasks("app").every((task) => stateOf(task) === TaskState.RUNNING);
   await cluster.eventually("app runs", runs);
@@ -42,8 +42,8 @@ describe("R-207 a node that returns keeps each task whose replacement does not r
     ["of a global service", { mode: "global" }, "2/2"],
     ["of a job", { ...slow, mode: "replicated-job" }, "0/1"],
     ["of a global job", { mode: "global-job" }, "2/2"],
-  ])("a task %s", async (_, wish, during) => {
-    const { cluster, host, ids, before, counts, untilDown } = await running(wish);
+  ])("a task %s", async (_, serviceOptions, during) => {
+    const { cluster, host, ids, before, counts, untilDown } = await running(serviceOptions);
     const whole = counts();
     for (const _outage of [1, 2]) {
       host.pauseDaemon();
@@ -192,8 +192,8 @@ describe("R-207 the task of a silent node stops", () => {
 
   test.each<Partial<SimServiceOptions>>([pinned, { mode: "global", ...pinned }])(
     "when the node is drained: %j",
-    async (wish) => {
-      const { cluster, host, untilDown } = await running(wish);
+    async (serviceOptions) => {
+      const { cluster, host, untilDown } = await running(serviceOptions);
       host.cutLine();
       await untilDown();
       await cluster.do(cluster.user.setAvailability(host.name, "DRAIN"));
@@ -204,14 +204,14 @@ describe("R-207 the task of a silent node stops", () => {
 
   test.each<Partial<SimServiceOptions>>([{}, { order: "START_FIRST" }, { mode: "global" }])(
     "when an update reaches it after the node's return: %j",
-    async (wish) => {
-      const { cluster, host, ids, before, untilDown } = await running({ ...pinned, ...wish });
+    async (serviceOptions) => {
+      const { cluster, host, ids, before, untilDown } = await running({ ...pinned, ...serviceOptions });
       host.cutLine();
       await untilDown();
       await cluster.do(cluster.user.force("app"));
       await cluster.advance(10_000);
       host.healLine();
-      const max = wish.order === "START_FIRST" ? 2 : 1;
+      const max = serviceOptions.order === "START_FIRST" ? 2 : 1;
       await cluster.throughout("no more run than the order allows", () => ids().length <= max, 20_000);
       expect(ids()).toHaveLength(1);
       expect(ids()).not.toEqual(before);
@@ -234,8 +234,8 @@ test("R-412 an update that waits ten minutes for the silent node pauses, and the
 
 test.each<Partial<SimServiceOptions>>([{}, { mode: "global" }, { mode: "replicated-job" }, { mode: "global-job" }])(
   "R-309 a task that a power cut ended starts again at once, whatever its restart policy says: %j",
-  async (wish) => {
-    const { cluster, host, ids, untilDown } = await running({ ...pinned, restart: "NONE", ...wish });
+  async (serviceOptions) => {
+    const { cluster, host, ids, untilDown } = await running({ ...pinned, restart: "NONE", ...serviceOptions });
     host.powerOff();
     await untilDown();
     host.powerOn();

@@ -4,10 +4,10 @@ import { expect, test } from "vitest";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 
-async function started(wish: Partial<SimServiceOptions>): Promise<SimCluster> {
+async function started(serviceOptions: Partial<SimServiceOptions>): Promise<SimCluster> {
   const cluster = await SimCluster.start({ hosts: 1 });
-  await cluster.do(cluster.user.create({ name: "web", ...wish }));
-  await cluster.eventually("web runs", () => runs(cluster) === (wish.replicas ?? 1));
+  await cluster.do(cluster.user.create({ name: "web", ...serviceOptions }));
+  await cluster.eventually("web runs", () => runs(cluster) === (serviceOptions.replicas ?? 1));
   await cluster.advance(1_000);
   return cluster;
 }
@@ -44,14 +44,14 @@ test("R-1019 a crashed container starts again with its secret, and a returning m
   expect(states(cluster)).toEqual([TaskState.RUNNING]);
 });
 
-test.each<[what: string, wish: Partial<SimServiceOptions>, seconds: (number | undefined)[]]>([
+test.each<[what: string, serviceOptions: Partial<SimServiceOptions>, seconds: (number | undefined)[]]>([
   ["doubles the delay", { restartDelayMs: 2_000 }, [2, 4, 8]],
   ["waits at least a second", { restartDelayMs: 0 }, [1, 1, 2]],
   ["stops at max_attempts", { restartDelayMs: 2_000, maxAttempts: 2 }, [2, 2, undefined]],
   ["never restarts under the condition none", { restart: "NONE" }, [undefined]],
   ["leaves a job to the managers", { mode: "replicated-job" }, [undefined]],
-])("R-1019 the node %s", async (_, wish, seconds) => {
-  const cluster = await started(wish);
+])("R-1019 the node %s", async (_, serviceOptions, seconds) => {
+  const cluster = await started(serviceOptions);
   await loseManager(cluster);
   const found = [];
   for (const _ of seconds) found.push(await downSeconds(cluster));

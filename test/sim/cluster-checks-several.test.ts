@@ -45,10 +45,14 @@ const same = (row: Task): Task => row;
 const desiredRunning = (row: Task): Task => ({ ...row, desiredState: TaskState.RUNNING });
 const duplicateId = (id: string): string => `twin${id.slice(4)}`;
 
-async function violationFor(options: SimClusterOptions, wish: SimServiceOptions, ms = 10_000): Promise<string> {
+async function violationFor(
+  options: SimClusterOptions,
+  serviceOptions: SimServiceOptions,
+  ms = 10_000,
+): Promise<string> {
   const cluster = await SimCluster.start(options);
   const run = async (): Promise<void> => {
-    await cluster.do(cluster.user.create({ stopGraceMs: 1_000, ...wish }));
+    await cluster.do(cluster.user.create({ stopGraceMs: 1_000, ...serviceOptions }));
     await cluster.advance(ms);
   };
   return run().then(
@@ -144,31 +148,37 @@ describe("the final checks find", () => {
   test("an acknowledged service that is missing, and a service that nobody created", async () => {
     const cluster = await SimCluster.start({ hosts: 1, areManagersHosts: true });
     const model = new Model();
-    const wish = { name: "web", replicas: 1, image: "app:1" };
-    await model.becomes("web", toDesiredService(wish), Promise.resolve());
+    const serviceOptions = { name: "web", replicas: 1, image: "app:1" };
+    await model.trackChange("web", toDesiredService(serviceOptions), Promise.resolve());
     expect(convergenceProblem(cluster, model)).toBe("web is not there, although it was acknowledged");
-    await cluster.do(cluster.user.create(wish));
+    await cluster.do(cluster.user.create(serviceOptions));
     await cluster.eventually("all is well", () => convergenceProblem(cluster, model) === undefined);
-    expect(resolveCandidate("web", [undefined, toDesiredService(wish)], cluster)).toEqual(toDesiredService(wish));
-    expect(() => resolveCandidate("web", [undefined, toDesiredService({ ...wish, replicas: 2 })], cluster)).toThrow(
-      "nobody ever asked for that",
+    expect(resolveCandidate("web", [undefined, toDesiredService(serviceOptions)], cluster)).toEqual(
+      toDesiredService(serviceOptions),
     );
-    expect(() => resolveCandidate("db", [toDesiredService(wish)], cluster)).toThrow("is gone");
+    expect(() =>
+      resolveCandidate("web", [undefined, toDesiredService({ ...serviceOptions, replicas: 2 })], cluster),
+    ).toThrow("nobody ever asked for that");
+    expect(() => resolveCandidate("db", [toDesiredService(serviceOptions)], cluster)).toThrow("is gone");
   });
 
   test("a service with too few tasks, a wrong image or a task that is still stopping", async () => {
     const cluster = await SimCluster.start({ hosts: 1, areManagersHosts: true });
     const model = new Model();
-    const wish = { name: "web", replicas: 2, image: "app:1", sim: "hang=stop", stopGraceMs: 2_000 };
-    await model.becomes("web", toDesiredService({ ...wish, replicas: 3 }), cluster.do(cluster.user.create(wish)));
+    const serviceOptions = { name: "web", replicas: 2, image: "app:1", sim: "hang=stop", stopGraceMs: 2_000 };
+    await model.trackChange(
+      "web",
+      toDesiredService({ ...serviceOptions, replicas: 3 }),
+      cluster.do(cluster.user.create(serviceOptions)),
+    );
     await cluster.eventually("two run", () => cluster.running("web").length === 2);
     expect(convergenceProblem(cluster, model)).toBe("web runs 2 of 3");
-    model.set("web", { ...toDesiredService(wish), image: "app:2" });
+    model.set("web", { ...toDesiredService(serviceOptions), image: "app:2" });
     await cluster.advance(1_000);
     expect(convergenceProblem(cluster, model)).toBe("web runs 2 of another image than app:2");
     await cluster.do(cluster.user.scale("web", 1));
     await cluster.advance(100);
-    model.set("web", { ...toDesiredService(wish), replicas: 2 });
+    model.set("web", { ...toDesiredService(serviceOptions), replicas: 2 });
     expect(convergenceProblem(cluster, model)).toBe("web has tasks that still stop");
   });
 });
@@ -204,7 +214,7 @@ describe("a failing plan is shrunk", () => {
 
 test("tasks of a job that completed are not taken for tasks that run", async () => {
   const cluster = await SimCluster.start({ hosts: 1, areManagersHosts: true });
-  const wish = {
+  const serviceOptions = {
     name: "job",
     mode: "replicated-job",
     replicas: 2,
@@ -213,7 +223,7 @@ test("tasks of a job that completed are not taken for tasks that run", async () 
     restart: "ON_FAILURE",
   } as const;
   const model = new Model();
-  await model.becomes("job", toDesiredService(wish), cluster.do(cluster.user.create(wish)));
+  await model.trackChange("job", toDesiredService(serviceOptions), cluster.do(cluster.user.create(serviceOptions)));
   expect(convergenceProblem(cluster, model)).toContain("job");
   await cluster.eventually("both are complete", () => convergenceProblem(cluster, model) === undefined);
   expect(cluster.tasks("job").filter(({ status }) => status?.state === TaskState.COMPLETE)).toHaveLength(2);

@@ -115,12 +115,12 @@ function withMutation(faultyPart: string, mutate: Mutation): Pick<SimClusterOpti
 /** Creates a service in a swarm with a planted bug, runs the events, and returns the messages of the checks. */
 async function violationFor(
   options: SimClusterOptions,
-  wish: Partial<SimServiceOptions>,
+  serviceOptions: Partial<SimServiceOptions>,
   happens: (cluster: SimCluster) => Promise<unknown> = (cluster) => cluster.advance(10_000),
 ): Promise<string> {
   const cluster = await SimCluster.start(options);
   const run = async (): Promise<unknown> => {
-    await cluster.do(cluster.user.create({ name: "web", replicas: 3, stopGraceMs: 1_000, ...wish }));
+    await cluster.do(cluster.user.create({ name: "web", replicas: 3, stopGraceMs: 1_000, ...serviceOptions }));
     return happens(cluster);
   };
   return run().then(

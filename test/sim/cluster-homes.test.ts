@@ -21,9 +21,9 @@ async function after(cluster: SimCluster, request: Promise<unknown>): Promise<vo
   await cluster.advance(8_000);
 }
 
-async function started(wish: Partial<SimServiceOptions> = {}, options: SimClusterOptions = {}) {
+async function started(serviceOptions: Partial<SimServiceOptions> = {}, options: SimClusterOptions = {}) {
   const cluster = await SimCluster.start({ hosts: 3, ...options });
-  await after(cluster, cluster.user.create({ ...db, ...wish }));
+  await after(cluster, cluster.user.create({ ...db, ...serviceOptions }));
   return cluster;
 }
 

@@ -42,8 +42,8 @@ async function heldShare(cluster: SimCluster): Promise<number> {
 
 test("deleted rows are released, and a component that retains them is found", async () => {
   const cluster = await SimCluster.start({ hosts: 2, isSilent: true });
-  const wish = { replicas: 3, parallelism: 0, monitorMs: 1, stopGraceMs: 1_000 };
-  await cluster.do(cluster.user.create({ name: "lasting", ...wish }));
+  const serviceOptions = { replicas: 3, parallelism: 0, monitorMs: 1, stopGraceMs: 1_000 };
+  await cluster.do(cluster.user.create({ name: "lasting", ...serviceOptions }));
   expect(await heldShare(cluster)).toBeLessThan(heldShareMax);
   // This bug is easy to write and to overlook. Each race leaves its outcome at the promise that never settles.
   const end = new Promise<undefined>(() => undefined);

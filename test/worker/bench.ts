@@ -71,7 +71,7 @@ export class Bench {
 
   static async start(options: BenchOptions = {}): Promise<Bench> {
     const bench = new Bench(options);
-    bench.tasks.recall(await bench.state.load());
+    bench.tasks.restore(await bench.state.load());
     bench.#running.push(bench.tasks.run(bench.#abort.signal));
     for (const running of bench.#running) running.catch(() => undefined);
     await bench.clock.settle();

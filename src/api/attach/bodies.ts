@@ -48,7 +48,7 @@ export function endpointWithAddress(endpoint: JsonObject, address: ReservedAddre
   });
 }
 
-/** `addresses`: by the keys of `requestedEndpoints`. `hasOneMac`: the engine reads only the container's own `MacAddress`. */
+/** `addresses`: keyed as `requestedEndpoints`. `hasOneMac`: the engine reads only the container's own `MacAddress`. */
 export function containerWithAddresses(
   body: JsonObject,
   addresses: ReadonlyMap<string, ReservedAddress>,
@@ -90,8 +90,8 @@ function listedIn(body: JsonObject): JsonObject["entries"] {
 
 /** A tool that copies an inspected endpoint also sends the engine's `EndpointID`. No user chose that MAC address. */
 function refuseOtherMac(object: JsonObject, { mac }: ReservedAddress): void {
-  const asked = new Reader(object).text("MacAddress");
-  if (asked === "" || asked.toLowerCase() === mac || object.field("EndpointID")) return;
+  const requested = new Reader(object).text("MacAddress");
+  if (requested === "" || requested.toLowerCase() === mac || object.field("EndpointID")) return;
   throw invalid(
     "MacAddress: an overlay network derives the MAC address from the IP address, so leave out --mac-address",
   );

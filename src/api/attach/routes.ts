@@ -28,8 +28,8 @@ const prepareMs = 20_000;
 const endpointMacSince = "1.44";
 
 async function create(call: Call): Promise<HandlerResult> {
-  const asked = parseBodyOrEmpty(call);
-  const body = await withoutInheritedPayloads(call, asked);
+  const requested = parseBodyOrEmpty(call);
+  const body = await withoutInheritedPayloads(call, requested);
   const addresses = new Map<string, ReservedAddress>();
   try {
     for (const [name, endpoint] of requestedEndpoints(body)) {
@@ -37,7 +37,9 @@ async function create(call: Call): Promise<HandlerResult> {
       if (address) addresses.set(name, address);
     }
     if (addresses.size === 0) {
-      return body === asked ? passToEngine : await relayToEngine(call, "POST", "/containers/create", printJson(body));
+      return body === requested
+        ? passToEngine
+        : await relayToEngine(call, "POST", "/containers/create", printJson(body));
     }
     const { apiVersion } = await call.shared.probe.known();
     const hasOneMac = hasEndpointMac(apiVersion) && !hasEndpointMac(call.version);

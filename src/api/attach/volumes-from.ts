@@ -54,12 +54,12 @@ function hostConfigOf(body: JsonObject): JsonObject {
 
 function toMount(point: MountPoint, { container, isReadOnly }: MountSource): object {
   const { Type, Destination: Target, Propagation } = point;
-  const asked = container.HostConfig?.Mounts?.find((mount) => cleanPath(mount.Target) === cleanPath(Target));
-  const mount = { ...asked, Type, Target, ReadOnly: isReadOnly || !point.RW };
+  const requested = container.HostConfig?.Mounts?.find((mount) => cleanPath(mount.Target) === cleanPath(Target));
+  const mount = { ...requested, Type, Target, ReadOnly: isReadOnly || !point.RW };
   if (Type === "volume") {
-    return { ...mount, Source: point.Name, VolumeOptions: { ...asked?.VolumeOptions, NoCopy: true } };
+    return { ...mount, Source: point.Name, VolumeOptions: { ...requested?.VolumeOptions, NoCopy: true } };
   }
-  if (Type !== "bind" || asked) return mount;
+  if (Type !== "bind" || requested) return mount;
   // The engine chooses the default by the source's place.
   const isDefault = !Propagation || Propagation === "rprivate";
   return { ...mount, Source: point.Source, ...(!isDefault && { BindOptions: { Propagation } }) };

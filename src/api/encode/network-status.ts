@@ -9,10 +9,10 @@ import { isInSubnet, parseIpv4, parseSubnet, subnetLast, subnetSize } from "../.
 export function networkStatus(view: View, { id, spec, allocation }: Network): NetworkStatus {
   const subnet = parseSubnet(allocation?.subnet ?? "");
   if (allocation === undefined || subnet === undefined) return { IPAM: {} };
-  const asked = spec?.ipam.find((config) => !config.subnet.includes(":"));
-  const range = parseSubnet(asked?.ipRange ?? "") ?? subnet;
+  const requested = spec?.ipam.find((config) => !config.subnet.includes(":"));
+  const range = parseSubnet(requested?.ipRange ?? "") ?? subnet;
   const given = [...view.table("address").by("network", id)].map((address) => address.id.slice(id.length + 1));
-  const taken = [allocation.gateway, ...Object.values(asked?.auxiliaryAddresses ?? {}), ...given];
+  const taken = [allocation.gateway, ...Object.values(requested?.auxiliaryAddresses ?? {}), ...given];
   const used = new Set([subnet.first, subnetLast(subnet), ...taken.flatMap((ip) => parseIpv4(ip) ?? [])]);
   const free = subnetSize(range) - [...used].filter((address) => isInSubnet(address, range)).length;
   return { IPAM: { Subnets: { [allocation.subnet]: { IPsInUse: used.size, DynamicIPsAvailable: free } } } };

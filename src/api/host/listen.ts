@@ -28,10 +28,10 @@ export type ServerFor = (tls: TlsFiles | undefined) => Server;
 export async function listenOn(serverFor: ServerFor, address: ListenAddress): Promise<string> {
   if (address.kind === "fd") return takeOver(serverFor, address);
   if (address.kind === "tcp") {
-    const server = await listening(serverFor(address.tls), { host: address.host, port: address.port });
+    const server = await waitUntilListening(serverFor(address.tls), { host: address.host, port: address.port });
     return `tcp://${address.host}:${portOf(server)}`;
   }
-  await listening(serverFor(undefined), { path: address.path });
+  await waitUntilListening(serverFor(undefined), { path: address.path });
   openToGroup(address.path);
   return `unix://${address.path}`;
 }
@@ -39,7 +39,7 @@ export async function listenOn(serverFor: ServerFor, address: ListenAddress): Pr
 /** The same check as for --host: anyone who can reach the API controls this host. */
 async function takeOver(serverFor: ServerFor, { fd, tls }: ListenAddress & { readonly kind: "fd" }): Promise<string> {
   // Only a listening server shows the socket's family. A TLS server takes its TCP handle before any connection.
-  const plain = await listening(serverFor(undefined), { fd });
+  const plain = await waitUntilListening(serverFor(undefined), { fd });
   const at = plain.address();
   const host = typeof at === "object" && at !== null ? at.address : undefined;
   if (host !== undefined && tls === undefined && host !== "::1" && !host.startsWith("127.")) {
@@ -49,11 +49,11 @@ async function takeOver(serverFor: ServerFor, { fd, tls }: ListenAddress & { rea
       `the socket that was handed over listens on ${host}: anyone who reaches it would control this host; use a unix socket, or --tlsverify`,
     );
   }
-  if (host !== undefined && tls !== undefined) await listening(serverFor(tls), plain);
+  if (host !== undefined && tls !== undefined) await waitUntilListening(serverFor(tls), plain);
   return `fd://${fd}`;
 }
 
-async function listening(server: Server, where: object): Promise<Server> {
+async function waitUntilListening(server: Server, where: object): Promise<Server> {
   await once(server.listen(where), "listening");
   return server;
 }

@@ -239,11 +239,11 @@ function engineUrl(path: string, query: string): string {
   return query === "" ? path : `${path}?${query}`;
 }
 
-const closing = { Connection: "close" } as const;
+const connectionCloseHeader = { Connection: "close" } as const;
 
 function refuseBody(response: ServerResponse, error: unknown): Promise<void> {
-  if (error instanceof BodyTooLarge) return respond(response, errorResponse(413, error.message), closing);
-  if (error instanceof BodyTimeout) return respond(response, errorResponse(408, error.message), closing);
+  if (error instanceof BodyTooLarge) return respond(response, errorResponse(413, error.message), connectionCloseHeader);
+  if (error instanceof BodyTimeout) return respond(response, errorResponse(408, error.message), connectionCloseHeader);
   response.destroy();
   return Promise.resolve();
 }

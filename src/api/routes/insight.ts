@@ -79,12 +79,17 @@ function decodeServiceChange({ control, request, version }: LeaderCall, nowMs: n
   const service = body.text("Service");
   const rollback = body.flag("Rollback");
   const stored = service === "" ? undefined : specOf(control.view, findService(control.view, service));
-  const asked = (): ServiceSpec =>
+  const requested = (): ServiceSpec =>
     forClient(decodeService(body.object("Spec") ?? Reader.of(undefined, "Spec")), version);
   return {
     service: service === "" ? undefined : service,
     version: body.optionalCount("Version"),
-    spec: stored === undefined ? withoutCleared(asked()) : rollback ? stored : keepService(asked(), stored, version),
+    spec:
+      stored === undefined
+        ? withoutCleared(requested())
+        : rollback
+          ? stored
+          : keepService(requested(), stored, version),
     options: { rollback, registryAuthFrom: "spec", nowMs },
   };
 }

@@ -22,8 +22,8 @@ function list({ control }: LeaderCall): ApiResponse {
 
 async function logIn({ control, request, shared }: LeaderCall): Promise<ApiResponse> {
   const body = readBody(request, "RegistryLogin");
-  const asked = decodeLogin(body);
-  const login = { ...asked, ...(await control.logins.credentialsOf(asked, request.closed())) };
+  const requested = decodeLogin(body);
+  const login = { ...requested, ...(await control.logins.credentialsOf(requested, request.closed())) };
   if (!body.flag("NoVerify")) await verifyLogin(login, shared.modules);
   await control.logins.put(request.id, login);
   return { ...done(), logFields: [{ registry: login.id }] };

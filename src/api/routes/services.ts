@@ -71,10 +71,10 @@ function inspect({ control, id, query, shared }: LeaderCall): ApiResponse {
 }
 
 async function update({ control, id, query, request, version, shared }: LeaderCall): Promise<ApiResponse> {
-  const asked = specOfRequest(request, version);
+  const requested = specOfRequest(request, version);
   const stored = specOf(control.view, findService(control.view, id));
-  refuseTopLevelChange(readBody(request, "ServiceSpec"), asked, stored);
-  const spec = keepService(asked, stored, version);
+  refuseTopLevelChange(readBody(request, "ServiceSpec"), requested, stored);
+  const spec = keepService(requested, stored, version);
   const options = updateOptions(query, shared.modules.clock.now());
   await control.services.update(request.id, id, query.version("service"), spec, options);
   return jsonText(JSON.stringify({ Warnings: collectWarnings(spec) }));

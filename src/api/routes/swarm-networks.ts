@@ -48,10 +48,10 @@ function isUsed(view: View, { id, spec, nodeLocal }: Network): boolean {
 }
 
 function inspect({ control: { view }, id, query }: LeaderCall): ApiResponse {
-  const asked = { nodeId: query.get("node"), isVerbose: query.flag("verbose") };
+  const requested = { nodeId: query.get("node"), isVerbose: query.flag("verbose") };
   const row = findNetwork(view, id);
   const status = query.flag("status") ? networkStatus(view, row) : undefined;
-  return jsonText(toJson(encodeNetwork({ ...encodeNetworkDetails(view, row, asked), status })));
+  return jsonText(toJson(encodeNetwork({ ...encodeNetworkDetails(view, row, requested), status })));
 }
 
 async function create({ control, request }: LeaderCall): Promise<ApiResponse> {

@@ -18,7 +18,7 @@ import { type ApiResponse, done, jsonText } from "../http.js";
 import type { InitOptions, JoinOptions } from "../modules.js";
 import { refuseNewerSwarm } from "../older-leader.js";
 import { atLeader, here, type Route } from "../route.js";
-import { alreadyInSwarm, checkedUnlockKey, joinWithoutToken, locked, notInSwarm, unavailable } from "../texts.js";
+import { alreadyInSwarm, checkedUnlockKey, joinWithoutToken, lockedText, notInSwarm, unavailable } from "../texts.js";
 import { leaveSwarm } from "./leave.js";
 
 /** Docker's range for the UDP port of the data path. */
@@ -49,8 +49,8 @@ async function update({ control, query, request, version: clientVersion }: Leade
     unlockKey: rotation(query, "rotateManagerUnlockKey"),
   };
   const stored = control.view.cluster?.spec;
-  const asked = decodeSwarmSpec(readBody(request, "Spec"), { stored, nodes: control.view.table("node").size });
-  const spec = stored === undefined ? asked : keepCluster(asked, stored, clientVersion);
+  const fromRequest = decodeSwarmSpec(readBody(request, "Spec"), { stored, nodes: control.view.table("node").size });
+  const spec = stored === undefined ? fromRequest : keepCluster(fromRequest, stored, clientVersion);
   await control.cluster.update(request.id, version, spec, rotate);
   return done();
 }
@@ -97,11 +97,11 @@ function advertiseAddrFor(body: Reader, call: Call): string {
 /** A member keeps its addresses unless the request names others. */
 function forcedOptions(body: Reader, call: Call): InitOptions {
   const interfaces = call.shared.modules.interfaces();
-  const [requested, asked] = [body.text("ListenAddr"), body.text("AdvertiseAddr")];
+  const [requested, fromRequest] = [body.text("ListenAddr"), body.text("AdvertiseAddr")];
   const listenAddr = requested && listenAddress(parseTcpAddress(requested, "ListenAddr"), interfaces);
   return commonInitOptions(body, call, {
     listenAddr,
-    advertiseAddr: asked && advertiseAddress(asked, listenAddr, interfaces),
+    advertiseAddr: fromRequest && advertiseAddress(fromRequest, listenAddr, interfaces),
   });
 }
 
@@ -110,9 +110,9 @@ function commonInitOptions(
   call: Call,
   addresses: Pick<InitOptions, "listenAddr" | "advertiseAddr">,
 ): InitOptions {
-  const asked = initialClusterSpec(decodeSwarmSpec(body.object("Spec")));
-  const autoLockManagers = asked.encryption?.autoLockManagers || body.flag("AutoLockManagers");
-  const spec = { ...asked, encryption: { autoLockManagers } };
+  const fromRequest = initialClusterSpec(decodeSwarmSpec(body.object("Spec")));
+  const autoLockManagers = fromRequest.encryption?.autoLockManagers || body.flag("AutoLockManagers");
+  const spec = { ...fromRequest, encryption: { autoLockManagers } };
   validateCluster(spec);
   return {
     ...addresses,
@@ -160,10 +160,10 @@ function joinOptions(body: Reader, call: Call): JoinOptions {
   const remotes = body.texts("RemoteAddrs");
   if (remotes.length === 0) throw new SwarmError("InvalidArgument", "at least 1 RemoteAddr is required to join");
   const listenAddr = listenAddress(requested, interfaces);
-  const asked = advertiseAddrFor(body, call);
+  const fromRequest = advertiseAddrFor(body, call);
   return {
     listenAddr,
-    advertiseAddr: asked === "" ? "" : advertiseAddress(asked, listenAddr, interfaces),
+    advertiseAddr: fromRequest === "" ? "" : advertiseAddress(fromRequest, listenAddr, interfaces),
     dataPathAddr: dataPathAddress(body.text("DataPathAddr"), interfaces),
     remoteAddrs: remotes.map((remote) => parseTcpAddress(remote, "remoteAddr")),
     joinToken: joinToken(body.text("JoinToken")),
@@ -180,7 +180,7 @@ function joinToken(token: string): string {
 
 function refuseMember({ shared }: Call): void {
   const { local } = shared.modules.node.state();
-  if (local === "locked") throw unavailable(locked);
+  if (local === "locked") throw unavailable(lockedText);
   if (local !== "inactive") throw unavailable(alreadyInSwarm);
 }
 

@@ -12,7 +12,7 @@ import { type ApiResponse, emptyBody, jsonText, textBody } from "../http.js";
 import type { SwarmNodeState } from "../modules.js";
 import { staleWarning } from "../no-leader.js";
 import { atLeader, here, type Route } from "../route.js";
-import { locked, twoManagersWarning } from "../texts.js";
+import { lockedText, twoManagersWarning } from "../texts.js";
 import { readFromLeader } from "../to-leader.js";
 
 /**
@@ -122,7 +122,7 @@ async function swarmInfo(call: Call): Promise<SwarmInfo> {
 }
 
 function swarmErrorText(state: SwarmNodeState): string {
-  if (state.local === "locked") return locked;
+  if (state.local === "locked") return lockedText;
   return "error" in state ? state.error : "";
 }
 

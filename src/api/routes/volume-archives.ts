@@ -26,9 +26,10 @@ export const volumeArchiveRoutes: readonly Route[] = [
 ];
 
 async function backup(call: LeaderCall): Promise<ApiResponse> {
-  const asked = call.query.get("mode") || "snapshot";
-  const mode = backupModes.find((each) => each === asked);
-  if (!mode) throw new SwarmError("InvalidArgument", `invalid mode ${printable(asked)}: use ${backupModes.join(", ")}`);
+  const requested = call.query.get("mode") || "snapshot";
+  const mode = backupModes.find((each) => each === requested);
+  if (!mode)
+    throw new SwarmError("InvalidArgument", `invalid mode ${printable(requested)}: use ${backupModes.join(", ")}`);
   return answer(call, await requireArchives(call).backup(decodeArchiveRequest(call), mode, call.request.closed()));
 }
 

@@ -58,7 +58,7 @@ export interface Problem {
 }
 
 /** The worst problems come first. Services that only start or roll out come last, as `busy`. A joining node is no problem. */
-export function problemsOf({ nodes, services, volumes, atMs }: Board): readonly Problem[] {
+export function listProblems({ nodes, services, volumes, atMs }: Board): readonly Problem[] {
   const isProblem = (health: Health): boolean => health !== "ok" && health !== "idle";
   const all = [
     ...byName([...nodes.values()].filter((node) => ["failed", "warning"].includes(nodeHealth(node, atMs)))).map(

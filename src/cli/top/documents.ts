@@ -1,7 +1,7 @@
 // The pages that are a text to scroll through: problems, events, volumes, a log, a plan, an object and the help.
 
 import type { Board, BoardEvent } from "../board/board.js";
-import { type Problem, problemsOf } from "../board/health.js";
+import { listProblems, type Problem } from "../board/health.js";
 import type { LogEntry } from "../board/log.js";
 import { byName, nodeNameOf, taskNameOf } from "../board/select.js";
 import { volumeHealth, volumeState } from "../board/volumes.js";
@@ -24,7 +24,7 @@ export function documentLines(board: Board, page: Page, width: number): readonly
   const error = loaded.error?.split("\n").flatMap((text) => wrap(text, width, "failed"));
   switch (subject.kind) {
     case "problems":
-      return shown(problemsOf(board).map((problem) => [...problemLines(problem, width), []]));
+      return shown(listProblems(board).map((problem) => [...problemLines(problem, width), []]));
     case "events":
       return shown(board.events.map((event) => [eventLine(board, event)]));
     case "volumes":

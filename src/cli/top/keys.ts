@@ -48,12 +48,12 @@ function type(state: State, prompt: Prompt, key: string): State {
   if (key === "enter" && prompt.kind !== "filter") {
     return open(state, planAction({ kind: prompt.kind, id: prompt.id, value: prompt.text }, prompt.name));
   }
-  const text = edited(prompt.text, key);
+  const text = editText(prompt.text, key);
   const next = { ...state, prompt: key === "enter" || key === "escape" ? undefined : { ...prompt, text } };
   return prompt.kind === "filter" ? withPage(next, { filter: text }) : next;
 }
 
-function edited(text: string, key: string): string {
+function editText(text: string, key: string): string {
   if (key === "escape" || key === "ctrl-u") return "";
   if (key === "backspace") return text.replace(/.$/su, "");
   return /^.$/u.test(key) && text.length < promptLengthMax ? text + key : text;

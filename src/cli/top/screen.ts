@@ -2,7 +2,7 @@
 
 import { plural } from "../../base/index.js";
 import type { Board } from "../board/board.js";
-import { changingText, type Problem, problemsOf } from "../board/health.js";
+import { changingText, listProblems, type Problem } from "../board/health.js";
 import { plain } from "../colour.js";
 import { portRanges } from "../commands/ports.js";
 import { explanationText } from "../commands/service/explain-text.js";
@@ -33,7 +33,7 @@ export function bodyRows({ rows }: Size): number {
 
 /** The screen without its last line, and without empty lines at the end. */
 export function pageLines(board: Board, page: Page, size: Size): readonly Line[] {
-  const problems = problemsOf(board);
+  const problems = listProblems(board);
   const body = { rows: bodyRows(size), columns: size.columns };
   const tables = pageTables(board, page);
   const summary = summaryLine(board, problems);

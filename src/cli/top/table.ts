@@ -57,7 +57,7 @@ export function ranksBy(sortKey: Cursor["sortKey"], rows: readonly Row[]): Curso
 }
 
 /** Rows that came after the sorting go last. */
-export function ranked(rows: readonly Row[], { ranks }: Cursor): readonly Row[] {
+export function sortByRank(rows: readonly Row[], { ranks }: Cursor): readonly Row[] {
   return ranks ? rows.toSorted((a, b) => (ranks.get(a.id) ?? ranks.size) - (ranks.get(b.id) ?? ranks.size)) : rows;
 }
 

@@ -10,7 +10,7 @@ import { compareNatural } from "../words.js";
 import { ageText } from "./figures.js";
 import { mark } from "./paint.js";
 import { currentCursor, matches, type Page } from "./state.js";
-import { type Row, ranked, type Table, worstFirst } from "./table.js";
+import { type Row, sortByRank, type Table, worstFirst } from "./table.js";
 import { type Line, plainText, span } from "./text.js";
 
 /** The tables of a page, filtered and in the user's order. A page of text has none. */
@@ -19,7 +19,7 @@ export function pageTables(board: Board, page: Page): readonly Table[] {
     matches(page, () => [row.name, ...row.cells, plainText(row.detail(Infinity))].join(" "));
   return unfilteredTables(board, page).map((table, at) => ({
     ...table,
-    rows: ranked(table.rows.filter(isShown), currentCursor(page, at)),
+    rows: sortByRank(table.rows.filter(isShown), currentCursor(page, at)),
   }));
 }
 

@@ -11,7 +11,7 @@ import { convertHostAccess, hasNoNewPrivileges } from "./host-access.js";
 import { convertMounts } from "./mounts.js";
 import { convertFileReferences, usePayload } from "./payloads.js";
 import { type Scope, stackLabels } from "./scope.js";
-import { defined, ifAny, sortedBy, type Value } from "./value.js";
+import { definedFields, definedFieldsIfAny, sortedBy, type Value } from "./value.js";
 
 /** Secrets and configs have no ids yet. Skep's own fields are always present, because an absent field keeps its value. */
 export async function convertContainer(key: string, service: Value, scope: Scope): Promise<ContainerSpec> {
@@ -20,7 +20,7 @@ export async function convertContainer(key: string, service: Value, scope: Scope
     service.at("cap_drop").texts ?? [],
   );
   const credentials = convertCredentials(service.at("credential_spec"), scope);
-  return defined({
+  return definedFields({
     Image: service.at("image").text ?? builtImage(key, service, scope),
     Labels: stackLabels(service, scope),
     ...convertCommand(service),
@@ -42,7 +42,7 @@ export async function convertContainer(key: string, service: Value, scope: Scope
     StopGracePeriod: service.at("stop_grace_period").nanoseconds,
     Healthcheck: convertHealthcheck(service.at("healthcheck")),
     Hosts: service.at("extra_hosts").texts?.map((line) => line.split("=").reverse().join(" ")),
-    DNSConfig: ifAny({
+    DNSConfig: definedFieldsIfAny({
       Nameservers: service.at("dns").texts,
       Search: service.at("dns_search").texts,
       Options: service.at("dns_opt").texts,
@@ -107,13 +107,13 @@ function convertCommand(service: Value): Pick<ContainerSpec, "Command" | "Args">
   const [entrypoint, command] = [service.at("entrypoint").texts, service.at("command").texts];
   if (command?.length === 0 && !entrypoint)
     service.at("command").ignore("the command of the image applies. Set entrypoint to drop it");
-  return defined({ Command: entrypoint?.length === 0 ? [""] : entrypoint, Args: command });
+  return definedFields({ Command: entrypoint?.length === 0 ? [""] : entrypoint, Args: command });
 }
 
 function convertCredentials(spec: Value, scope: Scope): { Config: string; File: string; Registry: string } | null {
   const config = spec.at("config");
   const Config = config.exists ? usePayload("config", config, scope) : undefined;
-  const given = ifAny({ Config, File: spec.at("file").text, Registry: spec.at("registry").text });
+  const given = definedFieldsIfAny({ Config, File: spec.at("file").text, Registry: spec.at("registry").text });
   return given ? { Config: "", File: "", Registry: "", ...given } : null;
 }
 
@@ -125,7 +125,7 @@ function convertHealthcheck(check: Value): HealthConfig | undefined {
   const test = check.at("test");
   if (!["CMD", "CMD-SHELL", "NONE", undefined].includes(test.texts?.[0]))
     test.refuse('a list must start with "CMD", "CMD-SHELL" or "NONE"');
-  return ifAny({
+  return definedFieldsIfAny({
     Test: test.texts,
     Interval: check.at("interval").nanoseconds,
     Timeout: check.at("timeout").nanoseconds,

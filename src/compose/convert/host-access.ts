@@ -2,18 +2,18 @@
 import type { DeviceRequest, HostAccess } from "../../docker/index.js";
 import { resolvePath } from "../paths.js";
 import type { Scope } from "./scope.js";
-import { defined, type Value } from "./value.js";
+import { definedFields, type Value } from "./value.js";
 
 export async function convertHostAccess(service: Value, scope: Scope): Promise<HostAccess> {
   const devices = service.at("devices").items;
   const isFile = (device: Value): boolean => device.at("source").text?.includes("=") !== true;
   const named = devices.filter((device) => !isFile(device)).map((device) => device.at("source").text ?? "");
   const reserved = service.at("deploy").at("resources").at("reservations").at("devices").items;
-  return defined({
+  return definedFields({
     Privileged: service.at("privileged").flag,
     Devices: devices.filter(isFile).map((device) => ({
       PathOnHost: device.at("source").text ?? "",
-      ...defined({
+      ...definedFields({
         PathInContainer: device.at("target").text,
         CgroupPermissions: device.at("permissions").text?.replace(/^ro$/, "r"),
       }),
@@ -35,7 +35,7 @@ function convertDeviceRequest(request: Value, implied: readonly string[]): Devic
   const [ids, count] = [request.at("device_ids").texts, request.at("count").number];
   if (ids && count !== undefined) request.refuse("count and device_ids are mutually exclusive");
   const capabilities = [...new Set([...(request.at("capabilities").texts ?? []), ...implied])];
-  return defined({
+  return definedFields({
     Driver: request.at("driver").text,
     Count: ids ? undefined : (count ?? -1),
     DeviceIDs: ids,

@@ -3,7 +3,7 @@ import type { Mount, MountType, VolumeOptions } from "../../docker/index.js";
 import { checkDepth } from "../budget.js";
 import { quoted } from "../messages.js";
 import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
-import { defined, ifAny, type Value } from "./value.js";
+import { definedFields, definedFieldsIfAny, type Value } from "./value.js";
 
 export function convertMounts(service: Value, scope: Scope): readonly Mount[] {
   const own = service.at("volumes").items.map((mount) => convertMount(mount, scope));
@@ -22,7 +22,7 @@ function convertMount(mount: Value, scope: Scope): Mount {
   warnOfOptions(mount, type);
   return {
     Type: type,
-    ...defined({
+    ...definedFields({
       Source: mount.at("source").text,
       Target: absoluteTarget(mount.at("target").text ?? "", mount),
       ReadOnly: mount.at("read_only").flag,
@@ -30,9 +30,13 @@ function convertMount(mount: Value, scope: Scope): Mount {
       BindOptions: type === "bind" ? bindOptions(mount.at("bind")) : undefined,
       TmpfsOptions:
         type === "tmpfs"
-          ? ifAny({ SizeBytes: mount.at("tmpfs").at("size").bytes, Mode: mount.at("tmpfs").at("mode").fileMode })
+          ? definedFieldsIfAny({
+              SizeBytes: mount.at("tmpfs").at("size").bytes,
+              Mode: mount.at("tmpfs").at("mode").fileMode,
+            })
           : undefined,
-      ImageOptions: type === "image" ? ifAny({ Subpath: mount.at("image").at("subpath").text }) : undefined,
+      ImageOptions:
+        type === "image" ? definedFieldsIfAny({ Subpath: mount.at("image").at("subpath").text }) : undefined,
     }),
     ...(type === "volume" && convertVolume(mount, scope)),
   };
@@ -55,7 +59,7 @@ function absoluteTarget(target: string, mount: Value): string {
 
 function bindOptions(bind: Value): Mount["BindOptions"] {
   const recursive = bind.at("recursive").text;
-  return ifAny({
+  return definedFieldsIfAny({
     Propagation: bind.at("propagation").text,
     CreateMountpoint: bind.at("create_host_path").flag || undefined,
     NonRecursive: recursive === "disabled" || undefined,
@@ -66,16 +70,16 @@ function bindOptions(bind: Value): Mount["BindOptions"] {
 
 function convertVolume(mount: Value, scope: Scope): Partial<Mount> {
   const [key, given] = [mount.at("source").text, mount.at("volume")];
-  const own = ifAny({
+  const own = definedFieldsIfAny({
     NoCopy: given.at("nocopy").flag,
     Subpath: given.at("subpath").text,
     Labels: given.at("labels").record,
   });
-  if (key === undefined) return defined({ VolumeOptions: own });
+  if (key === undefined) return definedFields({ VolumeOptions: own });
   if (key.includes("/")) mount.refuse(`undefined volume ${quoted(key)}. For a folder write ${quoted(`./${key}`)}.`);
   const volume = scope.root.definition("volume", key, mount);
   if (isExternal(volume)) return { Source: resourceName(volume), VolumeOptions: { ...own } };
-  const driver = ifAny({ Name: volume.at("driver").text, Options: volume.at("driver_opts").record });
+  const driver = definedFieldsIfAny({ Name: volume.at("driver").text, Options: volume.at("driver_opts").record });
   const options: VolumeOptions = {
     ...own,
     Labels: { ...own?.Labels, ...stackLabels(volume, scope) },

@@ -5,7 +5,7 @@ import { placeText } from "../messages.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import { dnsLabel, networkNameOf } from "./names.js";
 import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
-import { defined, ifAny, sortedBy, type Value } from "./value.js";
+import { definedFields, definedFieldsIfAny, sortedBy, type Value } from "./value.js";
 
 export interface StackNetwork {
   readonly name: string;
@@ -49,7 +49,7 @@ function networkRequest(network: Value, scope: Scope): NetworkCreateRequest {
   const isBridge = driver.text === "bridge";
   const pools = ipam.at("config").items.flatMap(
     (pool) =>
-      ifAny({
+      definedFieldsIfAny({
         Subnet: normalizeSubnet(pool.at("subnet").text),
         IPRange: normalizeSubnet(pool.at("ip_range").text),
         Gateway: pool.at("gateway").text,
@@ -58,7 +58,7 @@ function networkRequest(network: Value, scope: Scope): NetworkCreateRequest {
   );
   const ipv4 = network.at("enable_ipv4");
   if (ipv4.flag === false) ipv4.ignore("an overlay network always has IPv4");
-  return defined({
+  return definedFields({
     Name: networkNameOf(network),
     Driver: isBridge ? "overlay" : (driver.text ?? "overlay"),
     Scope: "swarm",
@@ -67,7 +67,11 @@ function networkRequest(network: Value, scope: Scope): NetworkCreateRequest {
     Internal: network.at("internal").flag,
     Attachable: network.at("attachable").flag,
     EnableIPv6: network.at("enable_ipv6").flag,
-    IPAM: ifAny({ Driver: ipam.at("driver").text, Options: ipam.at("options").record, Config: pools[0] && pools }),
+    IPAM: definedFieldsIfAny({
+      Driver: ipam.at("driver").text,
+      Options: ipam.at("options").record,
+      Config: pools[0] && pools,
+    }),
   });
 }
 
@@ -144,7 +148,7 @@ function requestedAttachments(
     const Target = networkNameOf(network);
     if (engineNetworks.includes(Target)) return { Target };
     const Aliases = [...(isPeer ? [] : (options.at("aliases").texts ?? [])), ...names];
-    return { Target, Aliases, ...defined({ DriverOpts: options.at("driver_opts").record }) };
+    return { Target, Aliases, ...definedFields({ DriverOpts: options.at("driver_opts").record }) };
   });
   return sortedBy(attachments, ({ Target }) => Target);
 }

@@ -3,7 +3,7 @@ import type { Driver, FileTarget, Labels, PayloadKind } from "../../docker/index
 import { placeText } from "../messages.js";
 import { payloadNameOf } from "./names.js";
 import { isExternal, type Scope, stackLabels } from "./scope.js";
-import { defined, sortedBy, type Value } from "./value.js";
+import { definedFields, sortedBy, type Value } from "./value.js";
 
 export interface StackPayload {
   readonly kind: PayloadKind;
@@ -63,7 +63,7 @@ export async function convertPayloads(kind: PayloadKind, scope: Scope): Promise<
 async function payloadSpec(payload: Value, scope: Scope): Promise<StackPayload["spec"]> {
   const [template, driver] = [payload.at("template_driver").text, payload.at("driver").text];
   const common = { Labels: stackLabels(payload, scope), ...(template && { Templating: { Name: template } }) };
-  if (driver) return { ...common, Driver: defined({ Name: driver, Options: payload.at("driver_opts").record }) };
+  if (driver) return { ...common, Driver: definedFields({ Name: driver, Options: payload.at("driver_opts").record }) };
   const { source, data, lack } = await payloadContent(payload, scope);
   if (data.length > 0) return { ...common, Data: Buffer.from(data).toString("base64") };
   return scope.used.has(payload)

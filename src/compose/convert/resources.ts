@@ -1,6 +1,6 @@
 // Limits and reservations, from `deploy.resources` and from the older keys of a service.
 import type { ResourceRequirements } from "../../docker/index.js";
-import { defined, ifAny, type Value } from "./value.js";
+import { definedFields, definedFieldsIfAny, type Value } from "./value.js";
 
 export function convertResources(service: Value): ResourceRequirements {
   const resources = service.at("deploy").at("resources");
@@ -9,15 +9,17 @@ export function convertResources(service: Value): ResourceRequirements {
   const pids = limits.at("pids").or(service.at("pids_limit")).number;
   const generic = reservations.at("generic_resources").items.map((each) => {
     const discrete = each.at("discrete_resource_spec");
-    return { DiscreteResourceSpec: defined({ Kind: discrete.at("kind").text, Value: discrete.at("value").number }) };
+    return {
+      DiscreteResourceSpec: definedFields({ Kind: discrete.at("kind").text, Value: discrete.at("value").number }),
+    };
   });
-  return defined({
-    Limits: ifAny({
+  return definedFields({
+    Limits: definedFieldsIfAny({
       NanoCPUs: limits.at("cpus").or(service.at("cpus")).nanoCpus ?? cpuQuota(service),
       MemoryBytes: memory,
       Pids: pids === -1 ? undefined : pids,
     }),
-    Reservations: ifAny({
+    Reservations: definedFieldsIfAny({
       NanoCPUs: reservations.at("cpus").nanoCpus,
       MemoryBytes: reservations.at("memory").or(service.at("mem_reservation")).bytes,
       GenericResources: generic[0] && generic,

@@ -16,7 +16,7 @@ import { convertPorts, type TakenPorts } from "./ports.js";
 import { convertResources } from "./resources.js";
 import { type Scope, stackLabels } from "./scope.js";
 import { checkTemplates } from "./templates.js";
-import { defined, ifAny, type Value } from "./value.js";
+import { definedFields, definedFieldsIfAny, type Value } from "./value.js";
 
 /** The properties of a service that depend on the other services of the stack. */
 export interface Role {
@@ -48,23 +48,23 @@ export async function convertService(key: string, role: Role, scope: Scope): Pro
     Labels,
     TaskTemplate: {
       ForceUpdate: 0,
-      ...defined({
+      ...definedFields({
         ContainerSpec: container,
         Resources: convertResources(service),
         RestartPolicy:
           convertRestartPolicy(service) ?? (role.mustComplete ? { Condition: "none", MaxAttempts: 0 } : undefined),
         Placement: convertPlacement(service),
         Networks,
-        LogDriver: ifAny({ Name: logging.at("driver").text, Options: logging.at("options").record }),
+        LogDriver: definedFieldsIfAny({ Name: logging.at("driver").text, Options: logging.at("options").record }),
       }),
     },
     Mode,
     ...(!isJob &&
-      defined({
+      definedFields({
         UpdateConfig: convertRollout(deploy.at("update_config")),
         RollbackConfig: convertRollout(deploy.at("rollback_config")),
       })),
-    EndpointSpec: defined({
+    EndpointSpec: definedFields({
       Mode: deploy.at("endpoint_mode").word<"vip" | "dnsrr">(),
       Ports: portless
         ? service.at("ports").ignore(`the network ${portless.Target} maps no ports`, "no ports")
@@ -83,27 +83,27 @@ function convertMode(service: Value, { mustComplete }: Role): ServiceMode {
   }
   const count = replicas.number;
   return isJob
-    ? { ReplicatedJob: defined({ MaxConcurrent: count, TotalCompletions: count }) }
-    : { Replicated: defined({ Replicas: count }) };
+    ? { ReplicatedJob: definedFields({ MaxConcurrent: count, TotalCompletions: count }) }
+    : { Replicated: definedFields({ Replicas: count }) };
 }
 
 function convertRestartPolicy(service: Value): RestartPolicy | undefined {
   const [policy, restart] = [service.at("deploy").at("restart_policy"), service.at("restart")];
   const [word, attempts] = restart.text?.split(":") ?? [];
-  const asked = restartConditions.get(word);
-  if (!policy.exists) return asked && { Condition: asked, MaxAttempts: Number(attempts ?? 0) };
+  const requested = restartConditions.get(word);
+  if (!policy.exists) return requested && { Condition: requested, MaxAttempts: Number(attempts ?? 0) };
   const Condition = policy.at("condition").word<"any" | "none" | "on-failure">();
-  if (asked !== (Condition ?? "any") || attempts !== undefined) restart.ignore("deploy.restart_policy applies");
+  if (requested !== (Condition ?? "any") || attempts !== undefined) restart.ignore("deploy.restart_policy applies");
   return {
     MaxAttempts: policy.at("max_attempts").number ?? 0,
-    ...defined({ Condition, Delay: policy.at("delay").nanoseconds, Window: policy.at("window").nanoseconds }),
+    ...definedFields({ Condition, Delay: policy.at("delay").nanoseconds, Window: policy.at("window").nanoseconds }),
   };
 }
 
 function convertPlacement(service: Value): Placement {
   const placement = service.at("deploy").at("placement");
   const [OS, Architecture] = convertPlatform(service.at("platform").text);
-  return defined({
+  return definedFields({
     Constraints: placement.at("constraints").texts,
     Preferences: placement
       .at("preferences")
@@ -111,7 +111,9 @@ function convertPlacement(service: Value): Placement {
     MaxReplicas: placement.at("max_replicas_per_node").number,
     // Nodes name the variants of 32-bit ARM in many ways. Docker leaves this architecture out, too.
     Platforms:
-      OS === undefined ? undefined : [defined({ OS, Architecture: Architecture === "arm" ? undefined : Architecture })],
+      OS === undefined
+        ? undefined
+        : [definedFields({ OS, Architecture: Architecture === "arm" ? undefined : Architecture })],
   });
 }
 
@@ -126,7 +128,7 @@ function convertRollout(config: Value): UpdateConfig | undefined {
   return {
     Parallelism: config.at("parallelism").number ?? 1,
     MaxFailureRatio: config.at("max_failure_ratio").number ?? 0,
-    ...defined({
+    ...definedFields({
       Delay: config.at("delay").nanoseconds,
       FailureAction: config.at("failure_action").word<"pause" | "continue" | "rollback">(),
       Monitor: config.at("monitor").nanoseconds,

@@ -141,13 +141,13 @@ export class Value {
 type Defined<T> = { [K in keyof T]?: Exclude<T[K], undefined> };
 
 /** Leaves out the fields that are undefined. */
-export function defined<const T extends object>(fields: T): Defined<T> {
+export function definedFields<const T extends object>(fields: T): Defined<T> {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Defined<T>;
 }
 
-/** As `defined`, but undefined if no field is left. */
-export function ifAny<const T extends object>(fields: T): Defined<T> | undefined {
-  return Object.values(fields).some((value) => value !== undefined) ? defined(fields) : undefined;
+/** As `definedFields`, but undefined if no field is left. */
+export function definedFieldsIfAny<const T extends object>(fields: T): Defined<T> | undefined {
+  return Object.values(fields).some((value) => value !== undefined) ? definedFields(fields) : undefined;
 }
 
 /** Lists have the order of the stock CLI. Another order would replace the tasks of a stack that it deployed. */

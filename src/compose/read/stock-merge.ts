@@ -39,20 +39,20 @@ function stockService(merged: Tree, base: Tree, over: Tree): Tree {
     if (before === undefined || after === undefined) return value;
     const identity = identities.get(key);
     if (identity !== undefined) {
-      const items = new Map(itemsOf(joined(before, after)).map((item) => [textAt(item, identity), item]));
+      const items = new Map(itemsOf(joinLists(before, after)).map((item) => [textAt(item, identity), item]));
       return list(value.place, [...items.values()]);
     }
-    if (joinedLists.has(key)) return joined(before, after);
+    if (joinedLists.has(key)) return joinLists(before, after);
     if (key === "environment") {
       const kept = entriesOf(before).filter(([name]) => isEmpty(child(after, name)));
       return withKeys(value, Object.fromEntries(kept));
     }
     const [first, second] = [child(before, "test"), child(after, "test")];
-    if (key === "healthcheck" && first && second) return withKeys(value, { test: joined(first, second) });
+    if (key === "healthcheck" && first && second) return withKeys(value, { test: joinLists(first, second) });
     const isOff = after.kind === "scalar" && after.value === false;
     return isOff || isEmpty(after) ? before : value;
   });
 }
 
-const joined = (one: Tree, other: Tree): Tree => list(other.place, [...itemsOf(one), ...itemsOf(other)]);
+const joinLists = (one: Tree, other: Tree): Tree => list(other.place, [...itemsOf(one), ...itemsOf(other)]);
 const isEmpty = (tree: Tree | undefined): boolean => tree !== undefined && (isNull(tree) || scalarText(tree) === "");

@@ -3,7 +3,7 @@ import { CST, Lexer } from "yaml";
 
 const addedCharactersMax = 16 * 1024 * 1024;
 
-export const repaired = (text: string): string => withQuotedDashes(withIndentedFlow(text));
+export const repairYaml = (text: string): string => withQuotedDashes(withIndentedFlow(text));
 
 /** `[wget, -O, -, URL]` */
 function withQuotedDashes(text: string): string {

@@ -1,7 +1,7 @@
 // Runs the YAML parser. It accepts the same files as Docker's parser, and explains the usual mistakes.
 import { type Document, LineCounter, parseAllDocuments, visit, type YAMLError } from "yaml";
 import { refuse } from "../messages.js";
-import { repaired } from "./yaml-repair.js";
+import { repairYaml } from "./yaml-repair.js";
 
 export interface Parsed {
   readonly documents: readonly Document.Parsed[];
@@ -11,7 +11,7 @@ export interface Parsed {
 
 export function parseSyntax(text: string, file: string): Parsed {
   const first = parse(text, file);
-  const repairedText = first.error && repaired(text);
+  const repairedText = first.error && repairYaml(text);
   const second = repairedText === undefined || repairedText === text ? first : parse(repairedText, file);
   if (second.error === undefined) return second;
   // After an unclosed quote, the repair swallows the next lines and only moves the error.

@@ -1,6 +1,6 @@
 // `deploy` of a service.
 import { scalar, scalarText } from "../tree.js";
-import { ignored, orText, prepared, setOf, struct } from "./shape.js";
+import { ignored, orText, preprocessed, setOf, struct } from "./shape.js";
 import { bytes, count, cpus, duration, integer, oneOf, pairs, ratio, text, texts } from "./values.js";
 
 export const deviceRequests = setOf(
@@ -33,7 +33,7 @@ export const restartConditions: ReadonlyMap<string | undefined, "any" | "none" |
   ["no", "none"],
 ] as const);
 
-const condition = prepared(oneOf("any", "on-failure", "none"), (tree) => {
+const condition = preprocessed(oneOf("any", "on-failure", "none"), (tree) => {
   const word = restartConditions.get(scalarText(tree));
   return word === undefined ? tree : scalar(tree.place, word);
 });

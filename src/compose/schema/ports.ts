@@ -3,7 +3,7 @@ import { portMax, portRange, splitShortPort } from "../../base/index.js";
 import { portsMax } from "../../model/index.js";
 import { refuse } from "../messages.js";
 import { itemsOf, list, scalar, scalarText, type Tree, textAt, toTree, withDefaults } from "../tree.js";
-import { type Context, prepared, refuseValue, type Shape, setOf, silentlyIgnored, struct } from "./shape.js";
+import { type Context, preprocessed, refuseValue, type Shape, setOf, silentlyIgnored, struct } from "./shape.js";
 import { address, integer, oneOf, single, text } from "./values.js";
 
 const valuesPerPort = 4;
@@ -58,7 +58,7 @@ const portSet = setOf(
 );
 
 /** Counts before any range is written out. The same range on a second address counts once. */
-export const ports = prepared(portSet, (tree) => {
+export const ports = preprocessed(portSet, (tree) => {
   const counts = new Map<string, number>();
   for (const item of tree.kind === "scalar" ? [tree] : itemsOf(tree)) {
     const typed = scalarText(item) ?? textAt(item, "published") ?? "";

@@ -2,14 +2,14 @@
 import { refuse } from "../messages.js";
 import { child, entriesOf, scalar, scalarText, type Tree, textAt, withKeys } from "../tree.js";
 import { service } from "./service.js";
-import { expand, ignored, orText, prepared, type Shape, setOf, struct } from "./shape.js";
+import { expand, ignored, orText, preprocessed, type Shape, setOf, struct } from "./shape.js";
 import { flag, pairs, path, section, text } from "./values.js";
 
 export const sections = ["services", "networks", "volumes", "secrets", "configs", "models"];
 
 /** Also reads the old form `external: { name: … }`. */
 function resource(fields: Readonly<Record<string, Shape>>): Shape {
-  return prepared(struct({ name: text, external: flag, labels: pairs, ...fields }), (tree, context) => {
+  return preprocessed(struct({ name: text, external: flag, labels: pairs, ...fields }), (tree, context) => {
     const external = child(tree, "external");
     if (external?.kind !== "mapping") return tree;
     const name = child(expand(struct({ name: text }), external, context), "name");

@@ -13,7 +13,7 @@ import {
   mapOf,
   merge,
   orText,
-  prepared,
+  preprocessed,
   refuseValue,
   type Shape,
   setOf,
@@ -58,7 +58,7 @@ const extraHost: Shape = {
   },
 };
 
-const extraHosts = prepared(setOf(extraHost), (tree) => {
+const extraHosts = preprocessed(setOf(extraHost), (tree) => {
   if (tree.kind !== "mapping") return tree;
   const lines = entriesOf(tree)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))

@@ -167,13 +167,13 @@ export function setLast(values: Map<string, Tree>, key: string, value: Tree, { w
 }
 
 /** Rewrites a value before the shape sees it. */
-export function prepared(shape: Shape, prepare: Shape["expand"]): Shape {
+export function preprocessed(shape: Shape, prepare: Shape["expand"]): Shape {
   return { ...shape, expand: (tree, context) => shape.expand(prepare(tree, context), context) };
 }
 
 /** Accepts a text as the short form of the shape. */
 export function orText(shape: Shape, longForm: (text: string, place: Place, context: Context) => Plain): Shape {
-  return prepared(shape, (tree, context) => {
+  return preprocessed(shape, (tree, context) => {
     const text = scalarText(tree);
     return text === undefined ? tree : toTree(tree.place, longForm(text, tree.place, context));
   });

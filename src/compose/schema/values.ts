@@ -6,7 +6,7 @@ import { quoted, refuse } from "../messages.js";
 import { resolvePath } from "../paths.js";
 import { stockNumber } from "../quirks.js";
 import { isNull, mapChildren, mapping, type Place, type Scalar, scalar, scalarText, type Tree } from "../tree.js";
-import { type Context, mapOf, prepared, refuseValue, type Shape, setLast, setOf } from "./shape.js";
+import { type Context, mapOf, preprocessed, refuseValue, type Shape, setLast, setOf } from "./shape.js";
 
 /** `read` returns undefined for a wrong text. */
 export function single(wanted: string, read: (text: string) => Scalar["value"] | undefined): Shape {
@@ -128,7 +128,7 @@ const textOrNull: Shape = {
 };
 
 /** A mapping, or a list of `key=value`. */
-export const pairs = prepared(mapOf(textOrNull), (tree, context) => {
+export const pairs = preprocessed(mapOf(textOrNull), (tree, context) => {
   if (tree.kind !== "list") return tree;
   const entries = new Map<string, Tree>();
   for (const item of tree.items.filter((each) => scalarText(each) !== "")) {
@@ -142,7 +142,7 @@ export const pairs = prepared(mapOf(textOrNull), (tree, context) => {
 
 /** A mapping from names to options, or a list of the names. */
 export function namesWith(options: Shape): Shape {
-  return prepared(mapOf(options), (tree) => {
+  return preprocessed(mapOf(options), (tree) => {
     if (tree.kind === "mapping") return tree;
     const names = tree.kind === "list" ? tree.items : [tree];
     return mapping(
@@ -154,7 +154,7 @@ export function namesWith(options: Shape): Shape {
 
 /** The services, networks, volumes, secrets or configs of a file. */
 export function section(shape: Shape): Shape {
-  return prepared(mapOf(shape), (tree) =>
+  return preprocessed(mapOf(shape), (tree) =>
     mapChildren(tree, (value, key) =>
       /^[\w.-]+$/.test(key)
         ? value

@@ -1,6 +1,6 @@
 // The keys of this node, shared by its identity and its manager. A worker has none.
 
-import { locked } from "../../api/index.js";
+import { lockedText } from "../../api/index.js";
 import { SwarmError } from "../../base/index.js";
 import type { KeyAtRest } from "../identity/index.js";
 import { keyFilePath, NodeKeys, type NodeKeysModules } from "./node-keys.js";
@@ -8,7 +8,7 @@ import { keyFilePath, NodeKeys, type NodeKeysModules } from "./node-keys.js";
 /** The node is locked: it needs its unlock key before it can be a member again. */
 export class NodeLockedError extends SwarmError {
   constructor() {
-    super("Unavailable", locked);
+    super("Unavailable", lockedText);
   }
 }
 

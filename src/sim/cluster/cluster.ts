@@ -62,7 +62,7 @@ export class SimCluster {
   readonly user: User;
   readonly #machines: Machines;
   #joined = 0;
-  #lastChecked = { happened: -1, atMs: 0 };
+  #lastChecked = { changeCount: -1, atMs: 0 };
   /** The latest term with a leader. */
   #ledTerm = 0;
 
@@ -170,8 +170,8 @@ export class SimCluster {
   }
 
   /** Changes when a transaction is applied or a container changes. */
-  get happened(): number {
-    return this.#machines.happened;
+  get changeCount(): number {
+    return this.#machines.changeCount;
   }
 
   /** A name that no host has had. */
@@ -305,9 +305,9 @@ export class SimCluster {
    */
   #runChecks(): void {
     const nowMs = this.clock.monotonic();
-    const { happened } = this;
-    if (happened === this.#lastChecked.happened && nowMs < this.#lastChecked.atMs + checkIntervalMs) return;
-    this.#lastChecked = { happened, atMs: nowMs };
+    const { changeCount } = this;
+    if (changeCount === this.#lastChecked.changeCount && nowMs < this.#lastChecked.atMs + checkIntervalMs) return;
+    this.#lastChecked = { changeCount, atMs: nowMs };
     const { store, leader } = this.managers;
     this.#checkLeaders(leader);
     this.checks.check(this.hosts, store, this.#machines.instant, {

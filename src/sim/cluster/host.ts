@@ -20,7 +20,7 @@ import { type LocalManager, SimConnector } from "./connector.js";
 import { engineSeenBy, type OnEngineCall } from "./engine.js";
 import { SimKernel } from "./kernel.js";
 import { type Accept, type Direction, Link, type LinkEvents } from "./link.js";
-import { logOf } from "./log.js";
+import { simLog } from "./log.js";
 import { SimProgram } from "./program.js";
 
 /** The longest grace of the swarm, for a daemon that announced a restart, and some more. */
@@ -373,7 +373,7 @@ export class SimHost {
         volumeFiles: memoryVolumeFiles(program.clock),
         clock: program.clock,
         random: random.fork(`daemon ${this.#starts}`),
-        log: logOf(program, log.with({ program: this.name })),
+        log: simLog(program, log.with({ program: this.name })),
         metrics: silentMetrics,
         connect: (signal) => this.#connector.connect(program, signal),
         daemonFacts: () => ({ name: this.name, skepVersion: "simulated", level: newestLevel }),

@@ -168,7 +168,7 @@ export class SimKernel {
       if (this.#refusals > 0) this.#refusedAtMs = clock.monotonic();
       this.#refusals = Math.max(0, this.#refusals - 1);
       this.changes += 1;
-      this.#onChange?.(`${textOf(change)}${failure === undefined ? "" : `: ${failure}`}`);
+      this.#onChange?.(`${changeText(change)}${failure === undefined ? "" : `: ${failure}`}`);
       if (failure !== undefined) failures.push(`${change.kind}: ${failure}`);
     }
     if (failures.length > 0) throw new SwarmError("Unknown", failures.join("; "));
@@ -260,7 +260,7 @@ export class SimKernel {
   }
 }
 
-function textOf(change: Change): string {
+function changeText(change: Change): string {
   const of = "vni" in change ? ` of ${change.vni}` : "";
   const what = "ip" in change ? ` ${change.ip}` : "hosts" in change ? ` ${change.hosts.join(" ")}` : "";
   return `${change.kind}${what}${of}`;

@@ -24,7 +24,7 @@ export function watchedLog(
   };
 }
 
-export function logOf(program: SimProgram, log: Log): Log {
+export function simLog(program: SimProgram, log: Log): Log {
   const say =
     (level: "debug" | "info" | "warn" | "error") =>
     (message: string, fields?: LogFields): void => {
@@ -35,6 +35,6 @@ export function logOf(program: SimProgram, log: Log): Log {
     info: say("info"),
     warn: say("warn"),
     error: say("error"),
-    with: (fields) => logOf(program, log.with(fields)),
+    with: (fields) => simLog(program, log.with(fields)),
   };
 }

@@ -96,11 +96,11 @@ export class Machines {
   }
 
   /** Differs when a transaction was applied or a container changed since. */
-  get happened(): number {
-    let happened = 0;
-    for (const { store } of this.managers.all) happened += store?.version ?? -1;
-    for (const host of this.#hosts.values()) happened += host.engine.changes + host.kernel.changes;
-    return happened;
+  get changeCount(): number {
+    let changeCount = 0;
+    for (const { store } of this.managers.all) changeCount += store?.version ?? -1;
+    for (const host of this.#hosts.values()) changeCount += host.engine.changes + host.kernel.changes;
+    return changeCount;
   }
 
   /** `gainedMs` is the sum over all clocks, so no single one has run further ahead. */

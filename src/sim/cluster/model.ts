@@ -53,7 +53,7 @@ export class Model {
   }
 
   /** Marks `what` as busy until the request ends, so that it has only one open request at a time. */
-  async busyWith(what: string, request: Promise<unknown>): Promise<void> {
+  async markBusy(what: string, request: Promise<unknown>): Promise<void> {
     this.#busy.add(what);
     try {
       await request;
@@ -63,7 +63,7 @@ export class Model {
   }
 
   /** A request that changes service `name` to `next`; undefined: removes it. */
-  async becomes(name: string, next: Candidate, request: Promise<unknown>): Promise<void> {
+  async trackChange(name: string, next: Candidate, request: Promise<unknown>): Promise<void> {
     const tracked = request.then(
       () => this.set(name, next),
       (error: unknown) => {
@@ -72,7 +72,7 @@ export class Model {
       },
     );
     this.#pending.add(next);
-    await this.busyWith(name, tracked).finally(() => this.#pending.delete(next));
+    await this.markBusy(name, tracked).finally(() => this.#pending.delete(next));
   }
 
   set(name: string, next: Candidate): void {

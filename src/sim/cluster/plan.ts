@@ -77,7 +77,7 @@ export function drawPlan(seed: number, stepsWanted?: number): Plan {
 
 function drawSteps(random: SeededRandom, count: number): readonly Step[] {
   const pauseMs = random.pick(pausesMs) ?? 400;
-  const [works, faults] = [enabled(workNames, random), enabled(faultNames, random)];
+  const [works, faults] = [drawEnabledKinds(workNames, random), drawEnabledKinds(faultNames, random)];
   const firsts = [...(random.chance(networkedShare) ? ["create network"] : []), "create", "create"];
   return Array.from({ length: count }, (_, at) => {
     // Something must run before it can break.
@@ -85,7 +85,7 @@ function drawSteps(random: SeededRandom, count: number): readonly Step[] {
     return {
       afterMs: random.int(pauseMs),
       kind: isWork ? "user" : "fault",
-      what: (at < firsts.length ? firsts[at] : weighted(isWork ? works : faults, random)) ?? "create",
+      what: (at < firsts.length ? firsts[at] : drawWeighted(isWork ? works : faults, random)) ?? "create",
       detail: random.uint32(),
       lastsMs: random.chance(0.6) ? random.int(2_500) : random.int(12_000),
     };
@@ -95,11 +95,11 @@ function drawSteps(random: SeededRandom, count: number): readonly Step[] {
 type Weighted = readonly (readonly [name: string, weight: number])[];
 
 /** Chooses three quarters of the kinds, according to their weights. */
-function enabled(names: Weighted, random: SeededRandom): Weighted {
+function drawEnabledKinds(names: Weighted, random: SeededRandom): Weighted {
   return names.filter(() => random.chance(0.75));
 }
 
-function weighted(items: Weighted, random: SeededRandom): string | undefined {
+function drawWeighted(items: Weighted, random: SeededRandom): string | undefined {
   let left = random.next() * items.reduce((sum, [, weight]) => sum + weight, 0);
   for (const [name, weight] of items) {
     left -= weight;

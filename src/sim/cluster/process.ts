@@ -6,7 +6,7 @@ import { type KnownManager, Manager, type ManagerOptions, type NewSwarm } from "
 import { noopSealer } from "../../raft/index.js";
 import type { Transaction } from "../../store/index.js";
 import type { SimDisk } from "../disk.js";
-import { logOf } from "./log.js";
+import { simLog } from "./log.js";
 import { firstManager } from "./network.js";
 import { SimProgram } from "./program.js";
 import type { RaftLines } from "./raft-lines.js";
@@ -112,7 +112,7 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
       pki,
       clock: program.clock,
       random,
-      log: logOf(program, log.with({ program: name === firstManager ? "manager" : name })),
+      log: simLog(program, log.with({ program: name === firstManager ? "manager" : name })),
       metrics: silentMetrics,
       nextTurn: (fn) => void Promise.resolve().then(() => program.run(fn)),
       transport: lines.transport(raftId, program),

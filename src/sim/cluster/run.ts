@@ -60,7 +60,7 @@ const outstandingMax = 6;
 const cpus = 16;
 
 interface Observation {
-  readonly happened: number;
+  readonly changeCount: number;
   readonly atMs: number;
   readonly problem: string | undefined;
   /** That problem, or otherwise a problem of the overlay networks, which is more costly to find. */
@@ -121,7 +121,7 @@ class Run {
   #forced = 0;
   #endedMs = 0;
   #mismatchSinceMs: number | undefined;
-  #lastObservation: Observation = { happened: Number.NaN, atMs: 0, problem: undefined, mismatch: undefined };
+  #lastObservation: Observation = { changeCount: Number.NaN, atMs: 0, problem: undefined, mismatch: undefined };
   #faultEnds: { readonly atMs: number; readonly what: string; readonly end: EndFault }[] = [];
 
   constructor(cluster: SimCluster) {
@@ -381,13 +381,13 @@ class Run {
   }
 
   #observe(): Observation {
-    const { happened, clock } = this.cluster;
+    const { changeCount, clock } = this.cluster;
     const isOld =
-      happened !== this.#lastObservation.happened || clock.monotonic() >= this.#lastObservation.atMs + recheckMs;
+      changeCount !== this.#lastObservation.changeCount || clock.monotonic() >= this.#lastObservation.atMs + recheckMs;
     if (isOld) {
       const problem = convergenceProblem(this.cluster, this.#model);
       this.#lastObservation = {
-        happened,
+        changeCount,
         atMs: clock.monotonic(),
         problem,
         mismatch: problem ?? unsettledNetworks(this.cluster, this.#model),

@@ -37,7 +37,7 @@ export class User {
     this.#modules = modules;
   }
 
-  /** The same user with a shorter timeout: after this time without an answer, a request rejects with RequestAbandoned. */
+  /** The same user with a shorter timeout: a request unanswered for this long rejects with RequestAbandoned. */
   withTimeout(timeoutMs: number): User {
     const user = new User(this.#modules);
     user.#timeoutMs = timeoutMs;

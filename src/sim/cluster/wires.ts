@@ -8,9 +8,9 @@ import type { SimHost } from "./host.js";
 import { addressOf } from "./network.js";
 
 /** The receiver for each choice that the balancers can make. Undefined: the packet or its answer is lost. */
-export type Arrivals = readonly (SimContainer | undefined)[];
+export type Receivers = readonly (SimContainer | undefined)[];
 
-const lost: Arrivals = [undefined];
+const lost: Receivers = [undefined];
 /** A packet that passes more balancers goes round in a circle. */
 const balancersMax = 3;
 
@@ -41,7 +41,7 @@ export class Wires {
   }
 
   /** The container tries each of its networks, also those to which the target does not belong. */
-  fromContainer({ host, places }: SimContainer, target: string): Arrivals {
+  fromContainer({ host, places }: SimContainer, target: string): Receivers {
     const stack = this.#stacks.get(addressOf(host));
     const tries = places.map(({ vni, ip }) =>
       stack ? this.#send(stack, { vni, source: ip, target, passed: 0 }) : lost,
@@ -49,13 +49,13 @@ export class Wires {
     return tries.filter((arrivals) => arrivals.some(Boolean)).flat();
   }
 
-  toPort(host: string, port: number): Arrivals {
+  toPort(host: string, port: number): Receivers {
     const stack = this.#stacks.get(addressOf(host));
     const isOpen = stack?.tables.hasUplink && stack.tables.firewall?.ports.has(`tcp/${port}`);
     return isOpen ? this.#balance(stack, `tcp/${port}`, 0) : lost;
   }
 
-  #send(from: HostStack, packet: Packet): Arrivals {
+  #send(from: HostStack, packet: Packet): Receivers {
     const { vni, source, target, passed } = packet;
     const to = this.#destinationHost(from, vni, target);
     if (!to || this.#destinationHost(to, vni, source) !== from || isIsolated(from, packet) || isIsolated(to, packet))
@@ -78,7 +78,7 @@ export class Wires {
       : undefined;
   }
 
-  #balance(at: HostStack, frontend: string, passed: number): Arrivals {
+  #balance(at: HostStack, frontend: string, passed: number): Receivers {
     const { interfaces, rules } = at.tables.balancer;
     const backends = rules?.frontends.get(frontend);
     if (!backends || passed >= balancersMax) return lost;

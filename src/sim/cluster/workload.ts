@@ -59,7 +59,7 @@ function create(cluster: SimCluster, model: Model, random: SeededRandom): Promis
   if (model.services.size >= servicesMax) return undefined;
   const networks = [...model.networks.keys()].filter((each) => !model.isBusy(each));
   const serviceOptions = drawServiceOptions(name, { hosts: cluster.members.length, networks }, random);
-  return model.becomes(name, toDesiredService(serviceOptions), randomUser(cluster, random).create(serviceOptions));
+  return model.trackChange(name, toDesiredService(serviceOptions), randomUser(cluster, random).create(serviceOptions));
 }
 
 function scale(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
@@ -71,14 +71,14 @@ function scale(cluster: SimCluster, model: Model, random: SeededRandom): Promise
   const drawn = random.int(1 + (isBounded ? cluster.members.length : replicasMax));
   // A service with a volume often returns to its only copy.
   const replicas = wanted.options.volume !== undefined && random.chance(0.5) ? 1 : drawn;
-  return model.becomes(name, { ...wanted, replicas }, randomUser(cluster, random).scale(name, replicas));
+  return model.trackChange(name, { ...wanted, replicas }, randomUser(cluster, random).scale(name, replicas));
 }
 
 function update(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const [name, wanted] = idleService(model, random);
   if (!wanted) return undefined;
   const image = `app:${1 + random.int(4)}`;
-  return model.becomes(name, { ...wanted, image }, randomUser(cluster, random).setImage(name, image));
+  return model.trackChange(name, { ...wanted, image }, randomUser(cluster, random).setImage(name, image));
 }
 
 /** Adds, changes or removes ingress ports. The checks read the ports from the stored spec. */
@@ -86,7 +86,7 @@ function publish(cluster: SimCluster, model: Model, random: SeededRandom): Promi
   const [name, wanted] = idleService(model, random);
   if (!wanted || wanted.options.isDnsrr) return undefined;
   const { endpoint } = serviceSpec({ ...wanted.options, ports: drawPorts(name, random) });
-  return model.becomes(
+  return model.trackChange(
     name,
     wanted,
     cluster.user.update(name, (spec) => ({ ...spec, endpoint })),
@@ -95,7 +95,7 @@ function publish(cluster: SimCluster, model: Model, random: SeededRandom): Promi
 
 function remove(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const [name, wanted] = idleService(model, random);
-  return wanted && model.becomes(name, undefined, randomUser(cluster, random).remove(name));
+  return wanted && model.trackChange(name, undefined, randomUser(cluster, random).remove(name));
 }
 
 /** Returns to the previous spec, if there is one. That includes the number of replicas. */
@@ -106,13 +106,13 @@ function rollback(cluster: SimCluster, model: Model, random: SeededRandom): Prom
   if (!previous) return undefined;
   const replicas = previous.mode?.$case === "replicated" ? previous.mode.value.replicas : wanted.replicas;
   const image = previous.task?.container?.image ?? "";
-  return model.becomes(name, { ...wanted, replicas, image }, cluster.user.rollback(name));
+  return model.trackChange(name, { ...wanted, replicas, image }, cluster.user.rollback(name));
 }
 
 function rotate(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const [name, wanted] = idleService(model, random);
   if (wanted?.options.secret === undefined) return undefined;
-  return model.busyWith(name, cluster.user.rotateSecret(name, `${name} ${random.int(9)}`));
+  return model.markBusy(name, cluster.user.rotateSecret(name, `${name} ${random.int(9)}`));
 }
 
 function idleService(model: Model, random: SeededRandom): readonly [name: string, wanted: DesiredService | undefined] {
@@ -134,7 +134,7 @@ function createNetwork(cluster: SimCluster, model: Model, random: SeededRandom):
   const created = cluster.user.createNetwork(name, subnet).then(() => {
     model.networks.set(name, subnet === undefined ? largeNetwork : smallNetwork);
   });
-  return model.busyWith(name, created);
+  return model.markBusy(name, created);
 }
 
 function removeNetwork(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
@@ -144,19 +144,19 @@ function removeNetwork(cluster: SimCluster, model: Model, random: SeededRandom):
     model.networks.delete(name);
   });
   // The tasks of a deleted service may not have been told to stop yet.
-  return model.busyWith(name, removed.catch(ignoreRejection("FailedPrecondition")));
+  return model.markBusy(name, removed.catch(ignoreRejection("FailedPrecondition")));
 }
 
 function setAvailability(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const host = idleHost(cluster, model, random);
   const availability = random.pick(["ACTIVE", "ACTIVE", "PAUSE", "DRAIN"] as const) ?? "ACTIVE";
-  return host && model.busyWith(host.nodeId, cluster.user.setAvailability(host.nodeId, availability));
+  return host && model.markBusy(host.nodeId, cluster.user.setAvailability(host.nodeId, availability));
 }
 
 function setLabel(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const host = idleHost(cluster, model, random);
   const zone = random.pick(zones) ?? "a";
-  return host && model.busyWith(host.nodeId, cluster.user.setLabel(host.nodeId, zoneLabel, zone));
+  return host && model.markBusy(host.nodeId, cluster.user.setLabel(host.nodeId, zoneLabel, zone));
 }
 
 function moveVolume(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
@@ -164,7 +164,7 @@ function moveVolume(cluster: SimCluster, model: Model, random: SeededRandom): Pr
   const host = idleHost(cluster, model, random);
   if (!volume || !host) return undefined;
   const moved = cluster.user.moveVolume(volume.id, host.nodeId).then(() => undefined);
-  return model.busyWith(host.nodeId, moved.catch(ignoreRejection("FailedPrecondition")));
+  return model.markBusy(host.nodeId, moved.catch(ignoreRejection("FailedPrecondition")));
 }
 
 function join(cluster: SimCluster, _model: Model, random: SeededRandom): Promise<void> | undefined {
@@ -179,7 +179,7 @@ function leave(cluster: SimCluster, model: Model, random: SeededRandom): Promise
   const host = idleHost(cluster, model, random);
   if (!host || cluster.members.length < 3 || !isPlainWorker(host, cluster)) return undefined;
   // The node may have been promoted meanwhile.
-  return model.busyWith(host.nodeId, cluster.leave(host).catch(ignoreRejection("FailedPrecondition")));
+  return model.markBusy(host.nodeId, cluster.leave(host).catch(ignoreRejection("FailedPrecondition")));
 }
 
 /** Removes a host without power. When it is back, it learns that it was removed. */
@@ -188,13 +188,13 @@ function removeNode(cluster: SimCluster, model: Model, random: SeededRandom): Pr
   const host = random.pick(cluster.members.filter((each) => isGone(each) && !model.isBusy(each.nodeId)));
   if (!host || cluster.members.length < 3) return undefined;
   const removed = cluster.user.removeNode(host.nodeId, true).then(() => host.wasRemoved());
-  return model.busyWith(host.nodeId, removed.catch(ignoreRejection("FailedPrecondition")));
+  return model.markBusy(host.nodeId, removed.catch(ignoreRejection("FailedPrecondition")));
 }
 
 function promote(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const host = idleHost(cluster, model, random);
   if (!host || cluster.managers.all.length >= managersMax) return undefined;
-  return model.busyWith(host.nodeId, cluster.managers.changing(cluster.user.setRole(host.nodeId, "MANAGER")));
+  return model.markBusy(host.nodeId, cluster.managers.changing(cluster.user.setRole(host.nodeId, "MANAGER")));
 }
 
 function demote(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
@@ -202,7 +202,7 @@ function demote(cluster: SimCluster, model: Model, random: SeededRandom): Promis
   const manager = host && cluster.managers.get(host.name);
   if (!manager || !cluster.managers.areAllAccountedFor || !isKnownElsewhere(manager, cluster, model)) return undefined;
   const demoted = cluster.managers.changing(cluster.user.setRole(host.nodeId, "WORKER"));
-  return model.busyWith(host.nodeId, demoted.catch(ignoreRejection("FailedPrecondition")));
+  return model.markBusy(host.nodeId, demoted.catch(ignoreRejection("FailedPrecondition")));
 }
 
 /**

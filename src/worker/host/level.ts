@@ -1,4 +1,4 @@
-// The node's local state on disk, in LevelDB. Its keys are `format`, `boot`, `assignment/<task id>`, `status/<task id>` and
+// The local state on disk, in LevelDB. Its keys are `format`, `boot`, `assignment/<task id>`, `status/<task id>` and
 // `interrupted/<task id>`. `network/<network id>` holds a network's head, and each of its rows has a key below that.
 // Registry logins are never stored. `login/<task id>` marks a task whose login was left out.
 

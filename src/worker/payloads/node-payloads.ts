@@ -16,7 +16,7 @@ export class NodePayloads {
   }
 
   /** Finds the files of earlier daemons. Call it before the first task is made. */
-  async recall(): Promise<void> {
+  async restore(): Promise<void> {
     this.#inherited = new Set(await this.#modules.folder.tasks());
   }
 

@@ -9,14 +9,14 @@ export function usageBetween(taskId: string, before: ContainerStats, after: Cont
   if (seconds <= 0 || after.cpuNanos < before.cpuNanos) return undefined;
   return {
     taskId,
-    nanoCpus: unsigned((after.cpuNanos - before.cpuNanos) / seconds),
-    memoryBytes: unsigned(after.memoryBytes),
-    rxBytesPerSecond: unsigned((after.rxBytes - before.rxBytes) / seconds),
-    txBytesPerSecond: unsigned((after.txBytes - before.txBytes) / seconds),
+    nanoCpus: toUnsigned((after.cpuNanos - before.cpuNanos) / seconds),
+    memoryBytes: toUnsigned(after.memoryBytes),
+    rxBytesPerSecond: toUnsigned((after.rxBytes - before.rxBytes) / seconds),
+    txBytesPerSecond: toUnsigned((after.txBytes - before.txBytes) / seconds),
   };
 }
 
 /** The leader cannot decode other numbers, and would end the session. */
-function unsigned(value: number): number {
+function toUnsigned(value: number): number {
   return Math.min(Math.max(0, Math.round(value)), Number.MAX_SAFE_INTEGER);
 }

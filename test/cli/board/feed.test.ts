@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { applyUpdate, emptyBoard, toSnapshotUpdate } from "../../../src/cli/board/board.js";
-import { problemsOf } from "../../../src/cli/board/health.js";
+import { listProblems } from "../../../src/cli/board/health.js";
 import { splitLines } from "../../../src/cli/board/lines.js";
 import { groupByStack } from "../../../src/cli/board/select.js";
 import { WaitStage } from "../../../src/gen/skep/v1/objects.js";
@@ -28,7 +28,7 @@ test("the first board has all rows, and survives JSON", async () => {
   expect(board.nodes.get(workerId)).toMatchObject({ Name: "h2", Reserved: { MemoryBytes: 200 } });
   expect(board.services.get("s1")?.Explanation).toMatchObject({ Running: 2, Desired: 2 });
   expect(groupByStack(board)).toMatchObject([{ name: "", services: [{ Name: "web" }] }]);
-  expect(problemsOf(board)).toEqual([]);
+  expect(listProblems(board)).toEqual([]);
   expect(applyUpdate(emptyBoard, JSON.parse(JSON.stringify(toSnapshotUpdate(board))))).toEqual(board);
 });
 
@@ -37,8 +37,8 @@ test("a joining node becomes a problem only after a minute", async () => {
   await writer.update((tx) => tx.put("node", aNode({ id: "h3", state: "UNKNOWN" })));
   const { board } = await openFeed();
   const joinedMs = board.nodes.get("h3")?.Since ?? 0;
-  expect(problemsOf({ ...board, atMs: joinedMs + 60_000 })).toEqual([]);
-  expect(problemsOf({ ...board, atMs: joinedMs + 60_001 })).toMatchObject([{ title: "h3 is unknown." }]);
+  expect(listProblems({ ...board, atMs: joinedMs + 60_000 })).toEqual([]);
+  expect(listProblems({ ...board, atMs: joinedMs + 60_001 })).toMatchObject([{ title: "h3 is unknown." }]);
 });
 
 test("a quiet cluster sends no rows, and a changed task sends only the rows that it affects", async () => {
@@ -64,7 +64,7 @@ test("a lost node and a stuck task are problems and events within 200 ms", async
     tx.put("task", aTask({ serviceId: "s1", state: "PENDING", task: { wait } }));
   });
   await clock.advance(200);
-  expect(problemsOf(feed.board)).toMatchObject([
+  expect(listProblems(feed.board)).toMatchObject([
     { health: "failed", title: "h2 is down." },
     {
       health: "failed",

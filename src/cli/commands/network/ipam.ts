@@ -27,7 +27,7 @@ export function ipamConfigs({ subnets, ranges, gateways, auxiliary }: IpamFlags)
     configs.push({ Subnet: subnet });
   }
   for (const range of ranges) {
-    for (const config of matching(configs, range, "range")) {
+    for (const config of findMatchingConfigs(configs, range, "range")) {
       if (config.IPRange !== undefined) {
         throw new CliError(
           `cannot configure multiple ranges (${range}, ${config.IPRange}) on the same subnet (${config.Subnet})`,
@@ -37,7 +37,7 @@ export function ipamConfigs({ subnets, ranges, gateways, auxiliary }: IpamFlags)
     }
   }
   for (const gateway of gateways) {
-    for (const config of matching(configs, gateway, "gateway")) {
+    for (const config of findMatchingConfigs(configs, gateway, "gateway")) {
       if (config.Gateway !== undefined) {
         throw new CliError(
           `cannot configure multiple gateways (${gateway}, ${config.Gateway}) for the same subnet (${config.Subnet})`,
@@ -47,14 +47,14 @@ export function ipamConfigs({ subnets, ranges, gateways, auxiliary }: IpamFlags)
     }
   }
   for (const [name, address] of Object.entries(auxiliary)) {
-    for (const config of matching(configs, address, "aux-address")) {
+    for (const config of findMatchingConfigs(configs, address, "aux-address")) {
       config.AuxiliaryAddresses = { ...config.AuxiliaryAddresses, [name]: address };
     }
   }
   return configs;
 }
 
-function matching(configs: readonly Config[], text: string, what: string): readonly Config[] {
+function findMatchingConfigs(configs: readonly Config[], text: string, what: string): readonly Config[] {
   const found = configs.filter(({ Subnet: subnet }) => contains(subnet, text));
   if (found.length === 0) throw new CliError(`no matching subnet for ${what} ${text}`);
   return found;

@@ -32,9 +32,9 @@ import { hostEntry } from "./container-lists.js";
 import { commonFlags, genericResourceCheck } from "./flags.js";
 import { genericResources } from "./generic-resources.js";
 import { accessCreateFlags } from "./host-access.js";
-import { ordered } from "./order.js";
+import { inGoFieldOrder } from "./order.js";
 import { privilegesOf } from "./references.js";
-import { healthcheckOf, nonEmpty, restartPolicyOf, updateConfigOf } from "./rollout.js";
+import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFromFlags } from "./rollout.js";
 import { swapFields } from "./swap.js";
 import { withoutZeros } from "./zeros.js";
 
@@ -87,8 +87,8 @@ export function createSpec(
   resolved: Resolved,
 ): ServiceSpec {
   const mode = serviceMode(flags);
-  const updateConfig = updateConfigOf("update", flags);
-  const rollbackConfig = updateConfigOf("rollback", flags);
+  const updateConfig = updateConfigFromFlags("update", flags);
+  const rollbackConfig = updateConfigFromFlags("rollback", flags);
   const isJob = mode.ReplicatedJob !== undefined || mode.GlobalJob !== undefined;
   if (isJob && (updateConfig ?? rollbackConfig) !== undefined) {
     throw new CliError("update and rollback configuration is not supported for jobs");
@@ -109,7 +109,7 @@ export function createSpec(
 
 function taskTemplate(flags: CreateValues, image: string, args: readonly string[], resolved: Resolved): TaskSpec {
   const container = containerSpec(flags, image, args, resolved);
-  const restart = restartPolicyOf(flags);
+  const restart = restartPolicyFromFlags(flags);
   return {
     ContainerSpec: container,
     Resources: {
@@ -159,7 +159,7 @@ function containerSpec(flags: CreateValues, image: string, args: readonly string
     Groups: flags.group,
     Privileges: privilegesOf(flags["credential-spec"], resolved.configs),
     Mounts: flags.mount,
-    Healthcheck: healthcheckOf(flags),
+    Healthcheck: healthcheckFromFlags(flags),
     Hosts: (flags.host ?? []).map(hostEntry),
     DNSConfig: withoutZeros({ Nameservers: flags.dns, Search: flags["dns-search"], Options: flags["dns-option"] }),
     Secrets: resolved.secrets,
@@ -169,7 +169,7 @@ function containerSpec(flags: CreateValues, image: string, args: readonly string
     CapabilityDrop: dropped,
     Ulimits: flags.ulimit?.toSorted((a, b) => (a.Name < b.Name ? -1 : 1)),
   });
-  return ordered<ContainerSpec>("swarm.ContainerSpec", {
+  return inGoFieldOrder<ContainerSpec>("swarm.ContainerSpec", {
     ...spec,
     Init: flags.init ?? false,
     ...(grace === undefined ? {} : { StopGracePeriod: grace }),

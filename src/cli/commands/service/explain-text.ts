@@ -15,7 +15,7 @@ import { dataLines } from "./data-text.js";
 import { nodeTable } from "./node-table.js";
 
 export function explanationText(answer: Explanation, paint: Paint): string {
-  const explanation = escaped(answer);
+  const explanation = escapeTexts(answer);
   const nowMs = parseTimeMs(explanation.At);
   const { LeftOut, WouldHelp, Update } = explanation;
   const lines = [
@@ -36,7 +36,7 @@ export function explanationText(answer: Explanation, paint: Paint): string {
 }
 
 /** Escapes each text of an answer, so that no container, image or label can control the terminal. */
-function escaped(answer: Explanation): Explanation {
+function escapeTexts(answer: Explanation): Explanation {
   const reviver = (_: string, value: unknown): unknown => (typeof value === "string" ? escapeControls(value) : value);
   return JSON.parse(JSON.stringify(answer), reviver) as Explanation;
 }

@@ -3,7 +3,7 @@
 import { shapeOf } from "../../../docker/index.js";
 
 /** `type`: the struct's name in Docker's Go packages. Keys that the struct lacks come last. */
-export function ordered<T extends object>(type: string, value: T): T {
+export function inGoFieldOrder<T extends object>(type: string, value: T): T {
   // These two fields come from an embedded struct, whose fields Go merges into the others.
   const keys = ["Name", "Labels", ...shapeOf(type).keys()];
   const first = type === "swarm.ServiceSpec" ? 0 : 2;

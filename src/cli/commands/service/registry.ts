@@ -29,7 +29,7 @@ export async function withResolvedImage(
     world.stderr.write(`${unpinnedWarning(image)}\n`);
     return tagged;
   }
-  return pinned(tagged, image, answer);
+  return pinToDigest(tagged, image, answer);
 }
 
 async function queryRegistry(
@@ -47,7 +47,7 @@ async function queryRegistry(
   }
 }
 
-function pinned(spec: ServiceSpec, image: string, answer: DistributionInspect): ServiceSpec {
+function pinToDigest(spec: ServiceSpec, image: string, answer: DistributionInspect): ServiceSpec {
   const digest = answer.Descriptor?.digest ?? "";
   const named = digest === "" || hasDigest(image) ? spec : withImage(spec, `${image}@${digest}`);
   const platforms = (answer.Platforms ?? []).map(({ architecture, os }) => ({

@@ -11,7 +11,10 @@ export type CommonValues = FlagValues<ReturnType<typeof commonFlags>>;
 const second = 1e9;
 
 /** Undefined when none of its flags was given. Missing values come from `before`, or are Docker's defaults. */
-export function restartPolicyOf(flags: CommonValues, before?: RestartPolicy | null): RestartPolicy | null | undefined {
+export function restartPolicyFromFlags(
+  flags: CommonValues,
+  before?: RestartPolicy | null,
+): RestartPolicy | null | undefined {
   const given =
     flags["restart-condition"] ?? flags["restart-delay"] ?? flags["restart-max-attempts"] ?? flags["restart-window"];
   if (given === undefined) return before;
@@ -27,7 +30,7 @@ export function restartPolicyOf(flags: CommonValues, before?: RestartPolicy | nu
   };
 }
 
-export function updateConfigOf(
+export function updateConfigFromFlags(
   name: "update" | "rollback",
   flags: CommonValues,
   before?: UpdateConfig | null,
@@ -60,7 +63,10 @@ const defaultUpdateConfig: UpdateConfig = {
   Order: "stop-first",
 };
 
-export function healthcheckOf(flags: CommonValues, before?: HealthConfig | null): HealthConfig | null | undefined {
+export function healthcheckFromFlags(
+  flags: CommonValues,
+  before?: HealthConfig | null,
+): HealthConfig | null | undefined {
   const {
     "health-cmd": cmd,
     "health-interval": interval,

@@ -19,9 +19,9 @@ import { plainFields, withoutEmptyFields } from "./container-fields.js";
 import { changedEnv, changedHosts, changedRecord, changedSet } from "./container-lists.js";
 import { logDriver } from "./create-spec.js";
 import { genericResources } from "./generic-resources.js";
-import { ordered } from "./order.js";
+import { inGoFieldOrder } from "./order.js";
 import { privilegesOf } from "./references.js";
-import { healthcheckOf, nonEmpty, restartPolicyOf, updateConfigOf } from "./rollout.js";
+import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFromFlags } from "./rollout.js";
 import { swapFields } from "./swap.js";
 import type { UpdateValues } from "./update-flags.js";
 import { changedPorts } from "./update-ports.js";
@@ -37,10 +37,10 @@ export interface UpdateResolved {
 
 export function updatedSpec(spec: ServiceSpec, flags: UpdateValues, resolved: UpdateResolved): ServiceSpec {
   const { Networks: deprecated, ...rest } = spec;
-  const update = updateConfigOf("update", flags, spec.UpdateConfig);
-  const rollback = updateConfigOf("rollback", flags, spec.RollbackConfig);
+  const update = updateConfigFromFlags("update", flags, spec.UpdateConfig);
+  const rollback = updateConfigFromFlags("rollback", flags, spec.RollbackConfig);
   const endpoint = endpointSpec(spec, flags);
-  return ordered<ServiceSpec>("swarm.ServiceSpec", {
+  return inGoFieldOrder<ServiceSpec>("swarm.ServiceSpec", {
     ...rest,
     ...(deprecated && resolved.networks === undefined ? { Networks: deprecated } : {}),
     Labels: changedRecord(spec.Labels ?? {}, keyValues(flags["label-add"] ?? []), flags["label-rm"] ?? []),
@@ -69,12 +69,12 @@ function endpointSpec({ EndpointSpec: spec }: ServiceSpec, flags: UpdateValues):
 }
 
 function taskTemplate(task: TaskSpec, flags: UpdateValues, resolved: UpdateResolved): TaskSpec {
-  const restart = restartPolicyOf(flags, task.RestartPolicy);
+  const restart = restartPolicyFromFlags(flags, task.RestartPolicy);
   const { Networks: before, LogDriver: driver, ...rest } = task;
   const networks = resolved.networks ?? before ?? [];
   // As in docker, an empty driver changes nothing, and neither do options without a driver.
   const log = flags["log-driver"] ? logDriver(flags["log-driver"], flags["log-opt"] ?? []) : driver;
-  return ordered<TaskSpec>("swarm.TaskSpec", {
+  return inGoFieldOrder<TaskSpec>("swarm.TaskSpec", {
     ...rest,
     ContainerSpec: containerSpec(task.ContainerSpec ?? {}, flags, resolved),
     ...updatedResources(task, flags),
@@ -171,7 +171,7 @@ function containerSpec(spec: ContainerSpec, flags: UpdateValues, resolved: Updat
         }),
   };
   const { Init, StopGracePeriod, DNSConfig, ...rest } = edited;
-  return ordered<ContainerSpec>("swarm.ContainerSpec", {
+  return inGoFieldOrder<ContainerSpec>("swarm.ContainerSpec", {
     ...withoutEmptyFields(rest),
     ...(Init === undefined || Init === null ? {} : { Init }),
     ...(StopGracePeriod === undefined || StopGracePeriod === null ? {} : { StopGracePeriod }),
@@ -181,7 +181,7 @@ function containerSpec(spec: ContainerSpec, flags: UpdateValues, resolved: Updat
 
 /** The fields that flags replace. */
 function replacedFields(spec: ContainerSpec, flags: UpdateValues): Partial<ContainerSpec> {
-  const health = healthcheckOf(flags, spec.Healthcheck);
+  const health = healthcheckFromFlags(flags, spec.Healthcheck);
   return withoutUndefined({
     Image: flags.image,
     Command: flags.entrypoint,

@@ -50,7 +50,7 @@ function* kernelLines({
   isolation,
   wrongSysctls,
 }: Tables): Iterable<string> {
-  yield* each("wrong sysctl", wrongSysctls);
+  yield* prefixedLines("wrong sysctl", wrongSysctls);
   for (const [vni, { port, remote }] of networks) {
     yield `port ${vni} ${port.local}:${port.udpPort} mtu ${port.mtu}${port.isAttached ? "" : " detached"}`;
     for (const [ip, host] of remote) yield `remote ${vni} ${ip} on ${host}`;
@@ -59,10 +59,10 @@ function* kernelLines({
   if (gateways.hasRouting) yield "routing";
   if (hasUplink) yield "uplink";
   if (firewall) yield `firewall ${firewall.udpPort}${firewall.isIntact ? "" : " broken"}`;
-  yield* each("peer", firewall?.peers);
-  yield* each("open", firewall?.ports);
+  yield* prefixedLines("peer", firewall?.peers);
+  yield* prefixedLines("open", firewall?.ports);
   if (isolation) yield `isolation ${isolation.subnet}`;
-  yield* each("gate", isolation?.balancers);
+  yield* prefixedLines("gate", isolation?.balancers);
   if (isolation?.detour) yield `detour ${isolation.detour.port} to ${isolation.detour.balancer}`;
   yield* balancerLines(balancer);
 }
@@ -71,18 +71,18 @@ function* balancerLines({ interfaces, rules }: Balancer): Iterable<string> {
   for (const [vni, { link, vips, proxyAddresses, isOutbound, senders }] of interfaces) {
     if (isOutbound) yield `outbound ${vni}`;
     yield `interface ${vni} ${link.address} mtu ${link.mtu}${link.isAttached ? "" : " detached"}`;
-    yield* each(`vip ${vni}`, vips);
-    yield* each("sender", senders);
-    yield* each(`proxy address ${vni}`, proxyAddresses);
+    yield* prefixedLines(`vip ${vni}`, vips);
+    yield* prefixedLines("sender", senders);
+    yield* prefixedLines(`proxy address ${vni}`, proxyAddresses);
   }
   if (rules) yield "rules";
-  for (const [frontend, backends] of rules?.frontends ?? []) yield* each(`${frontend} to`, backends);
-  yield* each("gateway", rules?.gateways);
-  yield* each("kept", rules?.clients?.kept);
-  yield* each("lost", rules?.lost);
+  for (const [frontend, backends] of rules?.frontends ?? []) yield* prefixedLines(`${frontend} to`, backends);
+  yield* prefixedLines("gateway", rules?.gateways);
+  yield* prefixedLines("kept", rules?.clients?.kept);
+  yield* prefixedLines("lost", rules?.lost);
 }
 
-function each(word: string, values: Iterable<string> = []): readonly string[] {
+function prefixedLines(word: string, values: Iterable<string> = []): readonly string[] {
   return Array.from(values, (value) => `${word} ${value}`);
 }
 
@@ -136,7 +136,7 @@ function* serviceLines(site: NodeNetwork, serviceId: string, vip: string): Itera
     const task = taskWith(view, address);
     return task?.serviceId === serviceId && serves(view, task) ? (relayOf(site, address) ?? ipOf(address)) : [];
   });
-  if (!site.isIngress) return yield* [`vip ${vni} ${vip}`, ...each(`ip/${vni}/${vip} to`, backends)];
+  if (!site.isIngress) return yield* [`vip ${vni} ${vip}`, ...prefixedLines(`ip/${vni}/${vip} to`, backends)];
   const service = view.table("service").get(serviceId);
   const isKept = service && specOf(view, service).annotations?.labels["skep.client-address"] === "keep";
   for (const { publishedPort, targetPort } of service?.endpoint?.ports ?? []) {

@@ -6,7 +6,7 @@ import { type PortConfig, PublishMode, type ServiceSpec } from "../../../gen/ske
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { containersOf, type SimContainer } from "../containers.js";
 import type { SimHost } from "../host.js";
-import { type Arrivals, Wires } from "../wires.js";
+import { type Receivers, Wires } from "../wires.js";
 import { ipOf } from "./network-tables.js";
 
 interface PacketContext {
@@ -77,12 +77,12 @@ function joins(view: View, { serviceName }: SimContainer, networkId: string): bo
   return (service && specOf(view, service).task?.networks.some(({ target }) => target === networkId)) ?? false;
 }
 
-function compareArrivals(way: string, arrivals: Arrivals, wanted: readonly SimContainer[]): readonly string[] {
-  const textOf = (all: Arrivals): string =>
+function compareArrivals(route: string, arrivals: Receivers, wanted: readonly SimContainer[]): readonly string[] {
+  const arrivalsText = (all: Receivers): string =>
     all
       .map((one) => one?.name ?? "nobody")
       .sort()
       .join(", ") || "nobody";
-  const [actual, expected] = [textOf(arrivals), textOf(wanted)];
-  return actual === expected ? [] : [`packets from ${way} reach ${actual}, and not ${expected}`];
+  const [actual, expected] = [arrivalsText(arrivals), arrivalsText(wanted)];
+  return actual === expected ? [] : [`packets from ${route} reach ${actual}, and not ${expected}`];
 }

@@ -46,8 +46,8 @@ function problems(task: Task, view: View): readonly string[] {
   const isKept = staysUntilMoved(task, view);
   if (node.spec?.availability !== NodeAvailability.ACTIVE && !isPausedHome && !isKept) wrong.push("it is not active");
   for (const kind of ["nanoCpus", "memoryBytes"] as const) {
-    const used = tasksOnNode.reduce((sum, each) => sum + reserved(taskSpecOf(view, each), kind), 0);
-    const isAsked = reserved(spec, kind) > 0;
+    const used = tasksOnNode.reduce((sum, each) => sum + reservedResources(taskSpecOf(view, each), kind), 0);
+    const isAsked = reservedResources(spec, kind) > 0;
     if (isAsked && used > (node.description?.resources?.[kind] ?? 0)) wrong.push(`${kind} ${used} are too many`);
   }
   for (const constraint of spec.task?.placement?.constraints ?? []) {
@@ -91,7 +91,7 @@ function occupies(task: Task): boolean {
   return task.nodeId !== "" && state >= TaskState.ASSIGNED && state <= TaskState.RUNNING;
 }
 
-function reserved(spec: ServiceSpec, kind: "nanoCpus" | "memoryBytes"): number {
+function reservedResources(spec: ServiceSpec, kind: "nanoCpus" | "memoryBytes"): number {
   return spec.task?.resources?.reservations?.[kind] ?? 0;
 }
 

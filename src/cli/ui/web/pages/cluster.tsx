@@ -3,7 +3,7 @@
 import { plural } from "../../../../base/index.js";
 import type { Capacity } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
-import { changingText, type Problem, problemsOf, serviceHealth } from "../../../board/health.js";
+import { changingText, listProblems, type Problem, serviceHealth } from "../../../board/health.js";
 import { byName, countWaiting } from "../../../board/select.js";
 import { replicas, serviceState } from "../format.js";
 import { Mark, PageHead, Section } from "../parts/basics.js";
@@ -17,7 +17,7 @@ import { linkTo } from "../route.js";
 import { NoServices } from "./services.js";
 
 export function ClusterPage({ board }: { board: Board }) {
-  const problems = problemsOf(board);
+  const problems = listProblems(board);
   const [shown, more] = useLimit(problems, 3);
   const serious = problems.filter(({ health }) => health !== "busy").length;
   return (
