@@ -87,7 +87,7 @@ export function nextStep(input: StepInput): Step {
  * The status of a task whose step failed for good: REJECTED below STARTING, FAILED from there on. The message stays
  * that of the last state, and `err` has the reason.
  */
-export function failureReport(status: TaskStatus, err: string): Report {
+export function toFailure(status: TaskStatus, err: string): Report {
   const state = status.state < TaskState.STARTING ? TaskState.REJECTED : TaskState.FAILED;
   return { state, message: status.message, err };
 }
@@ -196,7 +196,7 @@ function runningStep(input: StepInput): Step {
       return wait;
     case "created":
       if (input.isInterrupted) return { kind: "start" };
-      return { kind: "report", report: failureReport(status, "task: the container was not started") };
+      return { kind: "report", report: toFailure(status, "task: the container was not started") };
     case "exited":
     case "dead":
       if (input.isInterrupted) return { kind: "start" };
@@ -213,7 +213,7 @@ function hasFailed(input: StepInput, state: ExitedState): boolean {
 }
 
 function failedStep(input: StepInput, state: ExitedState): Step {
-  return { kind: "report", report: failureReport(input.status, exitText(state, input.wasUnhealthy)) };
+  return { kind: "report", report: toFailure(input.status, exitText(state, input.wasUnhealthy)) };
 }
 
 /** Docker's text: `task: non-zero exit (137): <cause>`. An unknown cause is left out. */
@@ -225,7 +225,7 @@ function exitText(state: ExitedState, wasUnhealthy: boolean): string {
 
 /** Somebody else removed the container. */
 function destroyedStep(status: TaskStatus): Step {
-  return { kind: "report", report: failureReport(status, "dockerexec: container destroyed") };
+  return { kind: "report", report: toFailure(status, "dockerexec: container destroyed") };
 }
 
 function report(state: keyof typeof messages): Step {

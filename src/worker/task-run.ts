@@ -13,17 +13,7 @@ import { drain } from "./drain/drain.js";
 import { localRestartOf } from "./local-restart.js";
 import type { PayloadsById } from "./payloads/files.js";
 import type { TaskPayloads } from "./payloads/task-payloads.js";
-import {
-  failureReport,
-  hasEnded,
-  isIdle,
-  isRunning,
-  mayRun,
-  messages,
-  nextStep,
-  type Report,
-  type Step,
-} from "./step.js";
+import { hasEnded, isIdle, isRunning, mayRun, messages, nextStep, type Report, type Step, toFailure } from "./step.js";
 import { type ContainerIdentity, TaskContainer } from "./task-container.js";
 import type { TaskModules } from "./task-modules.js";
 import { TaskOutages } from "./task-outages.js";
@@ -35,7 +25,7 @@ import type { StartBlocker } from "./write-gate.js";
 /**
  * Time between two tries of a step that must succeed in the end, such as a refused stop, or any with a silent engine.
  */
-const retryBackoff = { firstMs: 200, maxMs: 5_000 };
+const backoff = { firstMs: 200, maxMs: 5_000 };
 /** When the task is told to stop, a create or start under way may still take this long. */
 const abortGraceMs = 2_000;
 /** Time between two checks whether another container still writes the task's data. */
@@ -123,16 +113,15 @@ export class TaskRun {
   get asDesiredTask(): DesiredTask | undefined {
     const { state } = this.#status;
     const task = this.#assignment;
-    if (!this.#isDesired || (task.desiredState === TaskState.COMPLETE && state === TaskState.COMPLETE))
-      return undefined;
+    if (!this.#isWanted || (task.desiredState === TaskState.COMPLETE && state === TaskState.COMPLETE)) return undefined;
     const name = `${task.serviceName}.${slotName(task, this.#modules.nodeId)}`;
     return { id: this.id, name, reason: this.#whyNotRunning };
   }
 
   get writerState(): WriterState | undefined {
-    if (!this.#isStarting && !mayRun(this.#status, this.#container.observed, this.#isDesired)) return undefined;
+    if (!this.#isStarting && !mayRun(this.#status, this.#container.observed, this.#isWanted)) return undefined;
     if (this.#isRemoved || this.#assignment.desiredState === TaskState.REMOVE) return "removed";
-    return this.#isDesired ? "wanted" : "stopping";
+    return this.#isWanted ? "wanted" : "stopping";
   }
 
   get #whyNotRunning(): string {
@@ -176,7 +165,7 @@ export class TaskRun {
 
   /** Something happened to the container. A stopping task ignores this, because an inspect follows its stop. */
   onContainerEvent(): void {
-    if (this.#isDesired) this.#invalidate();
+    if (this.#isWanted) this.#invalidate();
   }
 
   #invalidate(): void {
@@ -251,11 +240,7 @@ export class TaskRun {
         signal.throwIfAborted();
         if (this.#handleStepError(step, error)) continue;
         failures += 1;
-        await this.#wake.waitAtMost(
-          this.#modules.clock,
-          backoffMs(retryBackoff, failures, this.#modules.random),
-          signal,
-        );
+        await this.#wake.waitAtMost(this.#modules.clock, backoffMs(backoff, failures, this.#modules.random), signal);
       }
     }
   }
@@ -277,7 +262,7 @@ export class TaskRun {
       hasStaleSocket: this.#hasStaleSocket,
       wasUnhealthy: this.#wasUnhealthy,
       isRemoved: this.#isRemoved,
-      writesData: !this.#isDesired && writesData(this.#assignment),
+      writesData: !this.#isWanted && writesData(this.#assignment),
     });
   }
 
@@ -317,7 +302,7 @@ export class TaskRun {
     if (hasEnded(observed) && this.#shouldBeRunning) {
       const cause = await this.#outages.causeOf(observed.id, this.sinceStartMs, this.#modules.engine, signal);
       this.#setInterrupted(cause !== "itself");
-      if (cause === "killedEngine") return this.#report(failureReport(this.#status, engineDiedTwice));
+      if (cause === "killedEngine") return this.#report(toFailure(this.#status, engineDiedTwice));
       if (cause === "engine") this.#modules.log.info("task ended because the engine stopped", { task: this.#name });
     }
     this.#outages.settle();
@@ -329,7 +314,7 @@ export class TaskRun {
     if (!this.#isRemoved) this.#modules.remember(this.id, isInterrupted ? "interrupted" : "resumed");
   }
 
-  get #isDesired(): boolean {
+  get #isWanted(): boolean {
     return !this.#isRemoved && this.#assignment.desiredState < TaskState.SHUTDOWN;
   }
 
@@ -337,7 +322,7 @@ export class TaskRun {
   get #shouldBeRunning(): boolean {
     const { state } = this.#status;
     return (
-      this.#isDesired &&
+      this.#isWanted &&
       !this.#isInterrupted &&
       !this.#wasUnhealthy &&
       state >= TaskState.STARTING &&
@@ -346,7 +331,7 @@ export class TaskRun {
   }
 
   #isContainerExit({ state }: Report): boolean {
-    return this.#isDesired && isTerminal(state) && hasEnded(this.#container.observed);
+    return this.#isWanted && isTerminal(state) && hasEnded(this.#container.observed);
   }
 
   /**
@@ -496,7 +481,7 @@ export class TaskRun {
     const isUnresponsive = error instanceof SwarmError && error.kind === "Unavailable";
     if (!isUnresponsive && (step.kind === "prepare" || step.kind === "start")) {
       const text = messageOf(error);
-      this.#report(failureReport(this.#status, step.kind === "start" ? `starting container failed: ${text}` : text));
+      this.#report(toFailure(this.#status, step.kind === "start" ? `starting container failed: ${text}` : text));
       return true;
     }
     if (isUnresponsive) this.#modules.onEngineUnresponsive();

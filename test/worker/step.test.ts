@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Container, ContainerState, Health } from "../../src/engine/index.js";
 import { TaskState, TaskStatus } from "../../src/gen/skep/v1/objects.js";
-import { failureReport, nextStep, type ObservedContainer, type Step, type StepInput } from "../../src/worker/step.js";
+import { nextStep, type ObservedContainer, type Step, type StepInput, toFailure } from "../../src/worker/step.js";
 
 const {
   ASSIGNED,
@@ -435,7 +435,7 @@ describe("the next step of a task", () => {
     [STARTING, FAILED],
     [RUNNING, FAILED],
   ])("a step that fails at %s makes the task %s", (state, failed) => {
-    expect(failureReport(TaskStatus.fromPartial({ state, message: "m" }), "why")).toEqual({
+    expect(toFailure(TaskStatus.fromPartial({ state, message: "m" }), "why")).toEqual({
       state: failed,
       message: "m",
       err: "why",
