@@ -13,7 +13,9 @@ export class ThrottledLog {
   readonly #sharedWindowMs: number | undefined;
   readonly #tracked = new Map<string, { readonly loggedMs: number; times: number }>();
 
-  /** With `sharedWindowMs`, all warnings share one line in that time. That suits warnings that peers can vary at will. */
+  /**
+   * With `sharedWindowMs`, all warnings share one line in that time. That suits warnings that peers can vary at will.
+   */
   constructor(modules: { readonly log: Log; readonly clock: Clock }, sharedWindowMs?: number) {
     this.#modules = modules;
     this.#sharedWindowMs = sharedWindowMs;

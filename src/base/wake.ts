@@ -18,7 +18,9 @@ export class Wake {
     return this.#wait();
   }
 
-  /** Resolves at the next notification, or at once if one came since the last wait; rejects with the signal's reason. */
+  /**
+   * Resolves at the next notification, or at once if one came since the last wait; rejects with the signal's reason.
+   */
   wait(signal: AbortSignal): Promise<void> {
     return this.#wait(signal);
   }

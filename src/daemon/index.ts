@@ -7,7 +7,7 @@
  *     next start.
  * D3  containers outlive the daemon, however it ends.
  *
- * Start at run.ts (the life of the process) and node.ts (the node's relation to a swarm). Then come member.ts (the
+ * Start at run.ts (the lifecycle of the process) and node.ts (the node's relation to a swarm). Then come member.ts (the
  * parts that run in a swarm) and managing/ (the further parts of a manager). The other folders are api/ (sockets
  * and status), connection/ (reaching a manager), identity/, keys/, process/ (systemd and health) and storage/ (the data
  * folder).

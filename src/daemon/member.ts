@@ -1,4 +1,4 @@
-// One membership in a swarm while it runs: the worker always, and the manager part while the node is a manager. That
+// One membership in a swarm while it runs: the worker always, and the manager runtime while the node is a manager. That
 // depends on the certificate's role, which follows the role that the leader reports.
 
 import type { SwarmNodeState } from "../api/index.js";
@@ -40,7 +40,7 @@ import type { ManagerSupervisor } from "./managing/index.js";
 import type { MembershipRecord } from "./storage/membership-record.js";
 import type { SwarmMembership } from "./storage/state.js";
 
-/** How long a goodbye waits for the leader. */
+/** How long the shutdown notice waits for the leader. */
 const shutdownNoticeTimeoutMs = 2_000;
 /** How long a manager waits for another one to take over. */
 const handOverMs = 1_000;
@@ -138,7 +138,7 @@ export class Member {
   }
 
   /** Asks the engine which of this node's tasks run. */
-  standing(signal: AbortSignal): Promise<TaskSummary> {
+  taskSummary(signal: AbortSignal): Promise<TaskSummary> {
     return this.#worker.taskSummary(signal);
   }
 
@@ -276,7 +276,7 @@ export class Member {
     );
   }
 
-  /** Handles a new role: gets a certificate for it, and then starts or ends the manager part. */
+  /** Handles a new role: gets a certificate for it, and then starts or ends the manager runtime. */
   #newRoleRenewal(): RoleRenewal {
     const { identity, clock, log } = this.#modules;
     return new RoleRenewal({
@@ -322,7 +322,7 @@ export class Member {
   }
 }
 
-/** Whether a node with this role has a manager part. */
+/** Whether a node with this role runs a manager. */
 export function isManager(role: NodeRole): boolean {
   return role === NodeRole.MANAGER;
 }

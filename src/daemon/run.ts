@@ -1,5 +1,5 @@
-// The life of the daemon: flags, the data folder and its lock, the engine, the API, the membership; then signals and
-// the end.
+// The lifecycle of the daemon: flags, the data folder and its lock, the engine, the API, the membership; then signals
+// and the end.
 
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";

@@ -54,7 +54,7 @@ export class MemberStarter {
   readonly leaderChanges = new LeaderChangeNotifier();
   readonly #options: MemberStarterOptions;
   readonly #modules: MemberStarterModules;
-  /** Once opened, the keys stay open for the life of the daemon. */
+  /** Once opened, the keys stay open for the lifetime of the daemon. */
   #keyRing: KeyRing | undefined;
 
   constructor(options: MemberStarterOptions, modules: MemberStarterModules) {
@@ -166,8 +166,8 @@ export class MemberStarter {
   }
 
   /**
-   * Starts with the node's earlier membership. If a manager's part does not start and there are others, the node works
-   * as a worker meanwhile.
+   * Starts with the node's earlier membership. If the manager runtime does not start and there are others, the node
+   * works as a worker meanwhile.
    */
   async resume(membership: SwarmMembership, signal: AbortSignal): Promise<Member> {
     // Removes the remains of a manager after a crash: a worker has no keys that could be locked.
@@ -208,8 +208,8 @@ export class MemberStarter {
   }
 
   /**
-   * Opens the keys of a locked node for the life of this daemon. Rejects with Unauthenticated if the key is wrong; then
-   * nothing has changed.
+   * Opens the keys of a locked node for the lifetime of this daemon. Rejects with Unauthenticated if the key is wrong;
+   * then nothing has changed.
    */
   async unlock(unlockKey: Uint8Array): Promise<void> {
     this.#keyRing = await KeyRing.open(unlockKey, this.#modules);

@@ -1,5 +1,5 @@
-// A leader's doubt after it or its followers stalled, because another member may lead by then. The leader answers no
-// reads until a majority confirms that it still leads.
+// Confirms leadership after the leader or its followers stalled, because another member may lead by then. The leader
+// answers no reads until a majority confirms that it still leads.
 
 import type { Ticks } from "./core/types.js";
 
@@ -33,12 +33,12 @@ export class LeadershipCheck {
     this.#needsRetry = false;
   }
 
-  /** Whether a stall of `ms` causes a doubt. Nobody else can lead before half an election timeout has passed. */
+  /** Whether a stall of `ms` needs a check. Nobody else can lead before half an election timeout has passed. */
   isLongStall(ms: number): boolean {
     return ms > this.#timeoutMs / 2;
   }
 
-  /** The doubt lasts until `confirmation` resolves, or that of a later doubt. Then `onConfirmed` is called. */
+  /** The check lasts until `confirmation` resolves, or that of a later check. Then `onConfirmed` is called. */
   open(confirmation: Promise<unknown>, onConfirmed: () => void): void {
     this.#confirmation = confirmation;
     this.#needsRetry = false;

@@ -45,10 +45,15 @@ export class RaftMember implements RaftNode {
     this.#parts = createParts(this.#options, modules, (error) => this.#fail(error));
     const { transport, exchange, leadershipTracker, leadershipCheck } = this.#parts;
     leadershipTracker.onChange(({ leading }) => {
-      // A doubt stays when leading begins, because the votes may be older than a stall.
+      // A pending check stays when leading begins, because the votes may be older than a stall.
       if (!leading) leadershipCheck.end();
     });
-    this.#outgoing = new Outgoing({ id: options.id, transport, exchange, enter: (report) => this.#withCore(report) });
+    this.#outgoing = new Outgoing({
+      id: options.id,
+      transport,
+      exchange,
+      withCore: (report) => this.#withCore(report),
+    });
   }
 
   get status(): RaftStatus {

@@ -11,7 +11,7 @@ export interface OutgoingModules {
   readonly transport: Transport;
   readonly exchange: SnapshotExchange;
   /** Passes a report to the core, if the member still runs. */
-  readonly enter: (report: (core: RaftCore) => void) => void;
+  readonly withCore: (report: (core: RaftCore) => void) => void;
 }
 
 export class Outgoing {
@@ -29,14 +29,14 @@ export class Outgoing {
 
   /** Finds out whether the process of `member` still exists. */
   probe(member: number): void {
-    const report = (outcome: ProbeOutcome): void => this.#modules.enter((core) => core.reportProbe(member, outcome));
+    const report = (outcome: ProbeOutcome): void => this.#modules.withCore((core) => core.reportProbe(member, outcome));
     this.#modules.transport.probe(member).then(report, () => report("unknown"));
   }
 
   /** Finds out whether a silent member is only busy. Any other outcome leaves the decision to the election timeout. */
   async probeSilent(member: number): Promise<void> {
     const outcome = await this.#modules.transport.probe(member).catch(() => "unknown");
-    if (outcome === "alive") this.#modules.enter((core) => core.reportAlive(member));
+    if (outcome === "alive") this.#modules.withCore((core) => core.reportAlive(member));
   }
 
   /** The leader ends, in whatever state its core is. After this message its successor need not wait for a timeout. */
@@ -49,7 +49,7 @@ export class Outgoing {
 
   async #sendSnapshot(message: Message): Promise<void> {
     const isTaken = await this.#modules.exchange.send(message);
-    this.#modules.enter((core) => core.reportSnapshot(message.to, isTaken));
+    this.#modules.withCore((core) => core.reportSnapshot(message.to, isTaken));
   }
 }
 

@@ -1,16 +1,17 @@
 /**
  * The connections between nodes, over mutual TLS on one port: the server, the clients, and the swarm's services on
- * both. Most services use gRPC. The consensus and requests to the leader use lines, because users wait for each of
- * their messages (docs/decisions.md). What the messages mean is decided in other areas.
+ * both. Most services use gRPC. The consensus and requests to the leader use framed connections, because users wait for
+ * each of their messages (docs/decisions.md). What the messages mean is decided in other areas.
  *
  * What must stay true:
- * R1  every call and every line is authorized before anything of it is read. Each method names the roles that may call
- *     it, and a method without such an entry is not served.
+ * R1  every call and every framed connection is authorized before anything of it is read. Each method names the roles
+ *     that may call it, and a method without such an entry is not served.
  * R2  the caller is known by the verified certificate of the connection, never by a message.
  * R3  a removed node is refused at its next call or message, whatever its certificate says.
- * R4  a peer without a valid certificate of this swarm is a stranger. Another gRPC server with far smaller bounds
+ * R4  a peer without a valid certificate of this swarm is unauthenticated. Another gRPC server with far smaller bounds
  *     serves it, so that it cannot use up what members need.
- * R5  every wait has a bound: handshakes, strangers' connections, unary calls, the opening of a session, the shutdown.
+ * R5  every wait has a bound: handshakes, unauthenticated connections, unary calls, the opening of a session, the
+ *     shutdown.
  * R6  Raft gets only messages that come from the named member, are meant for this one, and are possible in Raft
  *     (raft/messages.ts).
  * R7  while a peer is slow, only a bounded amount is held for it. Links drop messages and report the loss. Snapshots

@@ -4,7 +4,7 @@ import { deferred, orAborted, settledWithin, within } from "../../src/base/index
 import { VirtualClock } from "../../src/sim/index.js";
 
 test.each([
-  ["has come true", () => Promise.resolve(), 0],
+  ["has resolved", () => Promise.resolve(), 0],
   ["has failed", () => Promise.reject(new Error("no")), 0],
   ["does neither", () => new Promise(() => {}), 2_000],
 ] as const)("a wait with a timeout for a promise that %s leaves no timer behind", async (_what, promise, tookMs) => {

@@ -8,11 +8,11 @@ const utf16be = Buffer.from(utf16le).swap16();
 describe("text is read in the encoding it was saved in", () => {
   it.each([
     ["UTF-8", Buffer.from(text)],
-    ["UTF-8 with a mark", Buffer.from(`\uFEFF${text}`)],
-    ["UTF-16LE with a mark", Buffer.concat([Buffer.of(0xff, 0xfe), utf16le])],
-    ["UTF-16BE with a mark", Buffer.concat([Buffer.of(0xfe, 0xff), utf16be])],
-    ["UTF-16LE without one", utf16le],
-    ["UTF-16BE without one", utf16be],
+    ["UTF-8 with a BOM", Buffer.from(`\uFEFF${text}`)],
+    ["UTF-16LE with a BOM", Buffer.concat([Buffer.of(0xff, 0xfe), utf16le])],
+    ["UTF-16BE with a BOM", Buffer.concat([Buffer.of(0xfe, 0xff), utf16be])],
+    ["UTF-16LE without a BOM", utf16le],
+    ["UTF-16BE without a BOM", utf16be],
   ])("%s", (_, bytes) => {
     expect(decodeText(bytes)).toBe(text);
     expect(decodePem(bytes)).toBe(text);

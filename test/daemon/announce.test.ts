@@ -14,8 +14,8 @@ const member: MembershipStatus = {
 describe("a manager registers with the leader", () => {
   test.each([
     ["is a member under its address", {}, false],
-    ["is none yet", { isMember: false }, true],
-    ["is none, and its log knows a leader", { isMember: false, hasLeader: true, knownAddr: undefined }, true],
+    ["is not a member yet", { isMember: false }, true],
+    ["is not a member, but knows a leader", { isMember: false, hasLeader: true, knownAddr: undefined }, true],
     ["came back with another address", { ownAddr: "10.0.0.9:2377" }, true],
     [
       "came back with another address, where no leader speaks to it",
@@ -23,7 +23,7 @@ describe("a manager registers with the leader", () => {
       true,
     ],
     ["has no leader during an election", { hasLeader: false, leaderlessMs: 2_900 }, false],
-    ["has heard of no leader for long: it may have been removed", { hasLeader: false, leaderlessMs: 3_000 }, true],
+    ["has had no leader for a long time, and may have been removed", { hasLeader: false, leaderlessMs: 3_000 }, true],
   ] as const)("when it %s: %o → %s", (_title, change, expected) => {
     expect(needsJoin({ ...member, ...change })).toBe(expected);
   });

@@ -35,7 +35,7 @@ it("serves inherited sockets, unless a flag names other addresses", () => {
 it.each([
   ["for another process", { LISTEN_PID: "8", LISTEN_FDS: "1" }, []],
   ["none", {}, []],
-  ["a number that is none", { LISTEN_PID: "7", LISTEN_FDS: "x" }, []],
+  ["an invalid count", { LISTEN_PID: "7", LISTEN_FDS: "x" }, []],
   ["two", { LISTEN_PID: "7", LISTEN_FDS: "2", LISTEN_FDNAMES: "a:b" }, [3, 4]],
 ])("sockets handed over by systemd: %s", (_title, given: NodeJS.ProcessEnv, expected) => {
   const env = { PATH: "/bin", ...given };

@@ -62,8 +62,8 @@ describe("a crash while joining", () => {
   }
 
   test.each([
-    ["before it has a place in the consensus", 2],
-    ["when its log has begun, before anybody knows of it", 3],
+    ["before it has a Raft id", 2],
+    ["after its log was created, before the leader knows it", 3],
   ])("%s: the join continues after a restart", async (_title, nth) => {
     const dies = await nodes.start(undefined, dyingAt(nth));
     await expect(dies.join(first, "manager")).rejects.toThrow("the process died");

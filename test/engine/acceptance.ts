@@ -98,7 +98,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       return subject.clock.monotonic() - startMs;
     };
 
-    acceptanceTest("says who it is", async () => {
+    acceptanceTest("info describes the engine", async () => {
       const info = await engine.info(signal);
       expect(info).toMatchObject({ os: "linux", inSwarm: false });
       expect(Number(info.apiVersion.split(".")[1])).toBeGreaterThanOrEqual(41);
@@ -108,7 +108,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect([info.id, info.hostname, info.version, info.architecture]).not.toContain("");
     });
 
-    acceptanceTest("finds an image under each way to write it, and not one that is absent", async () => {
+    acceptanceTest("finds an image by each form of its name, and does not find a missing one", async () => {
       const has = (image: string): Promise<boolean> => engine.hasImage(image, signal);
       expect(await has(subject.image)).toBe(true);
       expect(await has(`docker.io/library/${subject.image}`)).toBe(true);
@@ -116,29 +116,26 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect(await has(`${subject.image}@sha256:${"a".repeat(64)}`)).toBe(false);
     });
 
-    acceptanceTest(
-      "a failed pull gives the registry's words, and its kind is not that of a silent engine",
-      async () => {
-        const pull = engine.pull(subject.absentImage, "", () => {}, signal);
-        await expect(pull).rejects.toThrow(/connection refused|manifest unknown/);
-        await expect(pull).rejects.not.toMatchObject({ kind: "Unavailable" });
-      },
-    );
+    acceptanceTest("a failed pull reports the registry's message, and is not Unavailable", async () => {
+      const pull = engine.pull(subject.absentImage, "", () => {}, signal);
+      await expect(pull).rejects.toThrow(/connection refused|manifest unknown/);
+      await expect(pull).rejects.not.toMatchObject({ kind: "Unavailable" });
+    });
 
-    acceptanceTest("a pull of no reference is refused", async () => {
+    acceptanceTest("a pull of an invalid reference is refused", async () => {
       await expect(engine.pull("Not/A Reference", "", () => {}, signal)).rejects.toMatchObject({
         kind: "InvalidArgument",
       });
     });
 
-    acceptanceTest("creating from an absent image names it", async () => {
+    acceptanceTest("creating from a missing image fails and names the image", async () => {
       const config = aContainer(["true"], { Image: "skep/not-here:1" });
       await expect(create("absent", config)).rejects.toEqual(
         new SwarmError("NotFound", "No such image: skep/not-here:1"),
       );
     });
 
-    acceptanceTest("a container is created, and shows what it was created with", async () => {
+    acceptanceTest("inspecting a new container shows its configuration", async () => {
       const id = await create("made", aContainer(["sleep", "60"]));
       expect(await inspected(id)).toEqual({
         id,
@@ -152,7 +149,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect(await engine.inspect(nameOf("made"), signal)).toMatchObject({ id });
     });
 
-    acceptanceTest("a name is given once", async () => {
+    acceptanceTest("a container name must be unique", async () => {
       const id = await create("twin", aContainer(["true"]));
       const again = create("twin", aContainer(["true"]));
       await expect(again).rejects.toMatchObject({ kind: "AlreadyExists" });
@@ -161,14 +158,14 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       );
     });
 
-    acceptanceTest("what is not there: inspection gives nothing, a start fails, a removal is done", async () => {
+    acceptanceTest("for a missing container, inspect returns nothing, start fails and remove succeeds", async () => {
       expect(await engine.inspect("skep-nowhere", signal)).toBeUndefined();
       await expect(engine.start("skep-nowhere", signal)).rejects.toMatchObject({ kind: "NotFound" });
       await expect(engine.stop("skep-nowhere", 1, signal)).rejects.toMatchObject({ kind: "NotFound" });
       await engine.remove("skep-nowhere", signal);
     });
 
-    acceptanceTest("the first digits of an id are no name", async () => {
+    acceptanceTest("an id prefix does not match a container", async () => {
       const id = await create("digits", aContainer(["true"]));
       expect(await engine.inspect(id.slice(0, 12), signal)).toBeUndefined();
     });
@@ -186,7 +183,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       });
     }
 
-    acceptanceTest("a running container shows its process; starting it again is nothing", async () => {
+    acceptanceTest("a running container has a pid, and a second start changes nothing", async () => {
       const id = await started("runs", aContainer(["sleep", "600"]));
       await engine.start(id, signal);
       const { state } = await inspected(id);
@@ -204,7 +201,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect((await inspected(id)).state.kind).toBe("running");
     });
 
-    acceptanceTest("a stop asks first: a process that listens ends in its own way, at once", async () => {
+    acceptanceTest("a process that handles the stop signal exits at once with its own code", async () => {
       const script = "trap 'exit 5' TERM; echo ready; sleep 600 & wait";
       const id = await started("polite", aContainer(["sh", "-c", script]));
       await firstLine(id);
@@ -213,7 +210,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
     });
 
     acceptanceTest(
-      "a stop kills after the grace a process that does not listen; the second stop is nothing",
+      "a process that ignores the stop signal is killed after the grace period, and a second stop changes nothing",
       async () => {
         const id = await started("deaf", aContainer(["sleep", "600"]));
         const ms = await took(() => engine.stop(id, 1, signal));
@@ -224,12 +221,12 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       },
     );
 
-    acceptanceTest("without a grace of the call the container's own counts", async () => {
+    acceptanceTest("a stop without a grace period uses the container's own", async () => {
       const id = await started("own", aContainer(["sleep", "600"], { StopTimeout: 1 }));
       expect(await took(() => engine.stop(id, undefined, signal))).toBeLessThan(9_000);
     });
 
-    acceptanceTest("the stop signal is the container's", async () => {
+    acceptanceTest("a stop sends the container's configured stop signal", async () => {
       const script = "trap 'exit 9' USR1; echo ready; sleep 600 & wait";
       const id = await started("signal", aContainer(["sh", "-c", script], { StopSignal: "SIGUSR1" }));
       await firstLine(id);
@@ -237,13 +234,13 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect((await ended(id)).exitCode).toBe(9);
     });
 
-    acceptanceTest("behind an init a signal ends what has no handler", async () => {
+    acceptanceTest("with an init, a signal ends a process that has no handler", async () => {
       const id = await started("init", aContainer(["sleep", "600"], { HostConfig: { Init: true } }));
       await engine.stop(id, 30, signal);
       expect((await ended(id)).exitCode).toBe(143);
     });
 
-    acceptanceTest("a kill is at once; what does not run cannot be killed", async () => {
+    acceptanceTest("a kill is immediate, and fails for a container that does not run", async () => {
       const id = await started("kill", aContainer(["sleep", "600"]));
       await engine.kill(id, "SIGKILL", signal);
       expect((await ended(id)).exitCode).toBe(137);
@@ -251,7 +248,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await expect(engine.kill(id, "SIGKILL", signal)).rejects.toThrow("is not running");
     });
 
-    acceptanceTest("a removal ends what runs, and is done when it is done", async () => {
+    acceptanceTest("removing a running container ends it before the call returns", async () => {
       const id = await started("remove", aContainer(["sleep", "600"]));
       await engine.remove(id, signal);
       expect(await engine.inspect(id, signal)).toBeUndefined();
@@ -266,7 +263,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await seen(id, ({ state }) => state.kind === "running" && state.health === "healthy");
     });
 
-    acceptanceTest("health: a container that fails its probes is unhealthy and runs on", async () => {
+    acceptanceTest("health: a container that fails its probes is unhealthy and keeps running", async () => {
       const id = await started("unhealthy", aContainer(["sleep", "600"], { Healthcheck: everySecond("exit 1") }));
       await seen(id, ({ state }) => state.kind === "running" && state.health === "unhealthy");
     });
@@ -278,12 +275,12 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect(await health(id)).toBe("starting");
     });
 
-    acceptanceTest("health: NONE is no healthcheck", async () => {
+    acceptanceTest("health: NONE disables the healthcheck", async () => {
       const id = await started("none", aContainer(["sleep", "600"], { Healthcheck: { Test: ["NONE"] } }));
       expect(await health(id)).toBe("none");
     });
 
-    acceptanceTest("published ports are shown as they are, free ones filled in", async () => {
+    acceptanceTest("inspect shows published ports, including those that the engine chose", async () => {
       const bindings = {
         "80/tcp": [{ HostPort: "18080" }],
         "81/tcp": [{ HostPort: "" }],
@@ -300,7 +297,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect((await inspected(id)).ports).toEqual([]);
     });
 
-    acceptanceTest("a taken port is refused at the start, and free again once its holder has ended", async () => {
+    acceptanceTest("a port in use fails the start, and is free again after its container exits", async () => {
       const bindings = { "80/tcp": [{ HostPort: "18081" }] };
       const holder = await started("holder", publishing(bindings));
       const waiting = await create("waiting", publishing(bindings));
@@ -330,7 +327,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       MacAddress: mac,
     });
 
-    acceptanceTest("a container joins networks of this host, each with the address it was told", async () => {
+    acceptanceTest("a container joins local networks with the requested addresses", async () => {
       const labels = { "skep.test.network": String(run) };
       const stop = new AbortController();
       const removed = engine.removedNetworks(stop.signal)[Symbol.asyncIterator]();
@@ -366,7 +363,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await expect(collect({ [Symbol.asyncIterator]: () => removed })).rejects.toThrow("enough");
     });
 
-    acceptanceTest("a list shows every state, and only what carries all labels", async () => {
+    acceptanceTest("a list shows containers in every state that have all given labels", async () => {
       const one = { "skep.list": "1", [`run-${run}`]: "x" };
       const a = await create("list-a", aContainer(["true"], { Labels: one }));
       const b = await started("list-b", aContainer(["sleep", "600"], { Labels: one }));
@@ -400,7 +397,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect(summary?.writable.toSorted()).toEqual(["/tmp", nameOf("written")].sort());
     });
 
-    acceptanceTest("events tell a container's life, from the call on, by labels", async () => {
+    acceptanceTest("events report a container's lifecycle from the call on, filtered by labels", async () => {
       const labels = { "skep.events": String(run) };
       const stop = new AbortController();
       const stream = engine.events(labels, stop.signal);
@@ -419,7 +416,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       stop.abort();
     });
 
-    acceptanceTest("an event tells that the health changed", async () => {
+    acceptanceTest("an event reports a change of health", async () => {
       const labels = { "skep.events": String(run) };
       const stream = engine.events(labels, signal);
       await started("health-event", aContainer(["sleep", "600"], { Labels: labels, Healthcheck: everySecond("true") }));
@@ -439,7 +436,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await expect(reading).rejects.toThrow("enough");
     });
 
-    acceptanceTest("logs: both streams, with time, whole lines", async () => {
+    acceptanceTest("logs: both streams come as whole lines with timestamps", async () => {
       const id = await started("logs", aContainer(["sh", "-c", "echo one; sleep 1; echo two >&2; echo three"]));
       await ended(id);
       const lines = await log(id, { follow: false });
@@ -464,7 +461,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       ]);
     });
 
-    acceptanceTest("logs: of nothing fail", async () => {
+    acceptanceTest("logs: a missing container is an error", async () => {
       await expect(log("skep-nowhere", { follow: false })).rejects.toMatchObject({ kind: "NotFound" });
     });
 
@@ -479,7 +476,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await expect(engine.info(AbortSignal.abort(new Error("before")))).rejects.toThrow("before");
     });
 
-    acceptanceTest("an engine that dies fails what is under way, and is found again with its containers", async () => {
+    acceptanceTest("an engine crash fails pending calls, and the containers exist after its restart", async () => {
       const id = await started("outlives", aContainer(["sleep", "600"]));
       const before = await inspected(id);
       const streaming = collect(engine.events(label, signal));
@@ -500,7 +497,7 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       await engine.remove(id, signal);
     });
 
-    acceptanceTest("what ended while the engine was away is seen when it is back", async () => {
+    acceptanceTest("a container that exited during an engine outage shows as exited afterwards", async () => {
       const id = await started("meanwhile", aContainer(["sh", "-c", "sleep 2; exit 4"]));
       await subject.crash();
       await sleep(subject.clock, 3_000);

@@ -16,9 +16,9 @@ async function threeMembers(): Promise<Swarm> {
 }
 
 async function stall(swarm: Swarm, ids: readonly number[], ms: number): Promise<void> {
-  for (const id of ids) swarm.lives.get(id)?.pause();
+  for (const id of ids) swarm.processes.get(id)?.pause();
   await swarm.clock.advance(ms);
-  for (const id of ids) swarm.lives.get(id)?.resume();
+  for (const id of ids) swarm.processes.get(id)?.resume();
 }
 
 async function expectSameLeader(swarm: Swarm): Promise<void> {
@@ -40,7 +40,7 @@ test.each([
 test.each([1, 2, 3])("the leader stays when each member runs a tenth of the time, seed %i", async (seed) => {
   const swarm = await threeMembers();
   const random = new SeededRandom(seed);
-  for (const life of swarm.lives.values()) {
+  for (const life of swarm.processes.values()) {
     for (let atMs = 0; atMs < 60_000; atMs += 1 + random.int(150)) {
       swarm.clock.after(atMs, () => life.pause());
       atMs += 1 + random.int(1_500);
@@ -85,7 +85,7 @@ test("a leader that hangs is replaced within 5 s", async () => {
 
 test("a leader whose followers hang answers no reads after 1 s, and steps down after 4 s", async () => {
   const swarm = await threeMembers();
-  for (const id of [2, 3]) swarm.lives.get(id)?.pause();
+  for (const id of [2, 3]) swarm.processes.get(id)?.pause();
   await swarm.clock.advance(1_010);
   expect([swarm.get(1).status.role, swarm.get(1).leadingTerm()]).toEqual(["leader", undefined]);
   await swarm.clock.advance(3_000);

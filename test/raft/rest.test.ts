@@ -29,8 +29,8 @@ test.each(phases)("after a rest of %i ms, a leader that is cut off ends before i
 
 test.each(phases)("after a rest of %i ms, a leader notices a stall of 700 ms", async (ms) => {
   const swarm = await resting(ms);
-  swarm.lives.get(1)?.pause();
+  swarm.processes.get(1)?.pause();
   await swarm.clock.advance(700);
-  swarm.lives.get(1)?.resume();
+  swarm.processes.get(1)?.resume();
   expect(swarm.get(1).leadingTerm()).toBeUndefined();
 });

@@ -121,9 +121,9 @@ describe("a leader whose event loop stalled", () => {
   const pausedFor = async (ms: number): Promise<Swarm> => {
     const swarm = aSwarm();
     await swarm.start(3);
-    swarm.lives.get(1)?.pause();
+    swarm.processes.get(1)?.pause();
     await swarm.clock.advance(ms);
-    swarm.lives.get(1)?.resume();
+    swarm.processes.get(1)?.resume();
     return swarm;
   };
 
@@ -169,9 +169,9 @@ describe("a leader whose event loop stalled", () => {
     const swarm = aSwarm();
     await swarm.start(3);
     for (let round = 0; round < 20; round++) {
-      for (const life of swarm.lives.values()) life.pause();
+      for (const life of swarm.processes.values()) life.pause();
       await swarm.clock.advance(900);
-      for (const life of swarm.lives.values()) life.resume();
+      for (const life of swarm.processes.values()) life.resume();
       await swarm.clock.runUntil(() => swarm.get(1).leadingTerm() === 2, 100, "a majority has answered");
     }
   });
@@ -190,9 +190,9 @@ describe("a leader whose event loop stalled", () => {
   test("keeps leading if there is no other member", async () => {
     const swarm = aSwarm();
     await swarm.start(1);
-    swarm.lives.get(1)?.pause();
+    swarm.processes.get(1)?.pause();
     await swarm.clock.advance(60_000);
-    swarm.lives.get(1)?.resume();
+    swarm.processes.get(1)?.resume();
     expect(swarm.get(1).leadingTerm()).toBe(2);
     await swarm.write(1, ["x"]);
   });

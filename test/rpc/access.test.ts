@@ -19,25 +19,25 @@ const peerOf = (node: PeerNode | undefined, problem?: string): Peer => ({ addres
 
 describe("permissions of RPC methods", () => {
   const rows: readonly { title: string; peer: Peer; access: Access; says: string | undefined }[] = [
-    { title: "a stranger, open to anyone", peer: peerOf(undefined), access: "anyone", says: undefined },
+    { title: "an unauthenticated peer, public method", peer: peerOf(undefined), access: "anyone", says: undefined },
     {
-      title: "an invalid certificate, open to anyone",
+      title: "an invalid certificate, public method",
       peer: peerOf(undefined, "X"),
       access: "anyone",
       says: undefined,
     },
-    { title: "a worker, open to anyone", peer: peerOf(worker), access: "anyone", says: undefined },
-    { title: "a worker, for members", peer: peerOf(worker), access: members, says: undefined },
-    { title: "a manager, for members", peer: peerOf(manager), access: members, says: undefined },
-    { title: "a manager, for managers", peer: peerOf(manager), access: managersOnly, says: undefined },
+    { title: "a worker, public method", peer: peerOf(worker), access: "anyone", says: undefined },
+    { title: "a worker, method for members", peer: peerOf(worker), access: members, says: undefined },
+    { title: "a manager, method for members", peer: peerOf(manager), access: members, says: undefined },
+    { title: "a manager, method for managers", peer: peerOf(manager), access: managersOnly, says: undefined },
     {
-      title: "a worker, for managers",
+      title: "a worker, method for managers",
       peer: peerOf(worker),
       access: managersOnly,
       says: "Permission denied: this call is for manager certificates, node w has a worker certificate",
     },
     {
-      title: "a stranger, for members",
+      title: "an unauthenticated peer, method for members",
       peer: peerOf(undefined),
       access: members,
       says: "Permission denied: this call needs a certificate of the swarm",
@@ -55,7 +55,7 @@ describe("permissions of RPC methods", () => {
       says: "Permission denied: the certificate has expired",
     },
     {
-      title: "the same, open to anyone: it renews",
+      title: "an expired certificate, public method (for renewal)",
       peer: peerOf({ ...worker, notAfterMs: nowMs }),
       access: "anyone",
       says: undefined,
@@ -79,7 +79,7 @@ describe("permissions of RPC methods", () => {
       says: "Permission denied: the certificate belongs to swarm theirs, but this is swarm ours",
     },
     {
-      title: "a removed node, even open to anyone",
+      title: "a removed node, public method",
       peer: peerOf({ ...worker, nodeId: "removed" }),
       access: "anyone",
       says: "Permission denied: node removed was removed from swarm",

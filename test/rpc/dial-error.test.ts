@@ -15,14 +15,14 @@ describe("the cause of a failed call", () => {
       says: "cannot reach 10.0.0.1:2377: connection refused; is it a manager's address, and is Skep running there?",
     },
     {
-      title: "no way to the host",
+      title: "no route to the host",
       code: status.UNAVAILABLE,
       details: lastError("Error: connect EHOSTUNREACH 10.0.0.1:2377"),
       kind: "Unavailable",
       says: "cannot reach 10.0.0.1:2377: no route to host",
     },
     {
-      title: "a name nobody knows",
+      title: "an unknown host name",
       code: status.UNAVAILABLE,
       details: "Name resolution failed for target dns:nowhere:2377",
       kind: "Unavailable",
@@ -36,7 +36,7 @@ describe("the cause of a failed call", () => {
       says: "10.0.0.1:2377 did not answer in time; is port 2377/tcp open to this machine?",
     },
     {
-      title: "an expired manager",
+      title: "an expired manager certificate",
       code: status.UNAVAILABLE,
       details: lastError("Error: certificate has expired"),
       kind: "Unavailable",
@@ -57,7 +57,7 @@ describe("the cause of a failed call", () => {
       says: "10.0.0.1:2377 belongs to another swarm: its certificate was not issued by this swarm's certificate authority",
     },
     {
-      title: "a worker's port, or none of ours",
+      title: "a server without a manager certificate",
       code: status.UNAVAILABLE,
       details: lastError("Error: Hostname/IP does not match certificate's altnames: Host: swarm-manager."),
       kind: "Unavailable",
@@ -78,14 +78,14 @@ describe("the cause of a failed call", () => {
       says: "10.0.0.1:2377 closed the connection",
     },
     {
-      title: "what the manager itself says is kept",
+      title: "the manager's own error message is kept",
       code: status.INVALID_ARGUMENT,
       details: "A valid join token is necessary to join this cluster",
       kind: "InvalidArgument",
       says: "A valid join token is necessary to join this cluster",
     },
     {
-      title: "also when it is unavailable",
+      title: "the manager's own Unavailable message is kept",
       code: status.UNAVAILABLE,
       details: "the manager is stopping",
       kind: "Unavailable",

@@ -249,13 +249,13 @@ describe("a peer that does not read", () => {
   });
   const requestMessage = { method: "GET", path: "/services", query: "", headers: [], body: Buffer.alloc(0) };
 
-  /** The leader's end of a line, and the other end, which reads when the test says so. */
+  /** The leader's end of a connection, and the other end, which reads when the test says so. */
   function anExchange(handle: ForwardHandler) {
     const [ours, theirs] = duplexPair({ allowHalfOpen: false });
-    const lines = [ours, theirs].map(
+    const connections = [ours, theirs].map(
       (socket) => new FramedConnection({ socket, addr: "x", pingMs: 1e6, pongMs: 1e6 }, { clock }),
     );
-    const [serving, asking] = lines;
+    const [serving, asking] = connections;
     if (!serving || !asking) throw new Error("there are two");
     const peer = { address: "10.0.0.2", node: undefined, problem: undefined };
     const context = { peer, closing: new AbortController().signal };
@@ -534,7 +534,7 @@ describe("failures", () => {
     ["nothing at all", []],
     ["no id", [{ requestId: "", method: "GET", path: "/services" }]],
     ["no method", [{ requestId: "1", method: "", path: "/services" }]],
-    ["a path that is none", [{ requestId: "1", method: "GET", path: "services" }]],
+    ["an invalid path", [{ requestId: "1", method: "GET", path: "services" }]],
   ])("garbage from a manager is refused: %s", async (_, messages) => {
     let asked = 0;
     const { addr } = await serve(async () => {

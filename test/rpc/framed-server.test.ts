@@ -1,4 +1,5 @@
-// Lines over TLS on loopback: which peers are accepted, what refused ones learn, and how lines end with the server.
+// Framed connections over TLS on loopback: which peers are accepted, what refused ones learn, and how connections end
+// with the server.
 
 import { once, setMaxListeners } from "node:events";
 import tls from "node:tls";
@@ -56,14 +57,14 @@ interface Caller {
   readonly connection: FramedConnection;
   readonly received: string[];
   isAccepted: boolean;
-  /** Why the line ended; undefined if it ended cleanly. */
-  readonly over: Promise<SwarmError | undefined>;
+  /** Why the connection ended; undefined if it ended cleanly. */
+  readonly closed: Promise<SwarmError | undefined>;
 }
 
 function callerOn(connection: FramedConnection): Caller {
   open.push({ close: () => connection.destroy(new Error("the test is over")) });
   const received: string[] = [];
-  const over = new Promise<SwarmError | undefined>((ended) => {
+  const closed = new Promise<SwarmError | undefined>((ended) => {
     connection.start({
       message: (bytes) => received.push(String(bytes)),
       opened: () => {
@@ -72,7 +73,7 @@ function callerOn(connection: FramedConnection): Caller {
       ended,
     });
   });
-  const caller: Caller = { connection, received, isAccepted: false, over };
+  const caller: Caller = { connection, received, isAccepted: false, closed };
   return caller;
 }
 
@@ -100,7 +101,7 @@ describe("a framed connection to a manager", () => {
     expect(await fetchRoot(server.addr, signal)).toBe(swarm.cluster.rootCa.certificate);
     await expectEcho(caller, "x".repeat(300_000));
     caller.connection.end();
-    expect(await caller.over).toBeUndefined();
+    expect(await caller.closed).toBeUndefined();
     await expect.poll(() => server.server.counts.all).toBe(0);
   });
 
@@ -122,7 +123,7 @@ describe("a framed connection to a manager", () => {
     const { addr } = await aServer();
     const caller = call(addr, await credentials());
     caller.connection.write(Buffer.from("let me in"));
-    expect(await caller.over).toMatchObject({ kind: "PermissionDenied", message: expect.stringMatching(why) });
+    expect(await caller.closed).toMatchObject({ kind: "PermissionDenied", message: expect.stringMatching(why) });
     expect([caller.isAccepted, caller.received]).toEqual([false, []]);
   });
 
@@ -131,7 +132,7 @@ describe("a framed connection to a manager", () => {
     const log = { ...silentLog, warn: (_: string, fields?: LogFields) => void warned.push(fields) };
     const server = await aServer({ log });
     for (let round = 0; round < 5; round += 1) {
-      expect(await callUnauthenticated(server).over).toMatchObject({
+      expect(await callUnauthenticated(server).closed).toMatchObject({
         kind: "PermissionDenied",
         message: "Permission denied: this call needs a certificate of the swarm",
       });
@@ -142,7 +143,7 @@ describe("a framed connection to a manager", () => {
   test("refuses a removed node, and tells it why", async () => {
     const { addr, removed } = await aServer();
     removed.add("manager-2");
-    const reason = await call(addr, manager).over;
+    const reason = await call(addr, manager).closed;
     expect(reason).toBeInstanceOf(NodeRemoved);
     expect(reason?.message).toBe("Permission denied: node manager-2 was removed from swarm");
   });
@@ -153,13 +154,13 @@ describe("a framed connection to a manager", () => {
     await expectEcho(caller, "one");
     removed.add("manager-2");
     caller.connection.write(Buffer.from("two"));
-    expect(await caller.over).toBeInstanceOf(NodeRemoved);
+    expect(await caller.closed).toBeInstanceOf(NodeRemoved);
     expect(caller.received).toEqual(["one"]);
   });
 
   test("with an unknown protocol fails with a hint", async () => {
     const { addr } = await aServer();
-    const reason = await call(addr, manager, "skep-echo/2").over;
+    const reason = await call(addr, manager, "skep-echo/2").closed;
     expect(reason?.message).toBe(
       `${addr} does not support the protocol of this Skep version: is it a manager's port, and what version runs there?`,
     );
@@ -174,7 +175,7 @@ describe("a framed connection to a manager", () => {
       callers.push(caller);
     }
     const [first, second, third] = callers;
-    for (const each of [first, second]) expect(await each?.over).toMatchObject({ kind: "ResourceExhausted" });
+    for (const each of [first, second]) expect(await each?.closed).toMatchObject({ kind: "ResourceExhausted" });
     if (third) await expectEcho(third, "third");
     const other = call(server.addr, await swarm.node("manager-3", { role: NodeRole.MANAGER }));
     await expectEcho(other, "of another node");
@@ -188,8 +189,8 @@ describe("the server's close", () => {
     const callers = [1, 2, 3].map(() => call(server.addr, manager));
     for (const caller of callers) await expectEcho(caller, "hello");
     await server.close();
-    for (const { over } of callers) {
-      expect(await over).toMatchObject({ kind: "Unavailable", message: "the manager is stopping" });
+    for (const { closed } of callers) {
+      expect(await closed).toMatchObject({ kind: "Unavailable", message: "the manager is stopping" });
     }
     expect(server.server.counts.all).toBe(0);
   });
@@ -239,7 +240,7 @@ describe("a dial", () => {
     const bound = server.address();
     const caller = call(`127.0.0.1:${typeof bound === "object" ? bound?.port : 0}`, manager);
     caller.connection.write(Buffer.from("a registry's password"));
-    expect(await caller.over).toMatchObject({ kind: "Unavailable", message: expect.stringMatching(why) });
+    expect(await caller.closed).toMatchObject({ kind: "Unavailable", message: expect.stringMatching(why) });
     await new Promise((resolve) => setImmediate(resolve));
     expect(received).toBe(0);
   });
@@ -248,7 +249,7 @@ describe("a dial", () => {
     const server = await aServer();
     const { addr } = server;
     await server.close();
-    expect(await call(addr, manager).over).toMatchObject({
+    expect(await call(addr, manager).closed).toMatchObject({
       message: `cannot reach ${addr}: connection refused; is it a manager's address, and is Skep running there?`,
     });
   });

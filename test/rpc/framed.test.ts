@@ -1,5 +1,5 @@
-// A line between two streams in memory, on virtual time: its frames, its pings, its end. framed-server.test.ts tests it with
-// TLS.
+// A framed connection between two streams in memory, on virtual time: its frames, its pings, its end.
+// framed-server.test.ts tests it with TLS.
 
 import { type Duplex, duplexPair } from "node:stream";
 import { Metadata, status } from "@grpc/grpc-js";
@@ -23,36 +23,36 @@ interface End {
   readonly socket: Duplex;
   /** The received messages, in order. */
   readonly received: string[];
-  /** The reason of each end that the line reported. */
-  readonly over: (SwarmError | undefined)[];
+  /** The reason of each end that the connection reported. */
+  readonly endErrors: (SwarmError | undefined)[];
 }
 
 function endOn(socket: Duplex, clock: VirtualClock, events: Partial<FramedConnectionEvents> = {}): End {
   const connection = new FramedConnection({ socket, addr: "10.0.0.1:2377", pingMs, pongMs }, { clock });
   const received: string[] = [];
-  const over: (SwarmError | undefined)[] = [];
+  const endErrors: (SwarmError | undefined)[] = [];
   connection.start({
     message: (bytes) => received.push(Buffer.from(bytes).toString("latin1")),
     opened: () => received.push("<opened>"),
-    ended: (error) => over.push(error),
+    ended: (error) => endErrors.push(error),
     ...events,
   });
-  return { connection, socket, received, over };
+  return { connection, socket, received, endErrors };
 }
 
 interface Raw extends End {
   readonly clock: VirtualClock;
-  /** The other end of the stream, without a line. */
+  /** The other end of the stream, without framing. */
   readonly raw: Duplex;
-  /** The kinds of the frames that the line has written so far. */
+  /** The kinds of the frames that the connection has written so far. */
   frames(): number[];
 }
 
-/** A line whose other end is a plain stream for the test. With `isDeaf`, that end never closes its side. */
-function aConnection({ isDeaf = false, isRead = true, events = {} as Partial<FramedConnectionEvents> } = {}): Raw {
+/** A connection whose other end is a plain stream for the test. With `neverCloses`, that end never closes its side. */
+function aConnection({ neverCloses = false, isRead = true, events = {} as Partial<FramedConnectionEvents> } = {}): Raw {
   const clock = new VirtualClock();
   const [socket, raw] = duplexPair({ allowHalfOpen: false });
-  if (isDeaf) raw.allowHalfOpen = true;
+  if (neverCloses) raw.allowHalfOpen = true;
   const written: Buffer[] = [];
   if (isRead) raw.on("data", (chunk: Buffer) => written.push(chunk));
   return { ...endOn(socket, clock, events), clock, raw, frames: () => framesOf(Buffer.concat(written)) };
@@ -78,7 +78,8 @@ function framesOf(bytes: Buffer): number[] {
 }
 
 /** Each reported end as text: "in order" or the error. */
-const endReasons = ({ over }: End): readonly string[] => over.map((error) => (error ? error.message : "in order"));
+const endReasons = ({ endErrors }: End): readonly string[] =>
+  endErrors.map((error) => (error ? error.message : "in order"));
 
 /** Streams in memory need a turn of the loop for each step. */
 async function turns(clock: VirtualClock, count = 10): Promise<void> {
@@ -148,13 +149,13 @@ describe("messages", () => {
     await turns(given.clock);
     expect(given.received).toEqual(["first"]);
     expect(endReasons(given)).toEqual([`10.0.0.1:2377: a message of ${framedMessageBytesMax + 1} bytes is too long`]);
-    expect(given.over[0]?.kind).toBe("Unavailable");
+    expect(given.endErrors[0]?.kind).toBe("Unavailable");
     expect(given.socket.destroyed).toBe(true);
   });
 
   test.each([
-    ["a kind nobody knows", frame(9, "x"), "10.0.0.1:2377: a frame of kind 9 is unknown to this version"],
-    ["an end that is none", frame(kinds.ended, "\x0a\xff"), expect.stringContaining("10.0.0.1:2377: ")],
+    ["an unknown frame kind", frame(9, "x"), "10.0.0.1:2377: a frame of kind 9 is unknown to this version"],
+    ["a malformed end frame", frame(kinds.ended, "\x0a\xff"), expect.stringContaining("10.0.0.1:2377: ")],
   ])("%s closes the connection, and later bytes are not read", async (_, bad, why) => {
     const given = aConnection();
     given.socket.push(Buffer.concat([frame(kinds.message, "before"), bad, frame(kinds.message, "after")]));
@@ -223,7 +224,7 @@ describe("a keep-alive", () => {
       await given.clock.advance(pingMs - 1);
     }
     expect(given.frames()).toEqual([]);
-    expect(given.over).toEqual([]);
+    expect(given.endErrors).toEqual([]);
   });
 
   test("is sent on request", async () => {
@@ -240,7 +241,7 @@ describe("a keep-alive", () => {
       await clock.advance(1_000);
       await turns(clock);
     }
-    expect([left.over, right.over]).toEqual([[], []]);
+    expect([left.endErrors, right.endErrors]).toEqual([[], []]);
     left.connection.write(Buffer.from("still there"));
     await turns(clock);
     expect(right.received).toEqual(["still there"]);
@@ -250,7 +251,7 @@ describe("a keep-alive", () => {
     const given = aConnection();
     await given.clock.advance(pingMs + pongMs - 1);
     await turns(given.clock);
-    expect(given.over).toEqual([]);
+    expect(given.endErrors).toEqual([]);
     await given.clock.advance(1);
     await turns(given.clock);
     expect(endReasons(given)).toEqual(["10.0.0.1:2377 did not answer in time; is port 2377/tcp open to this machine?"]);
@@ -265,7 +266,7 @@ describe("a keep-alive", () => {
     given.clock.step();
     expect(given.clock.monotonic()).toBe(pingMs + pongMs);
     await turns(given.clock);
-    expect(given.over).toEqual([]);
+    expect(given.endErrors).toEqual([]);
     expect(given.clock.nextAtMs).toBe(pingMs + pongMs + pingMs);
   });
 
@@ -277,7 +278,7 @@ describe("a keep-alive", () => {
     await turns(given.clock);
     await given.clock.advance(pongMs);
     await turns(given.clock);
-    expect(given.over).toEqual([]);
+    expect(given.endErrors).toEqual([]);
   });
 
   test("is not queued up for a peer that requests it and does not read", async () => {
@@ -287,7 +288,7 @@ describe("a keep-alive", () => {
       await turns(given.clock, 1);
     }
     expect(given.socket.writableLength).toBeLessThan(100_000);
-    expect(given.over).toEqual([]);
+    expect(given.endErrors).toEqual([]);
   });
 });
 
@@ -310,8 +311,8 @@ describe("a close", () => {
     left.connection.end({ code: code as status, details: "because" });
     await turns(clock);
     expect(endReasons(left)).toEqual(["in order"]);
-    expect(right.over).toMatchObject([{ kind, message: "because" }]);
-    expect(right.over[0]).not.toBeInstanceOf(NodeRemoved);
+    expect(right.endErrors).toMatchObject([{ kind, message: "because" }]);
+    expect(right.endErrors[0]).not.toBeInstanceOf(NodeRemoved);
   });
 
   test("because the node was removed has its own error type at the other side", async () => {
@@ -320,7 +321,7 @@ describe("a close", () => {
     metadata.set(removedTrailer, "true");
     left.connection.end({ code: status.PERMISSION_DENIED, details: "node x was removed", metadata });
     await turns(clock);
-    expect(right.over[0]).toBeInstanceOf(NodeRemoved);
+    expect(right.endErrors[0]).toBeInstanceOf(NodeRemoved);
     expect(endReasons(right)).toEqual(["node x was removed"]);
   });
 
@@ -349,7 +350,7 @@ describe("a close", () => {
     ["ended from this side", (given: Raw) => given.connection.end(), "in order"],
     ["ended by the other side", (given: Raw) => given.raw.write(ended(0, "")), "in order"],
   ])("%s is forced if the other side never closes", async (_, end, why) => {
-    const given = aConnection({ isDeaf: true, isRead: false });
+    const given = aConnection({ neverCloses: true, isRead: false });
     end(given);
     await turns(given.clock);
     await given.clock.advance(lateMs - 1);
@@ -366,14 +367,14 @@ describe("a close", () => {
     given.raw.end();
     await turns(given.clock);
     expect(endReasons(given)).toEqual(["10.0.0.1:2377 closed the connection"]);
-    expect(given.over[0]?.kind).toBe("Unavailable");
+    expect(given.endErrors[0]?.kind).toBe("Unavailable");
   });
 
   test("for an internal reason does not reveal the reason to the other side", async () => {
     const [left, right, clock] = aPair();
     left.connection.end(toCallStatus(new Error("secret detail"), silentLog));
     await turns(clock);
-    expect(right.over).toMatchObject([{ kind: "Internal", message: expect.not.stringContaining("secret") }]);
+    expect(right.endErrors).toMatchObject([{ kind: "Internal", message: expect.not.stringContaining("secret") }]);
   });
 
   const ways: Readonly<Record<string, (given: Raw) => unknown>> = {
@@ -401,7 +402,7 @@ describe("a close", () => {
       await turns(given.clock);
       await given.clock.advance(60_000);
       await turns(given.clock);
-      expect(given.over, `${turnsBetween} turns between`).toHaveLength(1);
+      expect(given.endErrors, `${turnsBetween} turns between`).toHaveLength(1);
       expect([given.socket.destroyed, given.clock.pending]).toEqual([true, 0]);
     }
   });
@@ -412,10 +413,10 @@ describe("a close", () => {
     const clock = new VirtualClock();
     const connection = new FramedConnection({ socket, addr: "10.0.0.1:2377", pingMs, pongMs }, { clock });
     connection.end({ code: status.UNAVAILABLE, details: "the manager is stopping" });
-    const over: unknown[] = [];
-    connection.start({ message: () => {}, ended: (error) => over.push(error) });
+    const endErrors: unknown[] = [];
+    connection.start({ message: () => {}, ended: (error) => endErrors.push(error) });
     await turns(clock);
-    expect([over, clock.pending]).toEqual([[undefined], 0]);
+    expect([endErrors, clock.pending]).toEqual([[undefined], 0]);
   });
 });
 

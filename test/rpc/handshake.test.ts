@@ -113,7 +113,7 @@ describe("a session is for members", () => {
       says: "Permission denied: the certificate has expired",
     },
     {
-      title: "a certificate from the future",
+      title: "a certificate that is not valid yet",
       who: () => swarm.node("worker-2", { issuedMs: 2 * dayMs }),
       says: "Permission denied: the certificate is not valid yet: compare the clocks",
     },

@@ -253,7 +253,7 @@ describe("what is refused", () => {
     readonly owner?: string;
   }[] = [
     {
-      title: "a sender that is another node than its certificate's",
+      title: "a sender that does not match its certificate",
       message: heartbeatOf(1, 2, 1),
       owner: "somebody-else",
       says: /raft member 1 is node somebody-else/,
@@ -267,8 +267,12 @@ describe("what is refused", () => {
       says: /a separate connection/,
     },
     { title: "entries with a gap", message: withEntries([{ index: 3 }, { index: 5 }]), says: /not consecutive/ },
-    { title: "entries that do not follow", message: withEntries([{ index: 2 }]), says: /not consecutive/ },
-    { title: "terms that go back", message: withEntries([{ index: 3, term: 1 }]), says: /decrease or exceed/ },
+    {
+      title: "entries that do not follow the previous index",
+      message: withEntries([{ index: 2 }]),
+      says: /not consecutive/,
+    },
+    { title: "decreasing terms", message: withEntries([{ index: 3, term: 1 }]), says: /decrease or exceed/ },
     { title: "entries of a later term", message: withEntries([{ index: 3, term: 9 }]), says: /decrease or exceed/ },
   ];
 
@@ -288,14 +292,14 @@ describe("what is refused", () => {
 
   test("a message from another sender than the link's first sender", async () => {
     const to = await anEnd({ raftId: 2, credentials: other });
-    const line = dialFramed(
+    const connection = dialFramed(
       { protocol: raftProtocol, addr: to.server.addr, credentials: swarm.manager, pingMs: 1_000, pongMs: 1_000 },
       { clock: systemClock },
     );
     const ended: (SwarmError | undefined)[] = [];
-    line.start({ message: () => {}, ended: (error) => ended.push(error) });
+    connection.start({ message: () => {}, ended: (error) => ended.push(error) });
     for (const from of [1, 3]) {
-      line.write(Batch.encode({ from, to: 2, messages: [heartbeatOf(from, 2, from)] }).finish());
+      connection.write(Batch.encode({ from, to: 2, messages: [heartbeatOf(from, 2, from)] }).finish());
     }
     await eventually(() => ended).toMatchObject([
       { kind: "InvalidArgument", message: expect.stringMatching(/a link must have only one sender/) },
@@ -380,7 +384,7 @@ describe("a probe", () => {
     readonly title: string;
     readonly serve?: (socket: net.Socket) => void;
   }[] = [
-    { says: "alive", title: "a process that lives", serve: () => {} },
+    { says: "alive", title: "a running process", serve: () => {} },
     { says: "gone", title: "a port nobody listens on" },
     { says: "gone", title: "a connection reset at once", serve: (socket) => socket.resetAndDestroy() },
     { says: "unknown", title: "a connection closed at once", serve: (socket) => socket.end() },

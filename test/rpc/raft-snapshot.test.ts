@@ -215,7 +215,7 @@ describe("a snapshot", () => {
   const refusals: readonly { readonly title: string; readonly message: Message; readonly says: string }[] = [
     { title: "another member's", message: offer({ from: 9 }), says: "raft member 9 is node somebody-else" },
     { title: "for another member", message: offer({ to: 3 }), says: "this is raft member 2, not 3" },
-    { title: "without a place in the log", message: offer({ body: undefined }), says: "it offers no snapshot" },
+    { title: "without a log position", message: offer({ body: undefined }), says: "it offers no snapshot" },
   ];
   test.each(refusals)("is refused: $title", async ({ message, says }) => {
     let receives = 0;

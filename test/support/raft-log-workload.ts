@@ -1,4 +1,4 @@
-// A seeded history of one log over many lives of its machine: appends, replaced suffixes, compaction, crashes at any
+// A seeded history of one log over many restarts of its machine: appends, replaced suffixes, compaction, crashes at any
 // disk operation, half-written frames. After each restart the log must hold exactly the acknowledged entries, perhaps
 // with the one batch that was under way.
 
@@ -11,7 +11,7 @@ import { SeededRandom, SimDisk, type Survival } from "../../src/sim/index.js";
 
 export interface WorkloadOptions {
   readonly seed: number;
-  readonly lives: number;
+  readonly restarts: number;
   /** Plants a bug between the log and the disk. */
   readonly wrap?: (disk: Disk) => Disk;
 }
@@ -77,21 +77,21 @@ class Workload {
   }
 
   async run(): Promise<WorkloadResult> {
-    for (let life = 0; life < this.#options.lives; life++) {
+    for (let life = 0; life < this.#options.restarts; life++) {
       if (this.#random.chance(0.8)) this.#disk.crashAfter(1 + this.#random.int(60));
       try {
-        await this.#live(`seed ${this.#options.seed}, life ${life}`);
+        await this.#runUntilCrash(`seed ${this.#options.seed}, life ${life}`);
       } catch (error) {
         if (!this.#disk.isDead) throw error;
       }
-      this.#die();
+      this.#crash();
     }
     const first = Number(this.#disk.files()[0]?.slice(-10));
     const dropped = first - 1;
     return { acknowledged: this.#acknowledged, crashes: this.#crashes, overwritten: this.#overwritten, dropped };
   }
 
-  async #live(name: string): Promise<void> {
+  async #runUntilCrash(name: string): Promise<void> {
     const mounted = this.#disk.mount();
     const disk = this.#options.wrap?.(mounted) ?? mounted;
     const log = new RaftLog({ folder: "log", segmentBytes: 1024 }, { disk, sealer: noopSealer, log: silentLog });
@@ -144,7 +144,7 @@ class Workload {
     this.#attempt = undefined;
   }
 
-  #die(): void {
+  #crash(): void {
     this.#crashes += this.#disk.isDead ? 1 : 0;
     const survival = this.#random.pick(survivals) ?? "nothing";
     // A killed process leaves its data in the cache, and the machine may die later.

@@ -14,7 +14,7 @@ import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
 /** A state machine that keeps lines. Its snapshot has a chunk for every `perChunk` lines. */
 export class LineStateMachine implements StateMachine {
   lines: string[] = [];
-  /** Entries applied in this life, by index. */
+  /** Entries applied in this run, by index. */
   readonly indexes: number[] = [];
   snapshots = 0;
   readonly #perChunk: number;

@@ -38,7 +38,7 @@ export function aSwarm({
   const machines = new Map<number, LineStateMachine>();
   const disks = new Map<number, SimDisk>();
   /** The processes. A test can stop and continue them (SIGSTOP, SIGCONT). */
-  const lives = new Map<number, SimProcess>();
+  const processes = new Map<number, SimProcess>();
   const failures = new Map<number, Error>();
   const down = new Set<number>();
   const snapshots: number[] = [];
@@ -55,7 +55,7 @@ export function aSwarm({
   };
   const deliver = (message: Message): void => {
     const member = members.get(message.to);
-    lives.get(message.to)?.run(() => member?.step(message));
+    processes.get(message.to)?.run(() => member?.step(message));
   };
   const transport = (): Transport => ({
     send: (messages) => {
@@ -77,11 +77,11 @@ export function aSwarm({
     },
     probe: async (to) => (down.has(to) ? "gone" : "alive"),
   });
-  /** Starts a member, and ends its earlier life if there is one. */
+  /** Starts a member, and ends its earlier run if there is one. */
   const begin = (id: number, { disk = disks.get(id) ?? new SimDisk({ clock }), ...options }: MemberChange = {}) => {
     const lines = machine?.(id) ?? new LineStateMachine(5);
-    lives.get(id)?.end();
-    const life = new SimProcess(clock);
+    processes.get(id)?.end();
+    const simProcess = new SimProcess(clock);
     const member = new RaftMember(
       {
         id,
@@ -97,12 +97,12 @@ export function aSwarm({
       {
         disk: disk.mount(),
         sealer: noopSealer,
-        clock: life,
+        clock: simProcess,
         random: new SeededRandom(id),
         log: silentLog,
         metrics: silentMetrics,
         stateMachine: lines,
-        nextTurn: (fn) => void life.after(backlogMs?.(id) ?? 0, fn),
+        nextTurn: (fn) => void simProcess.after(backlogMs?.(id) ?? 0, fn),
         ...(backlogMs && { atOnce: queueMicrotask }),
         transport: transport(),
       },
@@ -110,7 +110,7 @@ export function aSwarm({
     failures.delete(id);
     member.onFatal((error) => failures.set(id, error));
     members.set(id, member);
-    lives.set(id, life);
+    processes.set(id, simProcess);
     machines.set(id, lines);
     disks.set(id, disk);
     return member.start();
@@ -152,7 +152,7 @@ export function aSwarm({
     members,
     machines,
     disks,
-    lives,
+    processes,
     failures,
     down,
     snapshots,

@@ -131,7 +131,7 @@ async function containerWarnings(member: Member | undefined): Promise<readonly s
   const leftovers = [...leftoverWarnings(member.leftovers), ...member.networkWarnings];
   if (member.isConnected) return leftovers;
   return [
-    noSessionText(await member.standing(AbortSignal.timeout(engineTimeoutMs)).catch(() => undefined)),
+    noSessionText(await member.taskSummary(AbortSignal.timeout(engineTimeoutMs)).catch(() => undefined)),
     ...leftovers,
   ];
 }

@@ -1,4 +1,5 @@
-// The node's part in a root rotation. It stores the roots that the leader names, and gets a certificate from a new root.
+// The node's part in a root rotation. It stores the roots that the leader names, and gets a certificate from a new
+// root.
 
 import { type Clock, type Log, messageOf, ProblemLog, type Random, Wake } from "../../base/index.js";
 import type { SessionState } from "../../gen/skep/v1/dispatcher.js";

@@ -9,8 +9,8 @@
  * K3  while managers are locked, new data is encrypted with a data key that was never on disk unencrypted.
  * K4  no key is ever in a log line or an error.
  *
- * Start at key-ring.ts (whether a node has keys), then node-keys.ts. autolock.ts follows the cluster row, file.ts is the
- * format on disk.
+ * Start at key-ring.ts (whether a node has keys), then node-keys.ts. autolock.ts follows the cluster row, file.ts is
+ * the format on disk.
  */
 export { AutolockReconciler } from "./autolock.js";
 export { KeyRing, NodeLockedError } from "./key-ring.js";

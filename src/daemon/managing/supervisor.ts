@@ -1,5 +1,5 @@
-// Starts, restarts and ends the manager part of a node according to the node's role, without any effect on its worker.
-// If the part breaks it is started again, with growing delays. Meanwhile the worker uses the other managers.
+// Starts, restarts and ends the manager runtime of a node according to the node's role, without any effect on its
+// worker. If the runtime breaks it is started again, with growing delays. Meanwhile the worker uses the other managers.
 
 import {
   backoffMs,
@@ -22,14 +22,17 @@ import type { Bootstrap, ManagerRuntime, ManagerRuntimeModules } from "./runtime
 /** The bound for finding this node's address towards a manager. */
 const addressTimeoutMs = 5_000;
 const readyPollMs = 10;
-/** The longest wait before a broken part is started again. If a part ran for longer than this, the backoff is reset. */
+/**
+ * The longest wait before a broken runtime is started again. If a runtime ran for longer than this, the backoff is
+ * reset.
+ */
 const retryMaxMs = 60_000;
 const retry = { firstMs: 1_000, maxMs: retryMaxMs };
 /** The same for the only manager: without it the swarm cannot be changed. */
 const onlyManagerRetryMaxMs = 5_000;
 const onlyManagerRetry = { firstMs: 1_000, maxMs: onlyManagerRetryMaxMs };
 
-/** The disk must accept this many bytes before a part that broke again is started. */
+/** The disk must accept this many bytes before a runtime that broke again is started. */
 const diskProbeBytes = 1024 * 1024;
 const diskProbePath = "disk.trial";
 
@@ -69,7 +72,7 @@ export class ManagerSupervisor {
     this.#problemLog = new ProblemLog(texts, modules.log);
   }
 
-  /** The running manager; absent on a worker, and while the part is broken. */
+  /** The running manager; absent on a worker, and while the runtime is broken. */
   get runtime(): ManagerRuntime | undefined {
     return this.#runtime;
   }
@@ -97,7 +100,7 @@ export class ManagerSupervisor {
   }
 
   /**
-   * off, or running → broken: the part is stopped and later started again, with a growing delay. One that is being
+   * off, or running → broken: the runtime is stopped and later started again, with a growing delay. One that is being
    * ended is not started again.
    */
   reportFailure(error: unknown): void {
@@ -115,7 +118,7 @@ export class ManagerSupervisor {
     this.#wake.notify();
   }
 
-  /** Sets whether the node should be a manager; `run` then starts or ends the part. */
+  /** Sets whether the node should be a manager; `run` then starts or ends the runtime. */
   setRole(isManager: boolean): void {
     if (this.#shouldRun === isManager) return;
     this.#shouldRun = isManager;
@@ -133,7 +136,7 @@ export class ManagerSupervisor {
     }
   }
 
-  /** Starts and ends the part according to the node's role; rejects with the signal's reason. */
+  /** Starts and ends the runtime according to the node's role; rejects with the signal's reason. */
   async run(signal: AbortSignal): Promise<never> {
     const { clock } = this.#modules;
     for (;;) {
@@ -145,7 +148,7 @@ export class ManagerSupervisor {
     }
   }
 
-  /** Ends the part; its files stay on disk. Call it after `run` has ended. */
+  /** Ends the runtime; its files stay on disk. Call it after `run` has ended. */
   async stop(): Promise<void> {
     const runtime = this.#runtime;
     this.#runtime = undefined;
@@ -162,7 +165,7 @@ export class ManagerSupervisor {
     try {
       if (this.#failures > 1) await checkDiskWritable(this.#modules.disk);
       await this.#start(undefined, signal);
-      // After a failure this is logged only once the part has run for a while: on a full disk it breaks at its first
+      // After a failure this is logged only once the runtime has run for a while: on a full disk it breaks at its first
       // write.
       if (this.#failures === 0) this.#modules.log.info("manager started");
     } catch (error) {
@@ -171,7 +174,7 @@ export class ManagerSupervisor {
     }
   }
 
-  /** The monotonic time from which a part that broke before counts as repaired. */
+  /** The monotonic time from which a runtime that broke before counts as repaired. */
   get #stableAtMs(): number | undefined {
     return this.#runtime && this.#failures > 0 ? this.#startedAtMs + retryMaxMs : undefined;
   }

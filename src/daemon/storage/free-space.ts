@@ -14,8 +14,8 @@ export interface FreeSpaceModules {
 }
 
 /**
- * Resolves with the result of `open` once disk has free space again for it. Rejects with its other failures, and with the
- * signal's reason.
+ * Resolves with the result of `open` once disk has free space again for it. Rejects with its other failures, and with
+ * the signal's reason.
  */
 export async function retryWhileDiskFull<T>(
   open: () => Promise<T>,

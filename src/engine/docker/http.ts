@@ -53,8 +53,8 @@ export class EngineHttp {
   readonly #clock: Clock;
   readonly #watch: LivenessWatch;
   /**
-   * Each call has its own connection. Engines before 25 still answer on open connections while they shut down, and tasks
-   * would count the end of their containers as their own failure.
+   * Each call has its own connection. Engines before 25 still answer on open connections while they shut down, and
+   * tasks would count the end of their containers as their own failure.
    */
   readonly #agent = new Agent({ keepAlive: false, maxSockets: connectionsMax });
 

@@ -36,7 +36,7 @@ export class ContainerTable {
   /** How often something changed, even if nothing could see it. */
   changes = 0;
   readonly #clock: Clock;
-  /** Without a running engine process nothing is recorded: later, only a new look at the containers shows a change. */
+  /** Without a running engine process nothing is recorded: later, only listing the containers again shows a change. */
   readonly #isRecording: () => boolean;
   readonly #containers = new Map<string, ContainerEntry>();
   readonly #idByName = new Map<string, string>();

@@ -121,7 +121,7 @@ export function withKillAt(container: EmbeddedContainer, atMs: number): Embedded
   return withEarlierExit(container, { atMs, code: 128 + sigkill, oom: false });
 }
 
-/** When the machine will change by itself; monotonic. */
+/** When the container will change by itself; monotonic. */
 export function dueMs(container: EmbeddedContainer): number | undefined {
   const { phase } = container;
   if (phase.kind !== "running") return undefined;

@@ -1,5 +1,6 @@
-// The embedded engine: containers in memory, driven only by the injected clock. Each container is a pure machine
-// (container.ts) in the yard (container-table.ts). This class adds Docker's calls with their durations and failures.
+// The embedded engine: containers in memory, driven only by the injected clock. Each container is a pure state machine
+// (container.ts) in the container table (container-table.ts). This class adds Docker's calls with their durations and
+// failures.
 
 import { type Clock, type Random, SwarmError } from "../../base/index.js";
 import { stopGraceDefaultSeconds } from "../bounds.js";

@@ -45,8 +45,8 @@ export class EventBuffer<T> {
   }
 
   /**
-   * The items from number `from` on; without `follow` only the current ones. Ends with the error of `engineRun` or of the
-   * signal.
+   * The items from number `from` on; without `follow` only the current ones. Ends with the error of `engineRun` or of
+   * the signal.
    */
   async *read(
     from: number,

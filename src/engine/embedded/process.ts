@@ -1,5 +1,5 @@
 // Whether the embedded engine is up, frozen (connections stay open without an answer) or crashed (no process). Every
-// wait of a call belongs to one life of the engine. So a crash ends the wait, as a broken connection would.
+// wait of a call belongs to one run of the engine. So a crash ends the wait, as a broken connection would.
 
 import { type Clock, SwarmError } from "../../base/index.js";
 import { bounds } from "../bounds.js";

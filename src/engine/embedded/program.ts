@@ -1,6 +1,6 @@
 // Works out in advance what a command does: its output, its end, and the signals that end it. It knows the commands
 // that the acceptance suite runs on busybox: sleep, true, false, echo, exit, httpd, and sh -c with these. Any other
-// command is a server, and so is the image's own. A server runs forever, and ends with 0 when told to stop.
+// command is a server, and so is the image's own. A server runs forever, and ends with 0 on the stop signal.
 
 import { type Command, parseShellCommands } from "./shell.js";
 import { signalNumber } from "./signals.js";

@@ -3,7 +3,7 @@
 // RC1 A change takes effect when it is applied. A leader proposes one only after it has applied an entry of its own
 //    term (Ongaro's correction of 2015) and every earlier change. So a member with a change in its log knows that all
 //    earlier ones are committed. That holds after a restart, too, because the commit index is written in one batch
-//    with the entries. And no member stands for election with a committed change that it has not applied. Hence any
+//    with the entries. And no member campaigns with a committed change that it has not applied. Hence any
 //    two majorities in use at the same time share a member.
 
 import { type ConfChange, ConfChangeKind, type Membership } from "../../gen/skep/raft/v1/raft.js";

@@ -158,7 +158,7 @@ export class RaftCore {
   }
 
   /**
-   * Stands for election at once. Does nothing where that is not allowed: for a leader, a non-voter, or before a known
+   * Campaigns at once. Does nothing where that is not allowed: for a leader, a non-voter, or before a known
    * change is applied.
    */
   campaign(): void {

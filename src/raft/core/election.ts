@@ -5,7 +5,7 @@ import type { Random } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import { none } from "./types.js";
 
-/** The reason for standing, and the votes of the others. */
+/** The reason for the campaign, and the votes of the others. */
 export interface Ballot {
   readonly votes: Map<number, boolean>;
   /** Whether the leader asked for the election. */
@@ -14,7 +14,7 @@ export interface Ballot {
   readonly gone: number;
 }
 
-/** After a member promised its vote in a quick election, it waits this many ticks before it stands itself. */
+/** After a member promised its vote in a quick election, it waits this many ticks before it campaigns itself. */
 const yieldTicks = 2;
 /** The maximum number of requests that wait for one probe: there are hardly more voters. */
 const deferredMax = 16;
@@ -42,7 +42,7 @@ export class Election {
     this.restartTimer();
   }
 
-  /** True when it is time to stand for election. `graceTicks` extends the wait. */
+  /** True when it is time to campaign. `graceTicks` extends the wait. */
   tick(graceTicks: number): boolean {
     this.#ticks += 1;
     return this.#ticks >= this.#timeout + graceTicks;
@@ -70,7 +70,7 @@ export class Election {
     this.#isYielding = false;
   }
 
-  /** Another member stands at once and goes first. If it fails, this one follows soon. */
+  /** Another member campaigns at once and goes first. If it fails, this one follows soon. */
   yieldToCandidate(): void {
     this.#ticks = 0;
     this.#timeout = yieldTicks;

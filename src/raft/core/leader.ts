@@ -214,7 +214,7 @@ export class Leader {
   }
 
   /**
-   * Thesis §3.10: brings `to` up to date, refuses proposals meanwhile, then tells it to stand. Gives up after an
+   * Thesis §3.10: brings `to` up to date, refuses proposals meanwhile, then tells it to campaign. Gives up after an
    * election timeout.
    */
   transferTo(to: number): boolean {
@@ -225,7 +225,7 @@ export class Leader {
     return true;
   }
 
-  /** The leader's last message: the voter with the most entries stands at once, without waiting for a timeout. */
+  /** The leader's last message: the voter with the most entries campaigns at once, without waiting for a timeout. */
   resign(): void {
     const { successor } = this;
     if (successor !== undefined) this.#modules.send(successor, { $case: "timeoutNow", value: {} });
@@ -300,7 +300,7 @@ export class Leader {
     this.#modules.send(to, { $case: "snapshot", value: { meta } });
   }
 
-  /** The request may have been lost. Or it came before the successor had applied the change that lets it stand. */
+  /** The request may have been lost. Or it came before the successor had applied the change that lets it campaign. */
   #resendTimeoutNow(): void {
     if (this.#transfer) this.#transfer.isTimeoutNowSent = false;
     this.#maybeSendTimeoutNow();

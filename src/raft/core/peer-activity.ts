@@ -1,7 +1,9 @@
 // Counts how long another member has been silent. A busy member is silent too, but its kernel still accepts
 // connections. Such a member gets more time than a member that is cut off.
 
-/** The additional election timeouts that a busy member gets. A process that hangs looks busy, so the wait is bounded. */
+/**
+ * The additional election timeouts that a busy member gets. A process that hangs looks busy, so the wait is bounded.
+ */
 export const graceTimeouts = 3;
 
 export class PeerActivity {

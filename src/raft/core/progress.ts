@@ -24,7 +24,7 @@ export class Progress {
   #next: number;
   #hasResponded = false;
   readonly activity = new PeerActivity();
-  /** The last commit index that the member was told. */
+  /** The last commit index that was sent to the member. */
   sentCommit = 0;
   /** The last round of heartbeats that it answered. */
   round = 0;

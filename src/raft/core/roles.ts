@@ -1,4 +1,4 @@
-// The role of this member: its term, its vote, and the transitions between roles. It decides who stands for election
+// The role of this member: its term, its vote, and the transitions between roles. It decides who campaigns
 // and who gets the vote. References (§) are to the Raft paper, "thesis" is Ongaro's.
 
 import { invariant, type Random } from "../../base/index.js";
@@ -87,7 +87,7 @@ export class Roles {
    * Whether to ignore a message, as if it had been lost. There are two cases. The only voter took part in every later
    * change of the membership, or there was none. So nobody else can lead, and a member that claims it does not know
    * that it was removed. In a forced new cluster all other members were removed (raft-bugs 38). And a member that
-   * stands because its leader's process is gone ignores that leader's earlier messages.
+   * campaigns because its leader's process is gone ignores that leader's earlier messages.
    */
   shouldIgnore({ from, term, body }: Message): boolean {
     const { voters, learners } = this.#modules.membership();
@@ -131,7 +131,7 @@ export class Roles {
     return this.following?.leader === member ? this.#leaderActivity : this.leading?.activityFor(member);
   }
 
-  /** leader → follower, if others could lead. They are told, and the best of them stands at once. */
+  /** leader → follower, if others could lead. They are notified, and the best of them campaigns at once. */
   #resign(): void {
     if (this.#role.kind !== "leader" || this.#modules.membership().voters.length === 1) return;
     this.#role.leader.resign();
@@ -141,11 +141,11 @@ export class Roles {
   campaign(): void {
     this.#election.restartTimer();
     if (this.#role.kind !== "leader" && this.#isPromotable) this.#becomePreCandidate(newBallot({}));
-    // A learner or a removed member may not stand. But it must notice, too, that it has no leader any more.
+    // A learner or a removed member may not campaign. But it must notice, too, that it has no leader any more.
     else this.forgetLeader();
   }
 
-  /** The leader hands over: this member stands at once, without a pre-vote. */
+  /** The leader hands over: this member campaigns at once, without a pre-vote. */
   campaignForTransfer(): void {
     if (this.#role.kind !== "leader" && this.#isPromotable) this.#becomeCandidate(newBallot({ isTransfer: true }));
   }
@@ -175,7 +175,8 @@ export class Roles {
     if (isFollowing && outcome !== "gone") return this.#rejectPreVotes(held);
     if (isFollowing) this.forgetLeader();
     for (const message of held) step(message);
-    // A candidate to which this member promised its vote goes first. Otherwise this member stands, if nobody leads yet.
+    // A candidate to which this member promised its vote goes first. Otherwise this member campaigns, if nobody leads
+    // yet.
     const isFree = this.#role.kind === "follower" && this.leader === none && !this.#election.isYielding;
     if (isFollowing && isFree && this.#isPromotable) this.#becomePreCandidate(newBallot({ gone: member }));
   }
@@ -272,9 +273,9 @@ export class Roles {
    * An entry that one member knows to be committed is committed for every member that has it, whatever the term of the
    * message. Without this rule an election could hang. A leader may tell only the joining or leaving member that a
    * change is effective, and write on. Then its power fails before it has written that down. Now it needs the vote of
-   * this member, which has more of the log and refuses. The member cannot stand, either. A leaving member no longer has
-   * a vote, and a joining member does not know yet that it has a vote. A member that learns of a change stands again
-   * once the change is applied (RC1).
+   * this member, which has more of the log and refuses. The member cannot campaign, either. A leaving member no longer
+   * has a vote, and a joining member does not know yet that it has a vote. A member that learns of a change campaigns
+   * again once the change is applied (RC1).
    */
   learnCommit(from: number, body: Body): void {
     if (body.$case !== "vote" && body.$case !== "preVote" && body.$case !== "preVoteAnswer") return;

@@ -1,5 +1,5 @@
 // The installation of a snapshot: idle → offered → running → idle. Until it is idle again, the member ignores messages
-// of a leader, which may always be lost. It does not stand for election, either. So nothing changes during the
+// of a leader, which may always be lost. It does not campaign, either. So nothing changes during the
 // installation (raft-bugs 28).
 
 import { invariant } from "../../base/index.js";

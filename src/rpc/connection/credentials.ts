@@ -21,7 +21,8 @@ export interface ManagerTarget {
 }
 
 /**
- * The current credentials. A server replaces its own when told; a client takes the current ones for each new channel.
+ * The current credentials. A server replaces its own when notified; a client takes the current ones for each new
+ * channel.
  */
 export interface CredentialSource {
   readonly current: Credentials;

@@ -18,7 +18,7 @@ export function dialError(error: ServiceError, addr: string): SwarmError {
     : new SwarmError(errorKindForStatus(error), detail);
 }
 
-/** Why a line to `addr` broke; undefined: it was closed without a reason. */
+/** Why a connection to `addr` broke; undefined: it was closed without a reason. */
 export function connectionError(error: NodeJS.ErrnoException | undefined, addr: string): SwarmError {
   const detail = error === undefined ? "closed" : `${error.code ?? ""} ${error.message}`;
   const row = connectionFailures.find(([pattern]) => pattern.test(detail));

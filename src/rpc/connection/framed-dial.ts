@@ -1,4 +1,5 @@
-// Opens a line: a TLS connection with the current credentials, whose handshake names the line's protocol.
+// Opens a framed connection: a TLS connection with the current credentials, whose handshake names its
+// protocol.
 
 import tls from "node:tls";
 import type { Clock } from "../../base/index.js";

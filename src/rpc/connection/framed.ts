@@ -1,6 +1,6 @@
-// Sends messages of bytes over one TLS connection, each with its kind and length. Lines carry the consensus and the
-// requests to the leader, because users wait for each of these messages. HTTP/2 took longer than the disk there
-// (docs/decisions.md).
+// Sends messages of bytes over one TLS connection, each with its kind and length. Framed connections carry the
+// consensus and the requests to the leader, because users wait for each of these messages. HTTP/2 took longer than the
+// disk there (docs/decisions.md).
 
 import type { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
@@ -14,30 +14,30 @@ const headerBytes = 5;
 const frames = { message: 0, opened: 1, ended: 2, ping: 3, pong: 4 } as const;
 type Frame = (typeof frames)[keyof typeof frames];
 
-/** A longer message ends the line. */
+/** A longer message ends the connection. */
 export const framedMessageBytesMax = 4 * 1024 * 1024;
 /** The most chunks of one message that are kept apart: many tiny ones cost far more than their bytes. */
 const partsMax = 1_024;
-/** When a line ends, its last messages have this much time to arrive. */
+/** When a connection ends, its last messages have this much time to arrive. */
 const lingerMs = 500;
 
 export interface FramedConnectionOptions {
   readonly socket: Duplex;
   /** The other end's address, for errors. */
   readonly addr: string;
-  /** After this long without a message, the line sends a ping. */
+  /** After this long without a message, the connection sends a ping. */
   readonly pingMs: number;
-  /** If nothing comes for this long after the ping, the line is broken. */
+  /** If nothing comes for this long after the ping, the connection is broken. */
   readonly pongMs: number;
 }
 
 export interface FramedConnectionEvents {
   message(bytes: Uint8Array): void;
-  /** The other side has accepted the line. */
+  /** The other side has accepted the connection. */
   opened?(): void;
   /** There is room again after a `write` that returned false. */
   drained?(): void;
-  /** Called once when the line is over. Without an error, one side ended it on purpose. */
+  /** Called once when the connection is over. Without an error, one side ended it on purpose. */
   ended(error: SwarmError | undefined): void;
 }
 
@@ -71,7 +71,7 @@ export class FramedConnection {
     if (this.#phase === "open") this.#schedulePing(this.#options.pingMs);
   }
 
-  /** Accepts the line, and tells the other side. */
+  /** Accepts the connection, and tells the other side. */
   open(): void {
     this.#send(frames.opened, emptyPayload);
   }
@@ -98,7 +98,7 @@ export class FramedConnection {
   }
 
   /**
-   * open → leaving → over. The other side learns the reason; by default the line ends in good order. Earlier messages
+   * open → leaving → over. The other side learns the reason; by default the connection ends cleanly. Earlier messages
    * still have a short time to arrive.
    */
   end(reason: CallStatus = okStatus): void {
@@ -137,7 +137,7 @@ export class FramedConnection {
     this.#events?.drained?.();
   }
 
-  /** A side that is ending the line does not read any more. */
+  /** A side that is ending the connection does not read any more. */
   get #isReading(): boolean {
     return this.#phase === "open" && !this.#options.socket.destroyed;
   }

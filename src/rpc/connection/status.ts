@@ -71,7 +71,7 @@ export function errorKindForStatus(error: Pick<ServiceError, "code">): ErrorKind
   return kindByCode.get(error.code) ?? "Unknown";
 }
 
-/** The reason that the other side gave when it ended a line. */
+/** The reason that the other side gave when it ended a connection. */
 export function errorFromEndFrame({ code, details, removed }: LineEnd): SwarmError {
   return removed ? new NodeRemoved(details) : new SwarmError(errorKindForStatus({ code }), details);
 }

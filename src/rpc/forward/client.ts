@@ -1,4 +1,4 @@
-// Forwards requests to the leader. Short requests share a line, and each of the others has a gRPC stream.
+// Forwards requests to the leader. Short requests share a framed connection, and each of the others has a gRPC stream.
 
 import { type ClientDuplexStream, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { type Clock, type Log, onAbort, SwarmError } from "../../base/index.js";
@@ -54,7 +54,7 @@ export class LeaderLink {
     if (this.#channel) this.#drop(this.#channel);
   }
 
-  /** Sends the request on the shared line; undefined if it needs a stream of its own. */
+  /** Sends the request on the shared connection; undefined if it needs a stream of its own. */
   async #forwardOnSharedConnection(
     channel: Channel,
     request: ForwardRequest,
@@ -139,14 +139,14 @@ class Channel {
     this.client = clientTo(ForwardClient, addr, { as: credentials });
   }
 
-  /** The line for short requests; a new one if the last has ended. */
+  /** The connection for short requests; a new one if the last has ended. */
   get multiplexer(): RequestMultiplexer {
     if (this.#multiplexer === undefined || this.#multiplexer.isClosed)
       this.#multiplexer = new RequestMultiplexer(this, { clock: this.#clock });
     return this.#multiplexer;
   }
 
-  /** Connects the line for short requests, because most are short. */
+  /** Opens the connection for short requests, because most are short. */
   prepare(): void {
     void this.multiplexer;
   }

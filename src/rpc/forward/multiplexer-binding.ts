@@ -1,5 +1,5 @@
-// The leader's end of the line for short requests. Each request is answered as soon as possible, in any order. It uses
-// events, because iterators took a third of the time of a forwarded request.
+// The leader's end of the connection for short requests. Each request is answered as soon as possible, in any order. It
+// uses events, because iterators took a third of the time of a forwarded request.
 
 import { type Log, messageOf, SwarmError } from "../../base/index.js";
 import {

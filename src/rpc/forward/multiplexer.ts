@@ -1,4 +1,4 @@
-// Sends many short requests to the leader on one line. A gRPC stream for each needs twice the processor time,
+// Sends many short requests to the leader on one connection. A gRPC stream for each needs twice the processor time,
 // and misses the target for writes (docs/decisions.md).
 
 import { type Clock, messageOf, onAbort, SwarmError, type Timer } from "../../base/index.js";
@@ -83,20 +83,20 @@ export class RequestMultiplexer {
     });
   }
 
-  /** Whether the line can take no more requests. */
+  /** Whether the connection can take no more requests. */
   get isClosed(): boolean {
     return this.#abortController !== undefined;
   }
 
-  /** Whether the request may use the line: it is short, and not too many are open. */
+  /** Whether the request may use the connection: it is short, and not too many are open. */
   accepts(request: ForwardRequest): boolean {
     if (this.#abortController !== undefined || this.#pending.size >= pendingRequestsMax) return false;
     return !request.needsOwnStream && requestBytes(request) <= shortRequestBytesMax;
   }
 
   /**
-   * Resolves with the leader's answer; undefined if that needs a stream of its own. Rejects with the reason of `signal`,
-   * with NotTheLeader, or with the reason why no answer came.
+   * Resolves with the leader's answer; undefined if that needs a stream of its own. Rejects with the reason of
+   * `signal`, with NotTheLeader, or with the reason why no answer came.
    */
   ask(request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer | undefined> {
     this.#lastNumber += 1;

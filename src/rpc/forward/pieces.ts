@@ -7,14 +7,14 @@ import { chunkBytesMax, type ForwardBody, type ForwardRequest, forwardedBytesMax
 const noBytes = new Uint8Array(0);
 
 /**
- * Short requests and answers share one line, and longer ones have a stream of their own. For a request the size is
- * `requestBytes`, for an answer that of its body.
+ * Short requests and answers share one connection, and longer ones have a stream of their own. For a request the size
+ * is `requestBytes`, for an answer that of its body.
  */
 export const shortRequestBytesMax = 64 * 1024;
 export const shortAnswerBytesMax = 256 * 1024;
-/** The maximum number of bytes of requests, or of answers' bodies, in one message of the line. */
+/** The maximum number of bytes of requests, or of answers' bodies, in one message of the connection. */
 export const batchBytesMax = 1024 * 1024;
-/** The maximum number of requests of one manager that wait on the line. */
+/** The maximum number of requests of one manager that wait on the connection. */
 export const pendingRequestsMax = 1_000;
 /** The maximum number of bytes of answers' bodies that wait there to be read. */
 export const unreadBytesMax = 16 * 1024 * 1024;

@@ -1,4 +1,4 @@
-// The receiving side of the consensus: lines for messages, and gRPC for snapshots.
+// The receiving side of the consensus: framed connections for messages, and gRPC for snapshots.
 
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import {
@@ -60,7 +60,7 @@ class IncomingLinks {
   readonly #calls: RaftCalls;
   readonly #warningLog: ThrottledLog;
   readonly #log: Log;
-  /** The newest line of each member. If an older one ends, it was replaced and did not break. */
+  /** The newest connection of each member. If an older one ends, it was replaced and did not break. */
   readonly #newest = new Map<number, FramedConnection>();
 
   constructor(calls: RaftCalls, warningLog: ThrottledLog, log: Log) {
@@ -71,7 +71,7 @@ class IncomingLinks {
 
   serve(connection: FramedConnection, { peer, closing }: CallContext): FramedConnectionEvents {
     let from: number | undefined;
-    /** Whether the line was the newest of its member. */
+    /** Whether the connection was the newest of its member. */
     const forget = (): boolean => {
       closing.removeEventListener("abort", stop);
       return from !== undefined && this.#newest.get(from) === connection && this.#newest.delete(from);
@@ -116,7 +116,7 @@ class IncomingLinks {
     connection.open();
   }
 
-  /** After a demotion, a manager that is behind still uses the old id. The refusal is then no sign of trouble. */
+  /** After a demotion, a manager that is behind still uses the old id. The refusal is then expected. */
   #logRejection({ address, node }: Peer, batch: Batch | undefined, error: unknown): void {
     const fields = { address, nodeId: node?.nodeId, reason: messageOf(error) };
     const involvesRemovedMember =

@@ -1,4 +1,4 @@
-// One attempt to reach another member, and the line that results. It is a new connection with the current credentials.
+// One attempt to reach another member, and the connection that results. It uses the current credentials.
 
 import { type Clock, exponentialMs, type SwarmError, type Timer } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
@@ -34,11 +34,11 @@ export interface RaftDialOptions {
 
 export interface RaftDialModules {
   readonly clock: Clock;
-  /** The other side has accepted the line. */
+  /** The other side has accepted the connection. */
   readonly opened: () => void;
   /**
-   * The line is over. An error: the other side or a failure ended it; undefined: it ended cleanly. Also called after
-   * `leave`.
+   * The connection is over. An error: the other side or a failure ended it; undefined: it ended cleanly. Also called
+   * after `leave`.
    */
   readonly ended: (error: SwarmError | undefined) => void;
 }
@@ -85,7 +85,7 @@ export class RaftDial {
     this.write([], () => {});
   }
 
-  /** The time since the other side accepted the line; undefined: it never did. */
+  /** The time since the other side accepted the connection; undefined: it never did. */
   get uptimeMs(): number | undefined {
     return this.#openedMs === undefined ? undefined : this.#clock.monotonic() - this.#openedMs;
   }
@@ -105,7 +105,7 @@ export class RaftDial {
   }
 
   /**
-   * Writes one message of the line and returns its bytes. `done`: called when the connection has taken it, or never
+   * Writes one message of the connection and returns its bytes. `done`: called when the socket has taken it, or never
    * will.
    */
   write(messages: readonly Message[], done: () => void): number {
@@ -120,7 +120,7 @@ export class RaftDial {
   }
 
   /**
-   * Ends the line so that the other side sees no break. Resolves once the last messages have arrived, or after a
+   * Ends the connection so that the other side sees no break. Resolves once the last messages have arrived, or after a
    * moment.
    */
   leave(): Promise<void> {

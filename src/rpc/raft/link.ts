@@ -1,5 +1,5 @@
-// The link to one other member: a line that is dialled again whenever it ends. Messages wait in a bounded queue. Those
-// that come while two batches are being written go into the next one.
+// The link to one other member: a framed connection that is dialled again whenever it ends. Messages wait in a bounded
+// queue. Those that come while two batches are being written go into the next one.
 
 import {
   type Clock,

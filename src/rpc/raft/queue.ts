@@ -1,5 +1,5 @@
 // The messages that wait for one member. The queue is bounded, and is emptied in batches that each become one message
-// of the line.
+// of the connection.
 
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 

@@ -19,7 +19,7 @@ import type { ConnectionEnds } from "./tls-listener.js";
 type AuthContext = ReturnType<ServerInterceptingCallInterface["getAuthContext"]>;
 type PartialStatusObject = Parameters<ServerInterceptingCallInterface["sendStatus"]>[0];
 
-/** A stranger's call is answered within this time, or ended. */
+/** An unauthenticated call is answered within this time, or ended. */
 const unauthenticatedCallTimeoutMs = 20_000;
 
 export interface AuthorizationModules {

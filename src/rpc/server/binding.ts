@@ -9,7 +9,7 @@ export interface Binding {
   readonly implementation: UntypedServiceImplementation;
   /** By path, so that a call is checked before anything is decoded (R1). */
   readonly accessByPath: ReadonlyMap<string, Access>;
-  /** The service's line, which uses connections without gRPC. */
+  /** The service's framed protocol, which does not use gRPC. */
   readonly framed?: FramedBinding;
 }
 

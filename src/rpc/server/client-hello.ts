@@ -17,8 +17,8 @@ export class ClientHelloReader {
   #isComplete = false;
 
   /**
-   * `onComplete` is called once the hello is complete, or turned out to be something else. A peer that leaves or sends more
-   * than a hello is disconnected.
+   * `onComplete` is called once the hello is complete, or turned out to be something else. A peer that leaves or sends
+   * more than a hello is disconnected.
    */
   constructor(socket: net.Socket, onComplete: () => void) {
     this.#socket = socket;

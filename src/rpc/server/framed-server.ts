@@ -1,4 +1,4 @@
-// The server's side of lines: accepts those of allowed peers (R1), and ends those of removed nodes (R3).
+// The server's side of framed connections: accepts those of allowed peers (R1), and ends those of removed nodes (R3).
 
 import type { TLSSocket } from "node:tls";
 import { status } from "@grpc/grpc-js";
@@ -11,8 +11,8 @@ import { type AuthorizationModules, type CallContext, denied } from "./authoriza
 const pingMs = 10_000;
 const pongMs = 10_000;
 /**
- * The maximum number of lines of one kind from one node. It needs one, and a new one while broken lines have not been
- * noticed yet.
+ * The maximum number of connections of one kind from one node. It needs one, and a new one while broken connections
+ * have not been noticed yet.
  */
 const connectionsPerNodeMax = 16;
 
@@ -20,7 +20,7 @@ export interface FramedBinding {
   /** The protocol's name in the TLS handshake (ALPN), with its version. */
   readonly protocol: string;
   readonly access: Access;
-  /** Called for an allowed peer. Nothing is read before this returns; `connection.open()` accepts the line. */
+  /** Called for an allowed peer. Nothing is read before this returns; `connection.open()` accepts the connection. */
   serve(connection: FramedConnection, context: CallContext): FramedConnectionEvents;
 }
 
@@ -29,9 +29,9 @@ export type FramedServerModules = Pick<AuthorizationModules, "clock" | "log" | "
 export class FramedServer {
   readonly #bindings: ReadonlyMap<string, FramedBinding>;
   readonly #modules: FramedServerModules;
-  /** Limited, because strangers can come as often as they like. */
+  /** Throttled, because unauthenticated peers can connect as often as they like. */
   readonly #rejectionLog: ThrottledLog;
-  /** The open lines by protocol and node, the oldest first. */
+  /** The open connections by protocol and node, the oldest first. */
   readonly #open = new Map<string, Set<FramedConnection>>();
 
   constructor(bindings: readonly FramedBinding[], modules: FramedServerModules) {
@@ -44,7 +44,7 @@ export class FramedServer {
     return [...this.#bindings.keys()];
   }
 
-  /** Takes over a connection that uses a line's protocol; false: it uses another protocol. */
+  /** Takes over a connection that uses a framed protocol; false: it uses another protocol. */
   accept(socket: TLSSocket, peer: Peer): boolean {
     const binding = this.#bindings.get(socket.alpnProtocol || "");
     if (binding === undefined) return false;
@@ -79,7 +79,10 @@ export class FramedServer {
     };
   }
 
-  /** Keeps the newest lines: if there are too many, the oldest is ended. Returns a function that forgets this line. */
+  /**
+   * Keeps the newest connections: if there are too many, the oldest is ended. Returns a function that forgets this
+   * connection.
+   */
   #track(connection: FramedConnection, key: string): () => void {
     const connections = this.#open.get(key) ?? new Set();
     this.#open.set(key, connections.add(connection));

@@ -1,4 +1,4 @@
-// Limits how often strangers may call: each address has a bucket of calls that refills with time.
+// Limits how often unauthenticated peers may call: each address has a bucket of calls that refills with time.
 
 /** The calls that an address may make at once, and the number that it gets back each second. */
 const callsPerSecond = 10;

@@ -1,4 +1,4 @@
-// A manager's server: one port, a gRPC server for members, and one with small bounds for strangers (R4).
+// A manager's server: one port, a gRPC server for members, and one with small bounds for unauthenticated peers (R4).
 
 import {
   type ConnectionInjector,
@@ -18,10 +18,10 @@ import { TlsListener, type TlsListenerOptions } from "./tls-listener.js";
 
 /** The longest message of a member: a Raft entry or a piece of a snapshot. */
 const memberBytesMax = 4 * 1024 * 1024;
-/** The longest message of a stranger. */
+/** The longest message of an unauthenticated peer. */
 const unauthenticatedBytesMax = 64 * 1024;
 const unauthenticatedStreamsMax = 4;
-/** The memory that HTTP/2 may use for a stranger's connection, for headers and frames. */
+/** The memory that HTTP/2 may use for an unauthenticated connection, for headers and frames. */
 const unauthenticatedSessionMegabytes = 1;
 /** If a machine died without notice, its connection is closed this long after the last sign of life. */
 const keepaliveMs = 10_000;
@@ -113,7 +113,7 @@ export class RpcServer {
       ],
     });
     for (const { definition, implementation, accessByPath } of this.#modules.bindings) {
-      // A binding may have only a line.
+      // A binding may have only a framed protocol.
       if (accessByPath.size > 0) server.addService(definition, implementation);
     }
     return server;
@@ -165,7 +165,7 @@ export class RpcServer {
   }
 }
 
-/** The front has ended TLS already, so gRPC gets plain connections. */
+/** The TLS listener has ended TLS already, so gRPC gets plain connections. */
 function createInjector(server: Server): ConnectionInjector {
   return server.createConnectionInjector(ServerCredentials.createInsecure());
 }

@@ -33,7 +33,7 @@ const backlogMax = 4_096;
 const handshakeMs = 5_000;
 /** The maximum number of open connections of peers without a valid certificate. */
 const unauthenticatedConnectionsMax = 100;
-/** The longest connection of a stranger. */
+/** The longest connection of an unauthenticated peer. */
 const unauthenticatedConnectionMs = 30_000;
 
 /** Suites with forward secrecy and authenticated encryption. In TLS 1.3 all suites are of this kind. */
@@ -204,7 +204,7 @@ export class TlsListener {
     if (this.#connections.size === 0) for (const resolve of this.#onEmpty.splice(0)) resolve();
   }
 
-  /** handshake → member or stranger, according to its certificate. */
+  /** handshake → member or unauthenticated peer, according to its certificate. */
   #onSecureConnection(socket: tls.TLSSocket): void {
     const connection = this.#connections.get(connectionKey(socket));
     socket.on("error", () => socket.destroy());

@@ -20,7 +20,7 @@ import { openPipe } from "./pipe.js";
  * (handshakes.ts).
  */
 const openMs = 10_000;
-/** The last message, such as a goodbye, has this much time to arrive. */
+/** The last message, such as a shutdown notice, has this much time to arrive. */
 const closeMs = 1_000;
 
 export interface SessionStream {
@@ -53,7 +53,7 @@ type Stream = ClientDuplexStream<AgentMessage, ManagerMessage>;
 
 /**
  * Resolves once the manager accepted this node. Rejects with a clear error, or with NotTheLeader if another manager
- * must be asked. A removed node is accepted too, only to be told that. Aborting the signal ends the session.
+ * must be asked. A removed node is accepted too, only to receive that message. Aborting the signal ends the session.
  */
 export async function openSession(
   { addr, credentials }: ManagerTarget,

@@ -1,4 +1,4 @@
-// Carries the bytes of a volume between a node and the leader, on a line of their own. Each side sends at most a
+// Carries the bytes of a volume between a node and the leader, on a connection of their own. Each side sends at most a
 // window of bytes that the other side has not read, so a slow disk or client slows the sender and fills no memory.
 
 import { type Clock, invariant, type Log, Queue, SwarmError, Wake } from "../../base/index.js";
@@ -61,7 +61,7 @@ export function pipeBinding(leading: () => PipeCalls | undefined, log: Log): Bin
   );
 }
 
-/** Sends `outgoing`, and returns the leader's bytes. The line stays open until the signal is aborted. */
+/** Sends `outgoing`, and returns the leader's bytes. The connection stays open until the signal is aborted. */
 export function openPipe(
   target: ManagerTarget,
   { jobId, outgoing }: { readonly jobId: string; readonly outgoing: Bytes },
@@ -103,7 +103,7 @@ class Pipe {
     this.#sendControl(kinds.end);
   }
 
-  /** Throws when the line ends before the other side's last byte. */
+  /** Throws when the connection ends before the other side's last byte. */
   async *incoming(): AsyncGenerator<Uint8Array, void, void> {
     let takenBytes = 0;
     for await (const piece of this.#pieces) {

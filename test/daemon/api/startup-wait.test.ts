@@ -37,14 +37,14 @@ test.each<[string, readonly (readonly [number, SwarmNodeState])[], number, numbe
     1_000,
   ],
   ["a manager without a quorum", [[200, manager("ready")]], Number.POSITIVE_INFINITY, 3_200],
-  ["one that waits for its unlock key", [[100, { local: "locked", nodeAddr: "" }]], Number.POSITIVE_INFINITY, 100],
+  ["a locked node", [[100, { local: "locked", nodeAddr: "" }]], Number.POSITIVE_INFINITY, 100],
   [
-    "one that cannot come up",
+    "a node that fails to start",
     [[100, { local: "error", nodeId: "n", nodeAddr: "", error: "x" }]],
     Number.POSITIVE_INFINITY,
     100,
   ],
-  ["one that never knows: as long as dockerd waits", [], Number.POSITIVE_INFINITY, 20_000],
+  ["a node whose state stays unknown (dockerd's timeout)", [], Number.POSITIVE_INFINITY, 20_000],
 ])("%s", async (_title, story, connectedAtMs, expectedMs) => {
   const atMs = await answersAtMs(story, connectedAtMs);
   expect(atMs).toBeGreaterThanOrEqual(expectedMs);

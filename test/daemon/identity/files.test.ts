@@ -29,7 +29,7 @@ describe("the files of an identity", () => {
   });
 
   test.each(["nothing", "everything", "torn"] as const)(
-    "are the old or the new ones together, wherever a crash falls (ID2); of what was unsynced survives %s",
+    "are all old or all new after a crash at any point (ID2); unsynced data that survives: %s",
     async (survival) => {
       const outcomes = new Set<string>();
       for (let at = 1; ; at += 1) {
@@ -67,12 +67,12 @@ describe("an identity is not loaded", () => {
 
   const rows: readonly { title: string; pems: () => Pems; says: RegExp }[] = [
     {
-      title: "with the key of another",
+      title: "with another node's key",
       pems: () => ({ ...swarm.manager, key: other.manager.key }),
       says: /^the stored certificate cannot be used: it does not belong to the node's key$/,
     },
     {
-      title: "with the certificate of another",
+      title: "with another node's certificate",
       pems: () => ({ ...swarm.manager, certificate: other.manager.certificate }),
       says: /^the stored certificate cannot be used: the certificate was not issued by this swarm's certificate authority$/,
     },

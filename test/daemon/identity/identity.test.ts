@@ -105,7 +105,7 @@ describe("joining", () => {
       says: 'invalid address "http://x": want host or host:port',
     },
     {
-      title: "an address where nobody is",
+      title: "an address where nothing listens",
       with: () => ({ remoteAddrs: ["127.0.0.1:1"] }),
       kind: "Unavailable",
       says: "cannot reach 127.0.0.1:1: connection refused; is it a manager's address, and is Skep running there?",

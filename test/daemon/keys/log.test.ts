@@ -19,7 +19,7 @@ interface RunningMember {
   stop(): Promise<void>;
 }
 
-/** One life of a member whose log is sealed with the keys on this disk. */
+/** One run of a member whose log is sealed with the keys on this disk. */
 async function startMember(disk: Disk, isFirst: boolean, clock = new VirtualClock()): Promise<RunningMember> {
   const modules = { disk, random: new SeededRandom(isFirst ? 1 : 2) };
   const keyRing = await KeyRing.open(unlockKey, modules);

@@ -65,7 +65,7 @@ test("a demoted manager forgets its raft membership", () => {
 test.each([
   ["listens everywhere", "0.0.0.0:2377", "10.0.0.1:2377", "0.0.0.0:2377"],
   ["listens on the old address", "10.0.0.1:2377", "10.0.0.1:2377", "10.0.0.9:2377"],
-  ["never said where it is", "0.0.0.0:2377", "", "0.0.0.0:2377"],
+  ["has no advertise address", "0.0.0.0:2377", "", "0.0.0.0:2377"],
 ])("a node that %s and moves advertises its new address", (_title, listenAddr, advertiseAddr, listens) => {
   const before = {
     ...membership,

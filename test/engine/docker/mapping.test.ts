@@ -42,7 +42,7 @@ describe("container states", () => {
       { Status: "dead", ...ended, ExitCode: 128, Error: "no such device" },
       { kind: "dead", exitCode: 128, oomKilled: false, error: "no such device", finishedAt: "f" },
     ],
-    ["of a kind nobody knows", { Status: "dreaming" }, { kind: "created" }],
+    ["with an unknown status", { Status: "dreaming" }, { kind: "created" }],
     ["absent", undefined, { kind: "created" }],
   ] as const) {
     test(title, () => {
@@ -55,8 +55,8 @@ describe("published ports", () => {
   const v4 = (HostPort: string): object => ({ HostIp: "0.0.0.0", HostPort });
   const v6 = (HostPort: string): object => ({ HostIp: "::", HostPort });
   for (const [title, json, expected] of [
-    ["both families are one port", { "80/tcp": [v4("8080"), v6("8080")] }, [["tcp", 80, 8080]]],
-    ["families that differ: IPv4's", { "80/tcp": [v4("32768"), v6("32769")] }, [["tcp", 80, 32768]]],
+    ["IPv4 and IPv6 bindings count as one port", { "80/tcp": [v4("8080"), v6("8080")] }, [["tcp", 80, 8080]]],
+    ["the IPv4 port wins if the families differ", { "80/tcp": [v4("32768"), v6("32769")] }, [["tcp", 80, 32768]]],
     ["IPv6 alone", { "80/tcp": [v6("8080")] }, [["tcp", 80, 8080]]],
     [
       "one target published twice",

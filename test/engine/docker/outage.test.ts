@@ -7,8 +7,8 @@ const others = (count: number) => Array.from({ length: count }, () => event("exe
 test.each([
   ["it ended under this engine", [event("start"), event("die")], "none"],
   ["the engine killed it when it came back", [event("kill"), event("die")], "crashed"],
-  ["the engine began after its end", [event("die", "c2")], "stopped"],
-  ["nothing is remembered at all", [], "stopped"],
+  ["the engine started after the container exited", [event("die", "c2")], "stopped"],
+  ["the engine has no events", [], "stopped"],
   ["the engine has forgotten older events", others(256), undefined],
 ])("%s", (_, events, outage) => {
   expect(outageFromEvents(events, "c1")).toBe(outage);

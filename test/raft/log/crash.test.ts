@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { runLogWorkload, withoutFolderSync, withoutSync } from "../../support/raft-log-workload.js";
 
 const seeds = 150;
-const lives = 12;
+const restarts = 12;
 
 test("after any crash, a restart finds all acknowledged entries and at most the batch in progress", async () => {
   const total = { acknowledged: 0, crashes: 0, overwritten: 0, dropped: 0 };
   for (let seed = 1; seed <= seeds; seed++) {
-    const result = await runLogWorkload({ seed, lives });
+    const result = await runLogWorkload({ seed, restarts });
     total.acknowledged += result.acknowledged;
     total.crashes += result.crashes;
     total.overwritten += result.overwritten;
@@ -30,7 +30,7 @@ test.each([
 ])("the checker fails when this is missing: %s", async (_, wrap) => {
   let caught = 0;
   for (let seed = 1; seed <= 20; seed++) {
-    await runLogWorkload({ seed, lives, wrap }).catch((error: unknown) => {
+    await runLogWorkload({ seed, restarts, wrap }).catch((error: unknown) => {
       expect(String(error)).toMatch(/not what was acknowledged|damaged|ENOENT/);
       caught += 1;
     });
