@@ -54,7 +54,7 @@ export class WriteGate {
   #externalBlocker(task: TaskAssignment, own: Writer): StartBlocker | undefined {
     const { writers } = this.#others;
     if (!writers) return { message: "waiting for the engine's list of containers", err: "" };
-    for (const { writer, writerState: writerState } of writers) {
+    for (const { writer, writerState } of writers) {
       const blocker = conflictBlocker(task, own, writer, writerState);
       if (blocker) return blocker;
     }

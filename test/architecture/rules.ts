@@ -61,7 +61,7 @@ const purePackages: Readonly<Record<string, readonly string[]>> = {
 
 /** Globals that read a clock, wait, draw random values or reach the outside without an import. */
 const OUTSIDE_GLOBALS =
-  /(?<![.\w$"'])(Date\.now\(|new Date\(\s*\)|Math\.random\(|setTimeout\(|setInterval\(|setImmediate\(|performance\.now\(|process\.\w|crypto\.\w|AbortSignal\.timeout\(|console\.\w)/;
+  /(?<![.#\w$"'])(Date\.now\(|new Date\(\s*\)|Math\.random\(|setTimeout\(|setInterval\(|setImmediate\(|performance\.now\(|process\.\w|crypto\.\w|AbortSignal\.timeout\(|console\.\w)/;
 
 /** All violations in a tree, in the order of the files. */
 export function violations(files: readonly SourceFile[]): Violation[] {

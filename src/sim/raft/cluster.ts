@@ -66,7 +66,7 @@ export class RaftCluster {
     if (!this.isSettled || this.#changing > 0 || this.#desiredVoters.size < votersToLoseOneMin) return false;
     const voters = String(this.leaders.at(-1)?.member?.membership.voters);
     return [...this.members.values()].every(
-      ({ mayBeDamaged: mayBeDamaged, member }) =>
+      ({ mayBeDamaged, member }) =>
         !mayBeDamaged && member?.core?.isMembershipDurable === true && String(member.membership.voters) === voters,
     );
   }

@@ -87,7 +87,7 @@ test("a write to a full disk is retried until it succeeds, and the log shows no 
   }
   expect(done).toEqual(["renew", "stored locked"]);
   expect(logged.filter((line) => line.startsWith("storing the node's keys with the"))).toHaveLength(1);
-  expect(logged.filter((line) => line.startsWith("the node's keys are stored"))).toHaveLength(1);
+  expect(logged.filter((line) => line.startsWith("storing the node's keys recovered"))).toHaveLength(1);
   expect(logged.join("\n")).not.toContain(Buffer.alloc(32, 1).toString("base64").slice(0, 20));
   await ended();
 });

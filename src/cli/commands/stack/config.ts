@@ -27,7 +27,7 @@ export const config = verb({
       name,
       flags,
       world,
-      async (project, { printProject, convertStack: convertStack, checkStack, ComposeError }) => {
+      async (project, { printProject, convertStack, checkStack, ComposeError }) => {
         if (!onlyChecks) world.stdout.write(printProject(project, format));
         if (flags["skip-interpolation"] === true) return;
         if (onlyChecks && project.name !== undefined) checkStackName(project.name);

@@ -31,7 +31,7 @@ export function readStack(given: string | undefined, flags: FileValues, world: W
     given,
     flags,
     world,
-    async (project, { convertStack: convertStack, analyzeTakeover: analyzeTakeover }) => {
+    async (project, { convertStack, analyzeTakeover }) => {
       const { name } = project;
       if (name === undefined)
         throw new CliError('the stack needs a name: give it as an argument, or as "name" in the file');
